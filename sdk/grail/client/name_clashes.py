@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import ast
+from collections.abc import Iterable, Iterator
+from types import FunctionType
 
 from grail.calls.user_warnings import warn
+from grail.contract import source
 from grail.contract.description import Description
+from grail.contract.reflection.instructions import summary
 
 OF_A_COIN = frozenset({"as_dict", "fields", "handle", "what"})
 """The attributes of a `CoinView` that a field may also be called."""
@@ -31,6 +35,25 @@ def warn_of_hidden_names(description: Description) -> None:
         warn(AppWarning(f"{text}, or choose another name"))
 
 
+def warn_of_hidden_event_values(functions: Iterable[FunctionType]) -> None:
+    """Issue the warnings about events from an app's source, where no description lists them."""
+    emitting = (each for each in functions if "emit" in summary(each.__code__).names)
+    clashes: set[tuple[str, str]] = set()
+    for tree in filter(None, map(source.tree_of, emitting)):
+        for node in ast.walk(tree):
+            match node:
+                case ast.Call(ast.Attribute(attr="emit"), [first], keywords):
+                    event = ast.unparse(first).strip("'")
+                    names = OF_AN_EVENT.intersection(each.arg for each in keywords)
+                    clashes.update((event, name) for name in names)
+    for event, name in sorted(clashes):
+        warn(AppWarning(f"{_explain_event_value(event, name)}, or choose another name"))
+
+
+def _explain_event_value(event: str, name: str) -> str:
+    return f"{event}.{name}: events have this attribute; read event.values[{name!r}]"
+
+
 def _hidden(description: Description) -> Iterator[str]:
     escrow = description.escrow
     for coin in (*description.coins, *([escrow] if escrow else [])):
@@ -40,6 +63,6 @@ def _hidden(description: Description) -> Iterator[str]:
         yield f"wallet.place takes {name}= as its own option, not as the escrow's field: remove it"
     for event in description.journal.events if description.journal else ():
         for name in sorted(OF_AN_EVENT & {column.name for column in event.columns}):
-            yield f"{event.name}.{name}: events have this attribute; read event.values[{name!r}]"
+            yield _explain_event_value(event.name, name)
     if "inner" in description.methods:
         yield f"{description.name}.inner: every app has this attribute; write app.action('inner')"

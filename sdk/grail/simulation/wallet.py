@@ -19,7 +19,7 @@ from grail.client.app_escrows import chosen_terms
 from grail.client.apps import messages
 from grail.client.holdings import Holdings
 from grail.client.maps.first_entries import read_lists, read_maps, report
-from grail.client.name_clashes import warn_of_hidden_names
+from grail.client.name_clashes import warn_of_hidden_event_values, warn_of_hidden_names
 from grail.client.together.block import limits_of
 from grail.client.trade_limits import FASTER
 from grail.connection.blocking_wallet import Wallet
@@ -363,6 +363,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             lacks("deploy(keys=..)")
         name, outline, plain = options.get("name"), deployed.outline, deployed.plain
         warn_of_hidden_names(outline)
+        warn_of_hidden_event_values(plain.layout.code.functions)
         warn_if_undeployable(deployed)
         read = SimulatedReader(world, deployed).part
         lists = read_lists(outline, given, read)

@@ -1,7 +1,7 @@
 """What code can reach without the model running it. There a simulation may differ from a circuit.
 
 - A simulation runs prints, and a circuit skips them. So a print must change nothing.
-- A simulation runs a copy of the class, but does not copy all that it uses, such as an `Enum`.
+- A simulation runs a copy of the class, but does not copy all that it uses, such as a `Flag`.
 """
 
 from __future__ import annotations

@@ -141,3 +141,13 @@ def test_a_factory_warns_of_a_child_that_no_chain_would_take(alice):
         parent = alice.deploy(Parent)
     with pytest.raises(InvalidInput):
         alice.use(parent.create())
+
+
+def test_a_deploy_warns_of_an_events_value_that_an_attribute_hides():
+    class Registry(grail.PooledApp):
+        @grail.action
+        def rename(self, tx, label: str):
+            tx.emit("Renamed", name=label)
+
+    with pytest.warns(UserWarning, match=r"Renamed\.name"):
+        grail.simulate().wallet("alice").deploy(Registry)

@@ -151,7 +151,12 @@ class Frozen:
         members = {name: int(member) for name, member in old.__members__.items()}
         self.constants[old.__qualname__, "__members__"] = members  # so that an edit is seen
         make: Any = Enum
-        return self._fill_enum(old, make(old.__name__, members, type=Member, module=old.__module__))
+        new = self._fill_enum(old, make(old.__name__, members, type=Member, module=old.__module__))
+        if any(member._value_ != int(member) for member in old):  # its `__new__` has set them
+            for member in old:
+                new[member._name_]._value_ = member._value_
+            new._value2member_map_ = {v: new[m._name_] for v, m in old._value2member_map_.items()}
+        return new
 
     def _fill_enum(self, old: type[Enum], new: Any) -> Any:
         """Give the copy of an enum its methods and attributes."""

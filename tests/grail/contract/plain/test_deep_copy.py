@@ -127,6 +127,18 @@ def test_members_are_formatted_as_in_python():
     assert compute(format_members) == format_members(0)
 
 
+def test_a_member_keeps_a_value_that_differs_from_its_number():
+    class Percent(IntEnum):
+        def __new__(cls, percent):
+            member = int.__new__(cls, 100 * percent)
+            member._value_ = percent
+            return member
+
+        LOW = 2
+
+    assert compute(lambda _: (Percent.LOW.value, int(Percent(2)))) == (2, 200)
+
+
 BONUS = 1
 
 
