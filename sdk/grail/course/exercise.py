@@ -72,7 +72,7 @@ def refusal_of(error: GrailError) -> str:
 
 @dataclass(frozen=True, repr=False)
 class Result(Renderable):
-    """The result of a check: all its steps."""
+    """The result of a check: all its steps. As a condition, it is `solved`."""
 
     title: str
     tried: Sequence[Tried]
@@ -92,6 +92,9 @@ class Result(Renderable):
     def solved(self) -> bool:
         """Whether there were steps, and none of them went wrong."""
         return bool(self.tried) and not any(each.wrong for each in self.tried)
+
+    def __bool__(self) -> bool:
+        return self.solved
 
     def _title(self) -> str:
         if self.solved:

@@ -44,6 +44,10 @@ class CharmsView(Renderable):
     proof: str
     why: str = ""
 
+    def __bool__(self) -> bool:
+        """False if the proof was found to be invalid, or was refused."""
+        return self.proof not in {INVALID, REFUSED}
+
     @property
     def verdict(self) -> str:
         """The result of checking the proof, with the reason if there is one."""

@@ -190,6 +190,7 @@ def checked(name, answer):
 def test_a_wrong_answer_is_refused_with_its_reason(name, answer, said):
     result = checked(name, answer)
     assert not result.solved
+    assert not result
     assert any(said in each.wrong for each in result.tried if each.wrong), str(result)
     assert f"course.{name}.hint()" in str(result)
 
