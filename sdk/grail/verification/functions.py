@@ -13,6 +13,7 @@ from functools import cache, partial, reduce
 from typing import Any
 
 from grail.contract import values
+from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.functions import fixed_point, hashing, text_length
 from grail.contract.maps import hashes
@@ -177,7 +178,7 @@ def _hashed(part: Any) -> Iterator[tuple[str, Term]]:
         if current().in_invariant:
             need(t.within(numbers.used(part).term, range(-values.BIAS, 1 << 252)))
         yield "", numbers.used(part).term
-    elif type(part) is str:
+    elif type(part) is str or type(part) is ActionName:
         yield "", t.integer(values.text_number(part))
     elif not isinstance(part, Id):
         if current().in_invariant:

@@ -14,6 +14,7 @@ from types import FunctionType, MethodType
 from typing import Any, NewType, NoReturn
 
 from grail.contract import source
+from grail.contract.audit.vacuity.names import ActionName
 from grail.verification import functions, loops, objects, operators, paths, reach, stored
 from grail.verification.coins import Cells
 from grail.verification.containers import Pairs, container, dict_of, set_of
@@ -76,7 +77,8 @@ def call(function: Any, /, *given: Any, **named: Any) -> Any:
             paths.may_refuse("this option of print()")
         _message([*given, *named.values()])
         return None
-    if given[1:] and type(given[1]) is str and not named:
+    if given[1:] and type(given[1]) in {str, ActionName} and not named:
+        given = given[0], str(given[1]), *given[2:]  # a lookup compares it with any names
         if function is setattr:
             return objects.set_attribute(*given)
         if function is hasattr and isinstance(given[0], Arguments) and given[1][:2] != "__":

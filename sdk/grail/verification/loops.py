@@ -9,6 +9,7 @@ from enum import EnumType, Flag
 from functools import partial
 from typing import Any
 
+from grail.contract.audit.vacuity.names import ActionName
 from grail.verification import numbers, paths
 from grail.verification.numbers import Kind, Num
 from grail.verification.paths import Unreadable
@@ -68,7 +69,7 @@ def stream(value: Any) -> Iterator[Any]:
         return value.stream()
     if isinstance(value, EnumType | Flag):
         numbers.check_ordinary(value if isinstance(value, EnumType) else type(value))
-    elif not is_sequence(value) and type(value) not in {range, str, bytes, dict}:
+    elif not is_sequence(value) and type(value) not in {range, str, ActionName, bytes, dict}:
         raise Unreadable("a loop over this value")
     return map(_counted, value)
 

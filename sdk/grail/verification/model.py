@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from grail.contract.audit.simulation import Chain
+from grail.contract.audit.vacuity.names import UsedNames
 from grail.contract.held import SATS
 from grail.contract.maps.declared import Declared
 from grail.contract.plain.coins import first_value
@@ -76,6 +77,8 @@ class Model:
         self.doubled = reach.doubled(chain.plain)
         self.trees: dict[object, Any] = {}
         """The source of the functions that have been read."""
+        self.used_names: dict[str, UsedNames] = {}
+        """For each invariant, the actions and events that its formulas have named."""
 
     def defaults(self, kind: int) -> dict[str, Terms]:
         """Return the fields that have a first value."""

@@ -11,6 +11,7 @@ from types import FunctionType, MemberDescriptorType, ModuleType, SimpleNamespac
 from typing import Any
 
 from grail.contract import source
+from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.audit.views import View
 from grail.contract.held import check_assignable
 from grail.contract.plain.coins import PlainPool
@@ -142,7 +143,7 @@ def attribute(call: Caller, value: Any, name: str) -> Any:
         if issubclass(value, Enum) and name in value.__members__:
             return value[name]
         return _bound(call, _lookup(value.__mro__, name)[1], name, None, value)
-    if kind is str and name in {"startswith", "endswith"}:
+    if kind in {str, ActionName} and name in {"startswith", "endswith"}:
         return Builtin(getattr(value, name))
     if value is None:
         raise Refused

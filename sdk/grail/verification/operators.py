@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import operator
+import re
 from enum import Enum, Flag
 from typing import Any
 
+from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.held import SATS
 from grail.contract.values import NOBODY
 from grail.verification import loops, numbers
@@ -107,6 +109,8 @@ def is_same(a: object, b: object) -> bool:
 def contains(whole: Any, part: Any) -> Term:
     """Return `part in whole`."""
     if isinstance(whole, str | Flag) and is_constant(whole) and is_constant(part):
+        if isinstance(part, ActionName) and isinstance(whole, str):  # `in ("buy")` lacks a comma
+            part.used.actions.update(re.findall(r"\w+", whole))
         return t.boolean(part in whole)
     return container(whole).contains(part)
 

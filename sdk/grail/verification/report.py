@@ -21,7 +21,7 @@ ASSUMES = (
 
 @dataclass(frozen=True, repr=False)
 class Verdict(Renderable):
-    """What `grail.verify` has found for one invariant."""
+    """What `grail.verify` has found for one invariant. It is true only if that is proved."""
 
     name: str
     verdict: str
@@ -33,6 +33,9 @@ class Verdict(Renderable):
     state: Mapping[str, int] = field(default_factory=dict)
     """If it is not decided, values for which the first failing step fails, if there are any."""
     note: str = ""
+
+    def __bool__(self) -> bool:
+        return self.verdict == PROVED
 
     def _reasons(self) -> Iterator[str]:
         """Yield the lines that say why it is not proved."""
@@ -81,6 +84,8 @@ class Verdicts(Renderable):
     """The actions of which no call was found to succeed. A proof says nothing about them."""
     samples: int = 0
     """The number of steps on which the model has agreed with plain Python."""
+    warnings: tuple[str, ...] = ()
+    """The warnings about invariants that check less than they seem to, or never run."""
 
     @property
     def proved(self) -> bool:
@@ -91,6 +96,9 @@ class Verdicts(Renderable):
         return self.proved
 
     def _title(self) -> str:
+        return "\n".join((self._summarize(), *(f"warning: {each}" for each in self.warnings)))
+
+    def _summarize(self) -> str:
         if not self.promises:
             return f"{self.app} has no @invariant, so nothing is proved. Its audit() proposes some"
         counts = Counter(each.verdict for each in self.promises.values())
@@ -129,4 +137,5 @@ class Verdicts(Renderable):
             "unused": list(self.unused),
             "samples": self.samples,
             "assumes": list(ASSUMES),
+            **({"warnings": list(self.warnings)} if self.warnings else {}),
         }

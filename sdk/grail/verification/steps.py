@@ -4,9 +4,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import Any
 
+from grail.contract.audit.vacuity.names import ActionName, UsedNames
 from grail.contract.values import NOBODY, Owner
 from grail.verification import loops, numbers, paths
 from grail.verification.calls import TermCall, sender_of
@@ -16,9 +17,10 @@ from grail.verification.model import GOT, Model, Record, State, running, this_ru
 from grail.verification.numbers import Cond, Kind, Num
 from grail.verification.operators import as_plain
 from grail.verification.paths import Unreadable, decide
+from grail.verification.results import translate_result
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.values import Arguments, Id, Modelled, Namespace, id_term, truth
+from grail.verification.values import Arguments, Id, Modelled, Namespace, id_term
 
 
 def _plain(row: Sequence[Term]) -> tuple[Num, ...]:
@@ -67,6 +69,7 @@ class Step(StateOnly):
     action: str = ""
     tx: TermCall | None = None
     blocks: Term = t.ZERO
+    used: UsedNames = field(default_factory=UsedNames)
 
     def __post_init__(self) -> None:
         self.was = State(self.was.pool, self.was.tables)  # `view` tells the two by identity
@@ -90,9 +93,11 @@ class Step(StateOnly):
             case "before":
                 return self.view(self.was.pool, self.was)
             case "action":
-                return self.action
+                return ActionName(self.action, self.used)
             case "sender":
-                return Id(self.tx.by if self.tx else sender_of(), Owner) if self.action else None
+                if self.tx:
+                    return Id(self.tx.by, Owner)
+                return Id(sender_of(), Owner) if self.action else None
             case "height" | "blocks":
                 return Num(self.block if name == "height" else self.blocks, Kind.PLAIN)
             case "given":
@@ -109,10 +114,12 @@ class Step(StateOnly):
         return self.do_flows(who)[this_run().model.place(token)]
 
     def do_events(self, name: object) -> list[Namespace]:
-        if type(name) is not str:
+        if type(name) is str:
+            self.used.events.add(name)
+        elif type(name) is not ActionName:
             raise Unreadable("the name of this event")
         events = self._call.events if self._call else ()
-        return [Namespace(parts, _published) for each, parts in events if each == name]
+        return [Namespace(parts, _published) for each, parts in events if each == str(name)]
 
     def _only(self, kind: object, these: Sequence[Record], not_in: Sequence[Record]) -> list[Terms]:
         others: Collection[Terms] = [each.fields["serial"] for each in not_in]
@@ -158,11 +165,13 @@ def _published(value: object) -> Any:
 
 def formula(model: Model, invariant: str, step: StateOnly, known: Collection[Term] = ()) -> Term:
     """Return when an invariant is true and raises no error, given some `known` facts."""
+    if isinstance(step, Step):
+        step = replace(step, used=model.used_names.setdefault(invariant, UsedNames()))
 
     def run() -> None:
         paths.current().known.update(known)
         with running(model):
             method = getattr(model.chain.app, invariant)
-            paths.need(truth(call(method, step.attribute("after"), step)))
+            paths.need(translate_result(call(method, step.attribute("after"), step)))
 
     return paths.any_of([path.facts for path, _ in paths.explore(run, in_invariant=True)])

@@ -7,8 +7,9 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import islice, product
-from typing import Any
+from typing import Any, cast
 
+from grail.contract import source
 from grail.contract.audit import invariant
 from grail.contract.audit.simulation import (
     KEYS,
@@ -174,3 +175,21 @@ def solved(proof: Induction, name: str, failing: Sequence[str], depth: int) -> I
                             yield [*_deeds(calls, step, example)]
                 if (budget := budget - (bool(at) if answer.is_impossible else HARD)) < 0:
                     return
+
+
+def solve_deploys(proof: Induction) -> Iterator[Deed]:
+    """Yield deploys that would break an invariant about steps, if the deploy were a step."""
+    if not source.is_outside_sdk(cast(Any, proof.model.chain.app.start)):
+        return
+    for name in proof.invariants:
+        if name in proof.of_state:
+            continue
+        with suppress(Unreadable, OverflowError, RecursionError):
+            for path, ([deploy], step) in explore(partial(_play, proof, ()))[:MAX_QUERIES]:
+                holds = formula(proof.model, name, replace(step, action=""), path.known)
+                if holds is t.TRUE:
+                    continue
+                example = solver.ask([*path.facts, t.not_(holds)]).example
+                if example is not None:
+                    with suppress(InvalidInput, ValueError):  # such as a number that is no text
+                        yield deed_of(deploy, example, Chain.first_block)

@@ -9,6 +9,7 @@ from enum import Enum
 from types import NoneType
 from typing import Any, NoReturn
 
+from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.held import Sats
 from grail.contract.language.texts import MAX_LONG_TEXT
@@ -112,7 +113,7 @@ def is_constant(value: object) -> bool:
     if isinstance(value, Enum):
         check_ordinary(type(value))
         return True
-    return type(value) in {int, bool, str, bytes, float, range, NoneType, Sats}
+    return type(value) in {int, bool, str, ActionName, bytes, float, range, NoneType, Sats}
 
 
 def is_sequence(value: object) -> bool:
@@ -151,7 +152,7 @@ def id_term(type_: type, value: object) -> Term:
         return value.term
     if type_ is Owner and (value is NOBODY or isinstance(value, Modelled)):
         return value.as_owner() if isinstance(value, Modelled) else t.ZERO
-    if is_text and type(value) is str:
+    if is_text and (type(value) is str or type(value) is ActionName):
         return t.integer(text_number(value, MAX_LONG_TEXT))
     if type_ is Bytes32 and type(value) is bytes and len(value) == 32:
         return t.integer(int.from_bytes(value))

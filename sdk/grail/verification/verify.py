@@ -13,8 +13,10 @@ from grail.contract import syntax
 from grail.contract.audit.invariant import Promise, promises
 from grail.contract.audit.search import Search
 from grail.contract.audit.simulation import Chain, Deed, Moment, Refusal
+from grail.contract.audit.vacuity.checker import VacuityChecker, issue_warnings
+from grail.contract.audit.vacuity.definitions import find_ignored_invariants
 from grail.contract.call import DEPLOY, check_asserts
-from grail.contract.held import Pooled, actions_of, attributes_of, is_invariant
+from grail.contract.held import Layout, Pooled, actions_of, attributes_of, is_invariant
 from grail.display.progress import showing
 from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput
@@ -64,19 +66,23 @@ def verify(
     solver.program()
     check_asserts()
     syntax.check(app)
+    ignored = issue_warnings(find_ignored_invariants(Layout(app)))
     if not (names := invariants_of(app)):
-        return Verdicts(app.__name__, {})
+        return Verdicts(app.__name__, {}, warnings=ignored)
     chain, own = Chain(app), {each.name: each for each in promises(app) if each.name in names}
 
     def undecided(reason: str) -> Verdicts:
         steps = dict.fromkeys((DEPLOY, *actions_of(app), ""), reason)
-        return Verdicts(app.__name__, {name: Verdict(name, NOT_DECIDED, steps) for name in names})
+        verdicts = {name: Verdict(name, NOT_DECIDED, steps) for name in names}
+        return Verdicts(app.__name__, verdicts, warnings=ignored)
 
     with showing(f"verify {app.__name__}", 1 + 2 * len(names), shown=progress) as step:
         step("sample calls")
         try:
             proof = Induction(Model(chain), names, effort)
-            count = check_model(proof, own, games := played(app))
+            search = Search(app, 1)
+            games = played(search)
+            count = check_model(proof, own, games)
         except (Unreadable, samples.Differs) as error:
             return undecided(str(error))
         breaches, outcomes, verdicts = _breaches(chain, own, games), proof.prove(step), {}
@@ -89,7 +95,17 @@ def verify(
             verdicts[name] = _verdict(proof, own[name], outcomes[name], breaches[name], depth)
         idle = [each for each in proof.actions if not games.get(each)] + [DEPLOY] * (not games)
         unused = (*(each for each in idle if not proof.can_succeed(each)),)
-    return Verdicts(app.__name__, verdicts, unused, count)
+    return Verdicts(app.__name__, verdicts, unused, count, ignored + _check_vacuity(search, proof))
+
+
+def _check_vacuity(search: Search, proof: Induction) -> tuple[str, ...]:
+    """Warn of invariants that check less than they seem to, and return the messages."""
+    checker = VacuityChecker(search.chain)
+    checker.observe_calls(search.accepted)
+    checker.observe_deploys(stories.solve_deploys(proof))
+    for name, used in proof.model.used_names.items():
+        checker.add_names(name, used)
+    return issue_warnings(checker.list_doubts())
 
 
 def invariants_of(app: type[Pooled]) -> list[str]:
@@ -97,9 +113,8 @@ def invariants_of(app: type[Pooled]) -> list[str]:
     return [name for name in attributes_of(app) if is_invariant(getattr(app, name, None))]
 
 
-def played(app: type[Pooled]) -> Games:
+def played(search: Search) -> Games:
     """Play one round of the audit's games."""
-    search = Search(app, 1)
     search.promises = []
     with suppress(InvalidInput):  # nobody could deploy it
         for _ in search.play():
@@ -153,7 +168,8 @@ def _verdict(
     verdict = Verdict(promise.name, NOT_DECIDED, actions)
     failing = [action for action, why in actions.items() if depth and why in {FAILS, GAVE_UP}]
     solved = stories.solved(proof, promise.name, failing, depth)
-    if broken := _broken(proof.model.chain, promise, verdict, chained(breaches, solved)):
+    broken = _broken(proof.model.chain, promise, verdict, chained(breaches, solved))
+    if broken is not None:
         return broken
     if breaches:
         why = "an outdated height, an order or a payment by another app"
@@ -184,7 +200,8 @@ def _broken(
                     story.replay(simulate())
             except GrailError as error:
                 note = f"the class allows these calls, but a simulation stops: {error.args[0]}"
-                refused = refused or replace(broken, note=note)
+                if refused is None:
+                    refused = replace(broken, note=note)
             else:
                 return broken
     return refused

@@ -6,6 +6,7 @@ These circuits have all rules of the app's methods. They verify no signature and
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from grail.contract import branches
@@ -16,7 +17,8 @@ from grail.contract.call import DEPLOY
 from grail.contract.declarations.list_parameters import Items
 from grail.contract.declarations.stored_names import stored_name
 from grail.contract.description import Method, Outcome
-from grail.contract.held import CARRIER, stored_types
+from grail.contract.held import CARRIER, actions_of, stored_types
+from grail.contract.maps.journal import EventShape
 from grail.contract.maps.tree import Tree
 from grail.contract.own_tokens import identity
 from grail.contract.plain.stored import written
@@ -47,6 +49,16 @@ class Circuits:
         except InvalidInput as exc:
             return f"{action} cannot be compiled: {exc.args[0]}"
         return ""
+
+    def list_events(self) -> set[str]:
+        """Return the names of the events on all execution paths of the actions that compile."""
+        shapes = []
+        for action in actions_of(self._chain.app):
+            with suppress(InvalidInput):
+                with_other_apps(self._layout)
+                for call in branches.made(branches.ways(self._layout, action, trial=True)):
+                    shapes += [shape for shape, _ in call.recorder.entries]
+        return {shape.name for shape in shapes if isinstance(shape, EventShape)}
 
     def doubt(self, story: Iterable[tuple[Deed, Done]]) -> str:
         """Say where the circuits do not do what a story tells, or return an empty text."""

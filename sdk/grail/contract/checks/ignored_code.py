@@ -8,7 +8,7 @@ from __future__ import annotations
 import ast
 import inspect
 import warnings
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from types import FunctionType
 from typing import Any, TypeGuard
 
@@ -63,7 +63,7 @@ def check(code: AppCode) -> None:
 def warn(code: AppCode) -> None:
     """Issue a `UserWarning` at each line that probably does not do what its author means."""
     checks = (
-        _lost_marks,
+        find_lost_marks,
         _lost_hooks,
         _in_coins,
         _empty_args,
@@ -122,11 +122,12 @@ def _lost_hooks(code: AppCode) -> Iterator[Doubt]:
                 yield Doubt(_line(hook), what, f"name {base.__name__} before PooledApp")
 
 
-def _lost_marks(code: AppCode) -> Iterator[Doubt]:
+def find_lost_marks(code: AppCode, marks: Collection[str] = tuple(_MARKS)) -> Iterator[Doubt]:
     """Find the actions and invariants that a decorator or an override has made ordinary methods."""
     app: Any = code.app
     for name, member in attributes_of(app).items():
-        for mark, has in _MARKS.items():
+        for mark in marks:
+            has = _MARKS[mark]
             if name.startswith("__") or has(getattr(app, name, None)):
                 continue
             what = f"{app.__name__}.{name} is no {mark}"

@@ -1,0 +1,118 @@
+"""Finds invariants that never run, because of where they are defined."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import warnings
+from collections.abc import Iterator
+from functools import lru_cache
+from types import FunctionType
+from typing import Any
+
+from grail.contract import source
+from grail.contract.audit.vacuity.names import find_reachable_values
+from grail.contract.checks.ignored_code import find_lost_marks
+from grail.contract.held import Layout, Pooled, attributes_of, is_invariant
+from grail.contract.language.doubts import Doubt
+from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.source_text import text_of
+
+
+def find_ignored_invariants(layout: Layout) -> Iterator[Doubt]:
+    """Yield a warning for each `@invariant` that is not among the app's invariants."""
+    app = layout.app
+    yield from find_lost_marks(layout.code, ["invariant"])
+    yield from _find_in_other_classes(layout)
+    yield from _find_hidden_by_siblings(app)
+    for base in app.__mro__:
+        for member in vars(base).values():
+            if isinstance(member, FunctionType) and source.is_outside_sdk(member):
+                yield from _find_redefined(member)
+
+
+def locate_function(function: Any) -> tuple[str, int]:
+    """Return the file and the first line of a function, through its decorators."""
+    code = inspect.unwrap(function).__code__
+    return code.co_filename, code.co_firstlineno
+
+
+def _find_called_names(app: type, invariants: object) -> set[str]:
+    values = find_reachable_values(app, invariants)
+    functions = [value for value in values if isinstance(value, FunctionType)]
+    return {name for function in functions for name in summary(function.__code__).names}
+
+
+def _find_in_other_classes(layout: Layout) -> Iterator[Doubt]:
+    """Find the invariants of coins, orders and records that no invariant of the app calls."""
+    app = layout.app
+    members = list(attributes_of(app).values())
+    called = _find_called_names(app, list(filter(is_invariant, members)))
+    records = [getattr(form, "RECORD", None) for form in layout.forms]
+    for owner in (*members, *records):
+        if not isinstance(owner, type) or issubclass(owner, Pooled):
+            continue
+        for name, member in inspect.getmembers_static(owner):
+            function = source.function_in(member)
+            if is_invariant(function) and name not in called:
+                yield Doubt(
+                    locate_function(function),
+                    f"{owner.__name__}.{name} is not checked: only an app's class has invariants",
+                    f"move it into {app.__name__}; step.coins(..) returns the coins of a class",
+                )
+
+
+def _find_hidden_by_siblings(app: type[Pooled]) -> Iterator[Doubt]:
+    """Find invariants of one name in unrelated bases. A subclass overrides on purpose."""
+    for name, member in attributes_of(app).items():
+        first, *later = [base for base in app.__mro__ if name in vars(base)]
+        for base in later:
+            hidden = source.function_in(vars(base)[name])
+            if not is_invariant(hidden) or not is_invariant(member) or hidden is member:
+                continue
+            if base not in first.__mro__ and name not in _find_called_names(app, member):
+                yield Doubt(
+                    locate_function(hidden),
+                    f"{base.__name__}.{name} is not checked: {first.__name__}.{name} hides it",
+                    "rename one of them",
+                )
+
+
+def _find_redefined(method: FunctionType) -> Iterator[Doubt]:
+    """Find the invariants that this method has replaced in the body of its own class."""
+    function = inspect.unwrap(method)
+    if not isinstance(function, FunctionType):
+        return
+    file, line = locate_function(function)
+    text = text_of(function.__code__, function.__globals__)
+    for earlier in _index_redefinitions(text).get(line, ()):
+        marks = [ast.unparse(decorator) for decorator in earlier.decorator_list]
+        has_mark = any(mark.rpartition(".")[2] == "invariant" for mark in marks)
+        if has_mark or (marks and is_invariant(method)):  # the decorator may have an alias
+            yield Doubt(
+                (file, _find_first_line(earlier)),
+                f"{earlier.name} is not checked: line {line} defines this name again",
+                "rename one of them",
+            )
+
+
+@lru_cache(8)
+def _index_redefinitions(text: str) -> dict[int, list[ast.FunctionDef]]:
+    """Return the earlier methods of the same name and class, by the first line of a method."""
+    try:
+        with warnings.catch_warnings(action="ignore"):  # Python has shown them at the import
+            tree = ast.parse(text)
+    except (SyntaxError, ValueError):
+        return {}
+    index = {}
+    for node in ast.walk(tree):
+        if isinstance(node, ast.ClassDef):
+            methods = [each for each in node.body if isinstance(each, ast.FunctionDef)]
+            for position, method in enumerate(methods):
+                earlier = [each for each in methods[:position] if each.name == method.name]
+                index[_find_first_line(method)] = earlier
+    return index
+
+
+def _find_first_line(method: ast.FunctionDef) -> int:
+    return method.decorator_list[0].lineno if method.decorator_list else method.lineno

@@ -1,0 +1,136 @@
+"""A rule that a stricter subclass implies does not fail its audit. Other unneeded rules do."""
+
+# ruff: noqa: ARG002 -- actions and invariants have fixed parameters
+
+import json
+
+import pytest
+
+from grail import U64, PooledApp, action, invariant
+from grail.contract.audit import report, search
+
+
+@pytest.fixture(autouse=True)
+def short_search(monkeypatch):
+    monkeypatch.setattr(report, "SEEDS", 1)
+    monkeypatch.setattr(search, "GAMES", 8)
+    monkeypatch.setattr(search, "AFTERWARDS", 3)
+
+
+class Fees(PooledApp):
+    fee: U64 = 0
+
+    @invariant
+    def fee_is_low(self, step):
+        return self.fee < 50
+
+
+class Limit:
+    @action
+    def set_fee(self, tx, fee: U64):
+        tx.require(fee < 100)
+        self.fee = fee
+
+
+class LowerLimit:
+    @action
+    def set_fee(self, tx, fee: U64):
+        tx.require(fee < 70)
+        super().set_fee(tx, fee)
+
+
+class ChecksFirst:
+    @action
+    def set_fee(self, tx, fee: U64):
+        tx.require(fee < 50)
+        super().set_fee(tx, fee)
+
+
+class ChecksLast:
+    @action
+    def set_fee(self, tx, fee: U64):
+        super().set_fee(tx, fee)
+        tx.require(self.fee < 50)
+
+
+class Caps:
+    @action
+    def set_fee(self, tx, fee: U64):
+        super().set_fee(tx, min(fee, 49))
+
+
+class Capped:
+    @action
+    def set_fee(self, tx, fee: U64):
+        self.fee = fee
+        if fee // 100:
+            self.fee = 100
+
+
+class Configurable(Fees):
+    MAXIMUM = 10**6
+
+    @action
+    def set_fee(self, tx, fee: U64):
+        tx.require(fee < self.MAXIMUM)
+        tx.require(fee < 100)
+        self.fee = fee
+
+
+class LowMaximum:
+    MAXIMUM = 50
+
+
+class Starts:
+    def start(self, tx, first: U64):
+        tx.require(first < 100)
+        self.fee = first
+
+
+class StartsLow:
+    def start(self, tx, first: U64):
+        tx.require(first < 50)
+        super().start(tx, first)
+
+
+class Unexplained:
+    @action
+    def set_fee(self, tx, fee: U64):
+        tx.require(fee % 2 == 0)
+        tx.require(tx.height * 7919 % 1_000_003 != 4242)
+        self.fee = fee
+
+
+def audit_mixins(*mixins):
+    return type("Market", (*mixins, Fees), {}).audit(progress=False)
+
+
+@pytest.mark.parametrize(
+    ("mixins", "redundant"),
+    [
+        ((ChecksFirst, Limit), ["tx.require(fee < 100)"]),
+        ((ChecksLast, Limit), ["tx.require(fee < 100)"]),
+        ((Caps, Limit), ["tx.require(fee < 100)"]),
+        ((ChecksFirst, Capped), ["self.fee = 100"]),
+        ((ChecksFirst, LowerLimit, Limit), ["tx.require(fee < 100)", "tx.require(fee < 70)"]),
+        ((LowMaximum, Configurable), ["tx.require(fee < 100)"]),
+    ],
+)
+def test_a_stricter_subclass_passes(mixins, redundant):
+    audit = audit_mixins(*mixins)
+    assert audit.passed, audit
+    listed = json.loads(json.dumps(audit.as_dict()))["redundant"]
+    assert [each["rule"] for each in listed] == redundant
+    assert redundant[0] in str(audit)
+
+
+def test_a_stricter_start_implies_the_rule_of_its_base():
+    audit = audit_mixins(StartsLow, Starts, ChecksFirst, Limit)
+    assert "tx.require(first < 100)" in [each.rule for each in audit.redundant]
+
+
+def test_an_inherited_rule_that_can_fail_still_needs_an_invariant():
+    audit = audit_mixins(ChecksFirst, type("Base", (Unexplained, Fees), {}))
+    assert len(audit.unnoticed) == 2
+    assert not audit.redundant
+    assert not audit.passed
