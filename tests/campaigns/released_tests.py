@@ -25,7 +25,7 @@ from public_tests import Reader
 
 ROOT = Path(__file__).resolve().parents[2]
 
-RELEASES = ("82f2060", "7af970e", "cb63ad4")
+RELEASES = ("43f0cde", "82f2060", "7af970e")
 """The newest first. A test that several have unchanged runs only with the first."""
 
 PACKAGES = ("sdk", "enclave", "devnet")

@@ -7,12 +7,15 @@ import pickle
 import sys
 from collections.abc import Iterator, Mapping
 
+import cloudpickle
 import pytest
-from released_pickles import RECORDS, apps_of, read, simple
+from released_pickles import RECORDS, apps_of, make_oracles, read, simple
+
+import grail
 
 PICKLES = {
     f"{release}, {name}": each
-    for release in ("cb63ad4", "7af970e", "82f2060")
+    for release in ("cb63ad4", "7af970e", "82f2060", "43f0cde")
     for name, each in pickle.loads(
         gzip.decompress((RECORDS / release / "results.pickle.gz").read_bytes())
     ).items()
@@ -30,8 +33,14 @@ FREE = {
 
 @pytest.fixture(autouse=True, scope="module")
 def _classes() -> None:
-    for release in ("e46c316", "cb63ad4", "7af970e", "82f2060"):
+    for release in ("e46c316", "cb63ad4", "7af970e", "82f2060", "43f0cde"):
         apps_of(release)
+
+
+def load_pickle(pickled: bytes):
+    if b"cloudpickle" in pickled and sys.version_info[:2] != (3, 11):
+        pytest.skip("the pickle has the bytecode of another Python")
+    return pickle.loads(pickled)
 
 
 def differences(value: object, then: object, path: str) -> Iterator[str]:
@@ -62,9 +71,10 @@ def differences(value: object, then: object, path: str) -> Iterator[str]:
 @pytest.mark.parametrize("name", PICKLES)
 def test_a_pickled_result_shows_what_it_showed(name: str) -> None:
     pickled, then = PICKLES[name]
-    loaded = pickle.loads(pickled)
+    loaded = load_pickle(pickled)
+    dump = cloudpickle.dumps if b"cloudpickle" in pickled else pickle.dumps
     assert [*differences(loaded, then, "result")] == []
-    for result in (loaded, pickle.loads(pickle.dumps(loaded))):
+    for result in (loaded, pickle.loads(dump(loaded))):
         assert str(result)
         assert getattr(result, "_repr_html_", result.__repr__)()
 
@@ -94,3 +104,65 @@ def test_a_pickled_simulation_goes_on_with_its_wallets_apps_calls_and_snapshots(
 
 def net_calls(sim, receipt) -> list[str]:
     return sorted(each.app for each in sim.trace(receipt).calls)
+
+
+def load_result(name: str):
+    return load_pickle(PICKLES[f"43f0cde, {name}"][0])
+
+
+def test_a_pickled_counterexample_still_breaks_its_invariant() -> None:
+    report = load_result("checks: verification of Careless")
+    counterexample = report.promises["balances_are_backed"].story
+    state = counterexample.replay(grail.simulate()).state
+    assert sum(state.balances.values()) > sum(state.holds.values())
+    assert counterexample.lines[-1] in str(report)
+    assert not report
+    assert load_result("checks: verification of Bank")
+    undecided = load_result("checks: verification of Odd").promises["is_never_500"]
+    assert undecided.state == {"self.count": 498}
+
+
+def test_a_pickled_audit_still_prints_its_findings() -> None:
+    broken = load_result("checks: audit of Careless")
+    assert not broken.passed
+    assert len(broken.all_broken) == 2
+    assert all(each.story[-1] in str(broken) for each in broken.all_broken)
+    clean = load_result("checks: audit of Bank")
+    assert clean.passed
+    assert clean.findings[0].rule.text in str(clean)
+    assert "zoe.together()" in str(load_result("checks: audit of Pawnshop"))
+    assert "self.balances.values()" in str(load_result("checks: audit of Unchecked"))
+
+
+@pytest.mark.filterwarnings("ignore::grail.calls.user_warnings.PrivacyWarning")
+def test_a_pickled_simulation_finishes_what_was_pending() -> None:
+    sim, alice, *_ = load_result("simulation: everything")
+    bob = sim.existing("bob")
+    market = sim.app("SWAPS")
+    assert bob.place(market, {"A": 2_000, grail.SATS: 1_500}, least=900, once="order").earlier
+    held = bob.balance().units("A")
+    bob.take_back(market, market.positions[0])
+    assert bob.balance().units("A") == held + 2_000
+    assert bob.use(sim.app("CREDIT").borrow(1, 300), once="loan").returned.debt == 300
+    assert bob.use(sim.app("FUND").gather()).returned == 700
+    assert alice.use(sim.app("BOXES").take(1)).gets["C"] == 400
+    assert bob.use(sim.app("HIDDEN").withdraw(grail.Note(123))).gets["sats"] == 100_000
+    [game] = bob.use(sim.app("TOSS").call(1, 3)).opened
+    secret = load_result("simulation: secret")
+    assert alice.use(sim.app("TOSS").show(game, secret)).gets["sats"] >= 10_000
+    bank = sim.app("BANK")
+    assert alice.use(bank.liquidate_part(1, 2_000, make_oracles().sign(bank, 7 * 10**7))).gets["A"]
+    sats = alice.balance().sats
+    [deposit] = alice.deposits()
+    alice.recover(deposit)
+    assert alice.balance().sats - sats > 490_000
+
+    amounts = []
+    keeper = sim.existing("erin").keep()
+
+    @keeper.on_event(sim.app("CREDIT"), "Borrowed", confirmations=1)
+    def reward(event, once):  # noqa: ARG001 -- the recorded handler took a key
+        amounts.append(event.amount)
+
+    keeper.step()
+    assert amounts == [900]

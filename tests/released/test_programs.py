@@ -15,7 +15,12 @@ pytestmark = pytest.mark.devnet
 
 nightly = pytest.mark.nightly
 
-CORRECTED: dict[str, set[str]] = {"cb63ad4": set(), "7af970e": set(), "82f2060": set()}
+CORRECTED: dict[str, set[str]] = {
+    "cb63ad4": set(),
+    "7af970e": set(),
+    "82f2060": set(),
+    "43f0cde": set(),
+}
 """The classes whose rules a fix has corrected since that release, as `file:Class`."""
 
 
@@ -45,9 +50,9 @@ def run():
     [
         *(
             pytest.param(each, marks=nightly)
-            for each in ("0729742", "e46c316", "cb63ad4", "7af970e")
+            for each in ("0729742", "e46c316", "cb63ad4", "7af970e", "82f2060")
         ),
-        "82f2060",
+        "43f0cde",
     ],
 )
 def test_the_program_of_a_release_runs(run, release: str) -> None:
@@ -55,7 +60,9 @@ def test_the_program_of_a_release_runs(run, release: str) -> None:
     assert done.stdout.endswith("released program: ok\n"), done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("release", [pytest.param("cb63ad4", marks=nightly), "7af970e", "82f2060"])
+@pytest.mark.parametrize(
+    "release", [pytest.param("cb63ad4", marks=nightly), "7af970e", "82f2060", "43f0cde"]
+)
 def test_the_classes_of_a_release_keep_their_ids(run, release: str) -> None:
     done = run(release, "ids.py", "check", ".")
     other = {line.split()[0] for line in done.stdout.splitlines() if line.endswith("another vk")}
@@ -63,7 +70,7 @@ def test_the_classes_of_a_release_keep_their_ids(run, release: str) -> None:
     assert other == CORRECTED[release]
 
 
-@pytest.mark.parametrize("release", ["7af970e", "82f2060"])
+@pytest.mark.parametrize("release", ["7af970e", "82f2060", "43f0cde"])
 def test_the_pickled_simulation_of_a_release_goes_on(run, release: str) -> None:
     done = run(release, "pickled.py", "check")
     assert done.stdout.endswith("released simulation: ok\n"), done.stdout + done.stderr

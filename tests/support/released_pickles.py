@@ -17,15 +17,22 @@ from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
 
+import cloudpickle
 import joblib
 
 import grail
+from grail.apps.batch.book import book
+from grail.apps.batch.rules import Exchange
+from grail.apps.lending.bank import Bank
 from grail.apps.pool.rules import Pool
 
 RECORDS = Path(__file__).resolve().parents[1] / "released" / "records"
 
 CALLED = ("as_dict", "to_frame", "history", "balance", "balances")
 """The methods that are read like attributes."""
+
+WITH_CODE = ("audit of Bank", "audit of Unchecked")
+"""The findings of these audits hold code objects, which only cloudpickle stores."""
 
 
 def apps_of(release: str) -> ModuleType:
@@ -130,6 +137,10 @@ def on_any_network(net) -> Iterator[tuple[str, object]]:
         yield from since_0_5_0(net, alice, bob)
     if hasattr(grail, "Interface"):
         yield from since_0_6_0(net, alice)
+    if hasattr(grail, "verify"):
+        yield from use_records_and_enums(net, alice, bob)
+        yield from use_keepers_and_signatures(net, alice, bob)
+        yield from use_shipped_apps(net, alice, bob)
 
 
 def since_0_5_0(net, alice, bob) -> Iterator[tuple[str, object]]:
@@ -161,6 +172,140 @@ def since_0_6_0(net, alice) -> Iterator[tuple[str, object]]:
     yield "history with a long text", board.history()
 
 
+def use_records_and_enums(net, alice, bob) -> Iterator[tuple[str, object]]:
+    apps = apps_of("43f0cde")
+    terms = apps.Terms(5, apps.Tier.GOLD)
+    credit = alice.deploy(apps.Credit(terms=terms), name="CREDIT", once="credit")
+    mark = credit.history(0)
+    yield "preview with a record", credit.preview(bob, credit.borrow(1, 300))
+    yield "receipt with a record", (receipt := bob.use(credit.borrow(1, 300), once="loan"))
+    yield "record", receipt.returned
+    yield "event with a record", receipt.events[0]
+    yield "trace with a record", net.trace(receipt)
+    yield "state with a nested map", credit.state
+    yield "inner map", credit.state.loans[1]
+    yield "history since a mark", credit.history(since=mark)
+    yield "refusal by raise", (refusal := caught(bob.use, credit.borrow(1, 701)))
+    yield "trace of a refusal", net.trace(refusal)
+    sale = alice.deploy(apps.Sale(admin=alice, rights="BID|CLOSE"), name="SALE")
+    yield "state with None", sale.state
+    yield "receipt with an enum", bob.use(sale.buy("GOLD"))
+    yield "property", sale.is_sold
+    yield "coins with a record", sale.positions
+    yield "history with enums", sale.history()
+    shelf = alice.deploy(apps.Shelf(), name="SHELF")
+    yield "receipt that writes None", alice.use(shelf.put(terms, apps.Option.INSURED))
+    yield "state with lists of records", shelf.state
+
+
+def use_keepers_and_signatures(net, alice, bob) -> Iterator[tuple[str, object]]:
+    credit = net.app("CREDIT", apps_of("43f0cde").Credit)
+    erin = net.wallet("erin")
+    keeper = erin.keep()
+    events = []
+
+    @keeper.on_event(credit, "Borrowed", confirmations=1)
+    def reward(event, once):
+        events.append(event)
+        erin.pay(event.amount, event.who, once=once)
+
+    bob.use(credit.borrow(2, 1_000))
+    keeper.stop()
+    bob.use(credit.borrow(3, 900))  # this event is still due in the pickle
+    yield "event of a keeper", events[0]
+
+    apps = apps_of("7af970e")
+    yield "public key", (key := alice.public_key(apps.Cheques))
+    cheques = alice.deploy(apps.Cheques(token="A", signer=key), amount=5_000, name="CHEQUES")
+    yield "signed message", (cheque := alice.sign(cheques, apps.Cheque(bob, 900, 0)))
+    yield "receipt with a signed message", bob.use(cheques.cash(cheque))
+    yield "receipt of a payment to an app", bob.use(cheques.send(net.app("FUND"), 700))
+    yield "waiting payments", net.app("FUND").waiting
+    boxes = alice.deploy(apps.Boxes(), name="BOXES")
+    yield "receipt with any token", alice.use(boxes.put("C", 400, bytes(range(32))))
+    toss = alice.deploy(apps_of("e46c316").Toss(), name="TOSS")
+    yield "secret", (secret := grail.Secret(7))
+    yield "receipt with a seal", alice.use(toss.offer(secret, 5_000))
+    hidden = alice.deploy(apps_of("cb63ad4").Hidden(), name="HIDDEN")
+    yield "note", (note := grail.Note(123))
+    yield "hash", grail.hash(note)
+    yield "receipt with a note", alice.use(hidden.deposit(note))
+    yield "token", net.token("A")
+    yield "address", alice.address
+    yield "contract", hidden.contract
+
+
+def use_shipped_apps(net, alice, bob) -> Iterator[tuple[str, object]]:
+    market = alice.deploy(
+        Exchange, asset_a="A", asset_b="B", fee=30, a=10**6, b=10**6, name="SWAPS"
+    )
+    yield "placed order", bob.place(market, {"A": 1_000, grail.SATS: 1_500}, least=900)
+    yield "orders", market.positions
+    yield "order book", book(market)
+    yield "clearing", alice.use(market.clear(book(market).fitting))
+    bob.place(market, {"A": 2_000, grail.SATS: 1_500}, least=900, once="order")
+    oracles = make_oracles()
+    bank = alice.deploy(
+        Bank, asset="B", collateral="A", oracle=oracles, price=10**8, least=1_000, name="BANK"
+    )
+    yield "signed price", (price := oracles.sign(bank, 10**8))
+    alice.use(bank.supply(100_000, price))
+    yield "loan", (receipt := bob.use(bank.borrow(7_000, 10_000, oracles.sign(bank, 10**8))))
+    yield "result of a view method", bank.owed(receipt.opened[0])
+    yield "loans", net.loans(bank)
+    with alice.together() as steps:
+        steps.use(net.app("AB").swap(1_000, a_to_b=True))
+        yield "preview of a together block", steps.preview()
+    yield "missed limit", caught(alice.swap, net.app("AB"), "A", 1_000, least=10**6)
+    yield "insufficient funds", caught(bob.pay, 10**12, alice)
+
+
+def make_oracles() -> grail.OracleGroup:
+    return grail.OracleGroup(*(grail.Oracle(bytes([seed]) * 32) for seed in (1, 2, 3)))
+
+
+def inspect_chain(net) -> Iterator[tuple[str, object]]:
+    alice = net.wallet("alice")
+    receipt = alice.swap(net.pool("POOL"), "A", 1_000)
+    yield "spell", net.spell(receipt.txid)
+    yield "proof", net.proof(receipt)
+    yield "signature shares", net.shares(receipt)
+    yield "coins", alice.coins()
+    yield "verified app", net.verify_app("SALE", apps_of("43f0cde").Sale)
+    yield "failed theft", net.wallet("mallory").steal(net.pool("POOL"))
+    yield "removed liquidity", alice.remove_liquidity(net.pool("POOL"), 1_000)
+    yield "peg-out", alice.peg_out(100_000)
+    yield "accounts of zkBTC", net.books()
+
+
+def use_simulated_zkbtc(sim) -> Iterator[tuple[str, object]]:
+    alice = sim.wallet("alice")
+    yield "deposit", (deposit := alice.deposit(1_000_000))
+    alice.deposit(500_000)  # still pending in the pickle
+    sim.mine(6)
+    yield "peg-in", alice.peg_in(deposit)
+    yield "new pool", (opened := alice.create_pool(sim.zkbtc, 100_000, "A", 500_000, name="POOL"))
+    yield "added liquidity", alice.add_liquidity(opened.pool, 10_000, 50_000)
+    yield "removed liquidity", alice.remove_liquidity(opened.pool, 1_000)
+    yield "peg-out", alice.peg_out(100_000)
+    yield "accounts of zkBTC", sim.books()
+    yield "traders", grail.Traders(per_step=2, seed=1)
+
+
+def check_classes() -> Iterator[tuple[str, object]]:
+    apps = apps_of("43f0cde")
+    for app in (apps.Bank, apps.Careless, apps.Unchecked, apps.Pawnshop):
+        yield f"audit of {app.__name__}", app.audit(progress=False)
+    for app in (apps.Bank, apps.Careless, apps.Odd):
+        yield f"verification of {app.__name__}", grail.verify(app, progress=False)
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    alice.use(alice.deploy(apps.Odd()).go())
+    yield "compilation", sim.check()
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        yield "replay", sim.replay(net)
+
+
 def only_on_a_chain(net) -> Iterator[tuple[str, object]]:
     alice = net.wallet("alice")
     yield "deposit", (deposit := alice.deposit(1_000_000))
@@ -173,6 +318,8 @@ def only_on_a_chain(net) -> Iterator[tuple[str, object]]:
     if hasattr(net, "prices"):
         yield "prices of a pool", net.prices(made.pool)
     yield "costs", grail.costs(apps_of("cb63ad4").Counter, timed=False)
+    if hasattr(grail, "verify"):
+        yield from inspect_chain(net)
 
 
 def only_in_a_simulation(sim) -> Iterator[tuple[str, object]]:
@@ -182,6 +329,8 @@ def only_in_a_simulation(sim) -> Iterator[tuple[str, object]]:
         yield "walk", (walk := grail.random_walk(5))
         with joblib.parallel_config(n_jobs=1):  # a worker could not import the classes
             yield "study", grail.compare({"curve": curve}, walk, runs=3)
+    if hasattr(grail, "verify"):
+        yield from use_simulated_zkbtc(sim)
     counter = alice.deploy(apps_of("cb63ad4").Counter(), name="COUNTER")
     for _ in range(2_100):  # a log packs its rows from 2,048 on
         alice.use(counter.add(1))
@@ -195,9 +344,15 @@ def record() -> dict[str, tuple[bytes, object]]:
     def keep(where: str, results: Iterator[tuple[str, object]]) -> None:
         for name, result in results:
             try:
-                pickled = pickle.dumps(result, protocol=5)
+                pickler = cloudpickle if name in WITH_CODE else pickle
+                pickled = pickler.dumps(result, protocol=5)
                 loaded = pickle.loads(pickled)
-            except (TypeError, pickle.PicklingError, grail.errors.GrailError) as error:
+            except (
+                TypeError,
+                AttributeError,
+                pickle.PicklingError,
+                grail.errors.GrailError,
+            ) as error:
                 print(f"left out, {where}: {name}: {error!r}")
             else:
                 kept[f"{where}: {name}"] = pickled, ... if name == "everything" else seen(loaded)
@@ -208,6 +363,8 @@ def record() -> dict[str, tuple[bytes, object]]:
     if hasattr(grail, "simulate"):
         keep("simulation", on_any_network(sim := grail.simulate()))
         keep("simulation", only_in_a_simulation(sim))
+    if hasattr(grail, "verify"):
+        keep("checks", check_classes())
     return kept
 
 

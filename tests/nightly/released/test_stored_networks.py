@@ -45,7 +45,7 @@ def verb(line: str, code: int = 0) -> None:
     assert done.returncode == code, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("release", ["e46c316", "cb63ad4", "7af970e", "82f2060"])
+@pytest.mark.parametrize("release", ["e46c316", "cb63ad4", "7af970e", "82f2060", "43f0cde"])
 def test_a_stopped_network_starts_signs_and_is_upgraded(release: str, tmp_path: Path) -> None:
     shown = output("sh", RECORDS / release / "open.sh", install(release, tmp_path))
     assert shown.endswith("released network: ok\n")

@@ -1,0 +1,158 @@
+"""Records a notebook's classes, as cloudpickle stores them under a release.
+
+    python released_notebooks.py COMMIT tests/released/records/COMMIT/notebook.pickle.gz
+
+Run it once, with the Python of that release. tests/released/test_notebook_classes.py reads the record.
+
+cloudpickle stores such a class by value, with all that the SDK has attached to it. The SDK's own
+classes and functions are stored under the names of their definitions, even private ones.
+"""
+
+from __future__ import annotations
+
+import gzip
+import inspect
+import linecache
+import pickle
+import sys
+import warnings
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from types import SimpleNamespace
+
+import cloudpickle
+
+import grail
+from grail.errors import InvalidInput
+
+RECORDS = Path(__file__).resolve().parents[1] / "released" / "records"
+
+CELLS = {
+    "0729742": ["0729742/lockers.py"],
+    "e46c316": ["e46c316/apps.py"],
+    "cb63ad4": ["cb63ad4/apps.py", "cb63ad4/examples/apps/lending_market.py"],
+    "7af970e": ["7af970e/apps.py", "43f0cde/constants.py"],
+    "82f2060": ["82f2060/apps.py"],
+    "43f0cde": ["43f0cde/apps.py"],
+}
+"""The files that each release runs as cells, in addition to those of the releases before it."""
+
+
+def run_cell(path: str) -> SimpleNamespace:
+    """Run a file so that its classes cannot be imported, and return these classes."""
+    source = (RECORDS / path).read_text().partition("\ndef main(")[0]
+    filename = f"ipykernel/{path}"
+    linecache.cache[filename] = len(source), None, source.splitlines(keepends=True), filename
+    names = {"__name__": "__main__"}
+    exec(compile(source, filename, "exec", dont_inherit=True), names)
+    classes = {name: value for name, value in names.items() if inspect.isclass(value)}
+    return SimpleNamespace(**classes)
+
+
+def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, object]]:
+    """Deploy apps unless they exist, and call them. Yield each result with the expected one."""
+    alice = sim.wallet("alice")
+    for token in "AB":
+        alice.issue(10**12, token, once=token)
+
+    def deploy(app, **arguments):
+        return alice.deploy(app, **arguments, once=f"{app.__name__} {list(arguments)}")
+
+    lockers = deploy(cells["0729742/lockers.py"].Lockers, token="A", keeper=alice)
+    yield alice.use(lockers.lock(50, 10)).gets["A"], -50
+    if apps := cells.get("e46c316/apps.py"):
+        club = deploy(apps.Club, title="chess", money="A")
+        [card] = alice.use(club.join("ali")).opened
+        votes = club.state.votes[2]
+        yield alice.use(club.vote(card, 2)).returned, votes + 100
+        toss = deploy(apps.Toss)
+        yield len(alice.use(toss.offer(grail.Secret(7), 5_000)).opened), 1
+    if apps := cells.get("cb63ad4/apps.py"):
+        books = deploy(apps.Books, keeper=alice)
+        size = books.state.marks[-60].size
+        alice.use(books.mark(-60, 2**100, "low"))
+        yield tuple(books.state.marks[-60]), (size + 2**100, "low")
+        drop = deploy(apps.Drop, token="A", winners={alice: 100}, stock=300)
+        yield drop.state.winners[alice], 100
+    if apps := cells.get("7af970e/apps.py"):
+        curve = deploy(apps.Curve, token0="A", token1="B", permille=3, amount=10**9)
+        yield alice.swap(curve, "A", 1_000).got, 996
+        fund = deploy(apps.Fund, usd="A", gold="B", curve=curve, amount=10_000)
+        yield alice.use(fund.buy(1_000)).returned, 996
+        key = alice.public_key(apps.Cheques)
+        cheques = deploy(apps.Cheques, token="A", signer=key, amount=5_000)
+        cheque = alice.sign(cheques, apps.Cheque(alice, 900, cheques.state.nonce))
+        yield alice.use(cheques.cash(cheque)).gets["A"], 900
+        numbers = deploy(apps.Numbers)
+        alice.use(numbers.add("abc", [3, 4]))
+        yield numbers.state.sums["abc"], 103
+    if apps := cells.get("43f0cde/constants.py"):
+        tagged = deploy(apps.Tagged, usd="A", oracle=grail.Oracle(bytes([1]) * 32))
+        yield alice.use(tagged.pay(2_000)).gets["sats"], -4_000
+    if apps := cells.get("82f2060/apps.py"):
+        child = alice.use(deploy(apps.Factory).create("A"), once="child").returned
+        saver = deploy(apps.Saver, usd="A", strategy=sim.app(child, apps.Vault))
+        yield alice.use(saver.save(500)).gets["A"], -500
+        yield max(alice.use(deploy(apps.Tickets).buy(5_000)).gets.values()), 50
+        yield alice.use(deploy(apps.Board, uri="x" * 40).put(1, 7)).returned, (3, 248)
+    if apps := cells.get("43f0cde/apps.py"):
+        terms = apps.Terms(5, apps.Tier.GOLD)
+        credit = deploy(apps.Credit, terms=terms)
+        debt = credit.state.loans[1][alice].debt
+        yield alice.use(credit.borrow(1, 300)).returned, apps.Loan(debt + 300)
+        sale = deploy(apps.Sale, admin=alice, rights=apps.Right.BID)
+        yield alice.use(sale.buy(apps.Tier.GOLD)).returned, apps.Phase.CLOSED
+        alice.use(sale.reopen(sale.positions[0]))
+        shelf = deploy(apps.Shelf)
+        rate = shelf.state.terms[1].rate
+        yield alice.use(shelf.put(terms, apps.Option.INSURED)).returned, rate + 5
+
+
+def _read_fields(app: type) -> None:
+    """Let the SDK attach to a class what it attaches before a deploy."""
+    sys.modules[grail.Guarded.__module__].fields_of(app)
+
+
+def _define_list_classes() -> Iterator[type]:
+    """Yield a class for each type of item: a list field refers to the converter of its items."""
+    exported = [getattr(grail, name) for name in grail.__all__]
+    items = [int, bool, str, *filter(inspect.isclass, exported)]
+    if hasattr(grail, "Interface"):
+        apps = run_cell("82f2060/apps.py")
+        items += [apps.Strategy, apps.Vault, apps.Board.__annotations__["uri"]]
+    for item in items:
+        body = {"__annotations__": {"items": list[item]}, "items": [...], "__module__": "__main__"}
+        with suppress(InvalidInput):  # no type of items in this release
+            app = type("Listed", (grail.PooledApp,), body)
+            _read_fields(app)
+            yield app
+
+
+def record(release: str) -> dict[str, object]:
+    releases = list(CELLS)
+    paths = [path for each in releases[: releases.index(release) + 1] for path in CELLS[each]]
+    pickles = {"unused": cloudpickle.dumps({path: run_cell(path) for path in paths})}
+    pickles["lists"] = cloudpickle.dumps(list(_define_list_classes()))
+
+    cells = {path: run_cell(path) for path in paths}
+    for cell in cells.values():
+        for app in vars(cell).values():
+            if issubclass(app, grail.PooledApp):
+                _read_fields(app)
+    sim = grail.simulate() if hasattr(grail, "simulate") else None
+    for result, expected in call_apps(sim, cells) if sim else ():
+        assert result == expected
+    pickles["used"] = cloudpickle.dumps((sim, cells))
+
+    exports = {}
+    for name in grail.__all__:
+        with suppress(InvalidInput):  # 0.4.0 cannot pickle NOBODY
+            exports[name] = cloudpickle.dumps(getattr(grail, name))
+    return {"python": sys.version_info[:2], "exports": exports, **pickles}
+
+
+if __name__ == "__main__":
+    warnings.simplefilter("ignore")
+    content = pickle.dumps(record(sys.argv[1]), protocol=5)
+    Path(sys.argv[2]).write_bytes(gzip.compress(content, mtime=0))
