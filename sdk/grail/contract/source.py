@@ -59,7 +59,9 @@ def is_installed(file: str) -> bool:
 def is_generated(function: FunctionType) -> bool:
     """Return whether Python has made a function: for a dataclass, a `NamedTuple` or annotations."""
     name = function.__name__
-    is_special = name.startswith("__") and function.__code__.co_filename == "<string>"
+    code = function.__code__
+    is_of_dataclass = code.co_qualname.startswith("__create_fn__.")  # cloudpickle drops the file
+    is_special = name.startswith("__") and (code.co_filename == "<string>" or is_of_dataclass)
     return is_special or name == "__annotate__"
 
 

@@ -793,3 +793,6 @@ def _compared(left: Number, expected: str, right: object) -> Condition:
     a, b = (as_signed(each) if with_sign else as_number(each).uint for each in (left, right))
     yes = relations.holds(a, expected, b)
     return signs.compared(Condition(yes, {"got": a.field, expected or "just": b.field}))
+
+
+_described = described  # pickles name it here

@@ -15,6 +15,7 @@ from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.audit.views import View
 from grail.contract.held import check_assignable
 from grail.contract.plain.coins import PlainPool
+from grail.contract.reflection.dataclass_defaults import is_missing
 from grail.contract.reflection.instructions import summary
 from grail.contract.values import Number, Token
 from grail.verification import stored
@@ -206,7 +207,7 @@ def construct(call: Caller, kind: Any, /, *given: Any, **named: Any) -> Any:
         raise Unreadable(f"{kind.__name__}(), whose parameters are not its fields")
     parts = signature.bind(*given, **named).arguments
     for each in (each for each in fields if each.name not in parts):
-        has_factory = each.default is dataclasses.MISSING
+        has_factory = is_missing(each.default)
         parts[each.name] = call(each.default_factory) if has_factory else each.default
     record = own(stored.record_of(kind, parts))
     if "__post_init__" in summary(kind.__init__.__code__).names:

@@ -80,7 +80,7 @@ def is_owner(type_: Any) -> bool:
     return (type_.PARTS["value"] if is_optional else type_) is Owner
 
 
-def check_changeable(held: str, name: str, type_: Any, *, is_pool: bool) -> None:
+def check_changeable(held: str, name: str, type_: Any, is_pool: bool) -> None:
     """Raise `InvalidInput` if methods may not assign a field of this type."""
     for part, inner in type_.PARTS.items() if issubclass(type_, Packed) else ():
         check_changeable(held, f"{name}.{part}" if type_.RECORD else name, inner, is_pool=is_pool)

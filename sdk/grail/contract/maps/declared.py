@@ -24,6 +24,7 @@ from grail.contract.maps.journal import (
     RemovingShape,
 )
 from grail.contract.maps.tree import Tree
+from grail.contract.reflection.dataclass_defaults import is_missing
 from grail.contract.values import Condition, Id, Number, OracleKey
 from grail.errors import InvalidInput
 from grail.zk.circuit import Field
@@ -298,9 +299,7 @@ def _check_key(what: str, type_: Any) -> None:
 def _without_zero(record: Any, parts: Mapping[str, Any]) -> Iterator[str]:
     """Yield the enums among these parts that have neither a member 0 nor a default."""
     listed = fields(record) if is_dataclass(record) else ()
-    defaults = {
-        n.name for n in listed if n.default is not MISSING or n.default_factory is not MISSING
-    }
+    defaults = {n.name for n in listed if not is_missing(n.default) or callable(n.default_factory)}
     for name, part in parts.items():
         if name not in defaults and hasattr(part, "ENUM") and not part.ABI.has_zero:
             yield part.ABI.written
@@ -312,10 +311,10 @@ def _zeros(form: Any) -> Iterator[int]:
     """Yield the stored parts of a missing record: a dataclass's defaults, or else empty values."""
     listed = fields(form.RECORD) if is_dataclass(form.RECORD) else ()
     defaults = {
-        n.name: n.default if n.default_factory is MISSING else n.default_factory() for n in listed
+        n.name: n.default_factory() if callable(n.default_factory) else n.default for n in listed
     }
     for name, part in form.PARTS.items():
-        if defaults.get(name, MISSING) is not MISSING:
+        if not is_missing(defaults.get(name, MISSING)):
             yield whole(n.value for n in checked_elements([part.assigned(defaults[name])]))
         elif getattr(part, "RECORD", None):
             yield part.ABI.joined(_zeros(part))

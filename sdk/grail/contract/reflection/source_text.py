@@ -23,6 +23,8 @@ from pathlib import PurePath
 from types import CodeType, FrameType, FunctionType
 from typing import Any
 
+from grail.contract.reflection.definition_order import Order, read_order, sort_attributes
+
 ATTRIBUTE = "__grail_source__"
 """The attribute of an app's class that holds its `Carried`."""
 
@@ -61,8 +63,12 @@ class Carried:
         self,
         functions: Callable[[], Iterable[FunctionType]] = tuple,
         known: Mapping[Key, Text] | None = None,
+        order: Order | None = None,
     ) -> None:
         self._functions, self.known = functions, known or {}
+        self._app: type | None = None
+        self.order = _recover_order(self.known) if order is None else order
+        """The order of the attributes before the class was pickled. Empty for the original."""
         self.nearby: list[str] = []
         """Texts that may be the source of the class."""
 
@@ -70,6 +76,7 @@ class Carried:
     def of(cls, app: type, functions: Callable[[], Iterable[FunctionType]]) -> Carried:
         """Call this while `app` is being defined: its text may be a variable of a caller only."""
         made = cls(functions)
+        made._app = app
         own = (each for each in vars(app).values() if isinstance(each, FunctionType))
         if any(each.__code__.co_filename.startswith("<") for each in own):
             definition = re.compile(rf"\bclass\s+{app.__name__}\b")
@@ -86,7 +93,29 @@ class Carried:
         for (file, text), found in by_text.items():
             excerpt = _excerpt(text, frozenset(each.co_firstlineno for each in found))
             known |= dict.fromkeys(map(_key, found), (file, excerpt))
-        return Carried, (tuple, known)
+        order = dict(self.order)
+        if self._app is not None:
+            order = {base.__name__: list(own) for base, own in list_definitions(self._app)}
+        return Carried, (tuple, known, order)
+
+
+def list_definitions(app: type) -> Iterator[tuple[type, Mapping[str, object]]]:
+    """Yield each class of an app, bases first, with its own attributes as they were defined."""
+    orders = {base: vars(base)[ATTRIBUTE].order for base in app.__mro__ if ATTRIBUTE in vars(base)}
+    for base in reversed(app.__mro__):
+        # A mixin carries nothing, so its order comes from the apps that derive from it.
+        yield base, sort_attributes(base, [orders[base]] if base in orders else orders.values())
+
+
+def _recover_order(known: Mapping[Key, Text]) -> Order:
+    """Read the order from the source, for a released pickle that does not store it."""
+    texts = dict.fromkeys(known.values())
+    if any(file.startswith("<source ") for file, _ in texts):
+        return {}  # it may be the copy of a copy, whose simulation numbered its coins by name
+    try:
+        return read_order(_parsed(text) for _, text in texts)
+    except SyntaxError:  # an excerpt can cut a statement that shares a line with an import
+        return {}
 
 
 def restore(function: FunctionType, app: type) -> None:

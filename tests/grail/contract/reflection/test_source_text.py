@@ -22,7 +22,7 @@ import cloudpickle
 import pytest
 
 import grail
-from grail.contract.held import code_of
+from grail.contract.held import actions_of, code_of, coins_in
 from grail.contract.language.edition import Edition, differing
 from grail.contract.pooled_compiler import describe, describe_as_released
 from grail.contract.reflection.wrapped_values import wrapped
@@ -117,6 +117,27 @@ def test_a_class_carries_its_source_to_a_worker_and_nothing_else_of_its_file(pla
     load = "import pickle, sys; Counter = pickle.load(sys.stdin.buffer)"
     for job in (before, after):
         assert python("-c", load + SHOW_ID, given=job) == [plain]
+
+
+def test_a_pickled_class_keeps_the_order_of_its_actions_and_coins():
+    class Mixin:
+        @grail.action
+        def withdraw(self, tx): ...
+
+        @grail.action
+        def deposit(self, tx): ...
+
+    class Game(Mixin, grail.PooledApp):
+        class Offer(grail.Guarded): ...
+
+        class Bet(grail.Guarded): ...
+
+    for _ in range(2):  # also the copy of a copy
+        job = cloudpickle.dumps(Game)
+        cloudpickle.cloudpickle._DYNAMIC_CLASS_TRACKER_BY_ID.clear()  # as in another process
+        Game = pickle.loads(job)
+        assert list(actions_of(Game)) == ["withdraw", "deposit"]
+        assert [coin.__name__ for coin in coins_in(Game)] == ["Offer", "Bet"]
 
 
 def test_a_worker_that_has_the_name_of_a_cells_file_but_not_the_file(plain, tmp_path):

@@ -1,0 +1,113 @@
+"""A notebook's class that a release stored with cloudpickle loads, runs, and keeps its id."""
+
+import gzip
+import inspect
+import pickle
+import pickletools
+import pkgutil
+import sys
+
+import pytest
+from released_notebooks import CELLS, RECORDS, call_apps
+from released_pickles import apps_of
+
+import grail
+from grail.contract.held import fields_of
+from grail.contract.pooled_compiler import describe
+
+NOTEBOOKS = {
+    release: pickle.loads(gzip.decompress((RECORDS / release / "notebook.pickle.gz").read_bytes()))
+    for release in CELLS
+}
+
+pytestmark = pytest.mark.filterwarnings(
+    "ignore::DeprecationWarning", "ignore:.*only empties the value"
+)
+
+
+def list_globals(pickled):
+    """Yield each global of a pickle as `module:name`, without loading its bytecode."""
+    memo = []
+    pushed = []
+    for opcode, argument, _ in pickletools.genops(pickled):
+        if opcode.name == "STACK_GLOBAL":
+            yield ":".join(pushed[-2:])
+        if opcode.name == "MEMOIZE":
+            memo.append(pushed[-1])
+        elif opcode.name.endswith("BINGET"):
+            pushed.append(memo[argument])
+        elif opcode.name != "FRAME":
+            pushed.append(argument)
+
+
+def load_classes(release, name):
+    if NOTEBOOKS[release]["python"] != sys.version_info[:2]:
+        pytest.skip("the pickle has the bytecode of another Python")
+    return pickle.loads(NOTEBOOKS[release][name])
+
+
+@pytest.mark.parametrize("release", NOTEBOOKS)
+def test_each_global_that_the_sdk_attached_to_a_class_exists(release):
+    pickles = [NOTEBOOKS[release][name] for name in ("unused", "used", "lists")]
+    names = {name for each in pickles for name in list_globals(each) if name.startswith("grail")}
+    assert any(name.endswith(":PooledApp") for name in names)
+    missing = []
+    for name in sorted(names):
+        try:
+            pkgutil.resolve_name(name)
+        except (AttributeError, ImportError):
+            missing.append(name)
+    assert missing == []
+
+
+@pytest.mark.parametrize("release", NOTEBOOKS)
+def test_each_export_that_a_method_can_use_loads_as_todays(release):
+    for name, pickled in NOTEBOOKS[release]["exports"].items():
+        loaded = pickle.loads(pickled)
+        current = getattr(grail, name)
+        assert type(loaded) is type(current), name
+        if inspect.isclass(current):
+            assert loaded is current, name
+
+
+@pytest.mark.parametrize("release", list(NOTEBOOKS)[2:])
+def test_a_list_field_of_each_type_loads(release):
+    converters = {fields_of(app)["items_0"] for app in load_classes(release, "lists")}
+    assert converters > {grail.U64, grail.Owner, grail.Token}
+
+
+@pytest.mark.parametrize("release", NOTEBOOKS)
+def test_unused_classes_run(release):
+    for result, expected in call_apps(grail.simulate(), load_classes(release, "unused")):
+        assert result == expected
+
+
+@pytest.mark.parametrize("release", NOTEBOOKS)
+def test_used_classes_run_in_their_simulation(release):
+    sim, cells = load_classes(release, "used")
+    for result, expected in call_apps(sim or grail.simulate(), cells):
+        assert result == expected
+
+
+@pytest.mark.parametrize("release", list(NOTEBOOKS)[4:])
+def test_coins_keep_their_classes_though_cloudpickle_sorts_these(release):
+    sim, cells = load_classes(release, "used")
+    alice = sim.existing("alice")
+    toss = alice.deploy(cells["e46c316/apps.py"].Toss, once="Toss []")
+    [offer] = toss.positions
+    assert alice.use(toss.withdraw(offer)).gets["sats"] >= 5_000
+
+
+@pytest.mark.parametrize(
+    ("release", "folder", "name"),
+    [
+        ("7af970e", "e46c316", "Lockers"),
+        ("82f2060", "e46c316", "Club"),  # its actions are not in alphabetical order
+        ("43f0cde", "43f0cde", "Sale"),  # its branches merge, so it needs the pickled source
+    ],
+)
+def test_a_loaded_class_has_the_id_of_its_source(release, folder, name):
+    _, cells = load_classes(release, "used")
+    loaded = getattr(cells[f"{folder}/apps.py"], name)
+    imported = getattr(apps_of(folder), name)
+    assert describe(loaded).compiled.vk == describe(imported).compiled.vk
