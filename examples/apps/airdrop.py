@@ -8,6 +8,9 @@ the list: compare `sum(drop.state.winners.values())` with what the pool holds.
 import grail
 from grail import U64, Call, Map, Owner, Set, Step, Token, action, invariant, where
 
+YEAR = 52_560
+"""In blocks. Without a limit, a date passed as `blocks` would lock unclaimed tokens for good."""
+
 
 class Airdrop(grail.PooledApp):
     """Each winner takes his amount once, before a deadline."""
@@ -18,8 +21,9 @@ class Airdrop(grail.PooledApp):
     giver: Owner
     ends_at: U64 = 0
 
-    def start(self, tx: Call, stock: U64, blocks: U64 = 52_560) -> None:
+    def start(self, tx: Call, stock: U64, blocks: U64 = YEAR) -> None:
         """The deployer pays in the tokens. Winners have `blocks` to claim: by default a year."""
+        tx.require(blocks <= 5 * YEAR, "an airdrop lasts five years at most")
         tx.pay_in(self.token, stock)
         self.ends_at = tx.height + blocks
 
@@ -57,6 +61,11 @@ class Airdrop(grail.PooledApp):
             has_all = step.gets(self.giver, self.token) == step.before.holds(self.token)
             return has_all and step.height >= self.ends_at
         return step.action != "claim" or step.height < self.ends_at
+
+    @invariant
+    def the_deadline_is_near(self, step: Step) -> bool:
+        """Between calls, the deadline is at most five years away. A call may see an old height."""
+        return step.action != "" or self.ends_at <= step.height + 5 * YEAR
 
 
 def main(net: grail.Connection) -> Airdrop:

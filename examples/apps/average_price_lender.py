@@ -26,6 +26,7 @@ class Lender(grail.PooledApp):
     updated: U64 = 0  # the height of the last update
     update_by: U64 = 0  # the last height at which an update takes an average
     fresh_until: U64 = 0  # the last height at which `price` is recent enough for a loan
+    min_debt: U64 = 0
 
     class Loan(Guarded):
         """Holds the pledged gold."""
@@ -33,8 +34,9 @@ class Lender(grail.PooledApp):
         borrower: Owner
         debt: U64
 
-    def start(self, tx: Call, amount: U64) -> None:
-        """The deployer provides the dollars."""
+    def start(self, tx: Call, amount: U64, min_debt: U64 = 0) -> None:
+        """The deployer provides the dollars. `min_debt` should be worth a liquidation's fee."""
+        self.min_debt = min_debt
         tx.pay_in(self.usd, amount)
 
     def value(self, gold: U64) -> U128:
@@ -60,6 +62,7 @@ class Lender(grail.PooledApp):
         """Borrow dollars against gold."""
         tx.require(tx.height <= self.fresh_until, "the price is old: call update, a day apart")
         tx.require(2 * amount <= self.value(pledge), "too small a pledge")
+        tx.require(amount >= self.min_debt, "nobody would liquidate so small a debt")
         tx.open(self.Loan(borrower=tx.sender, debt=amount), {self.gold: pledge})
         tx.pay_out(self.usd, amount)
 
@@ -100,6 +103,7 @@ class Lender(grail.PooledApp):
         return step.action != "borrow" or [
             loan.debt == step.gets(step.sender, self.usd)
             and 2 * loan.debt * ONE <= loan.holds(self.gold) * self.price
+            and loan.debt >= self.min_debt
             and step.height <= self.fresh_until
             for loan in step.opened(self.Loan)
         ] == [True]
@@ -132,7 +136,7 @@ def main(net: grail.Connection) -> Lender:
     pair = alice.deploy(first, amount0=10**9, amount1=4 * 10**9, name="PAIR")
     net.mine()
     terms = Lender(gold=gold, usd=usd, pair=pair, owner=alice, price=4 * ONE)
-    lender = alice.deploy(terms, amount=10**8, name="LENDER")
+    lender = alice.deploy(terms, amount=10**8, min_debt=1_000, name="LENDER")
     net.mine()
     bob.use(lender.update())  # this begins the first day
     net.mine(DAY)

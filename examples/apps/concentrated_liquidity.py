@@ -28,6 +28,8 @@ FACTORS = [
 ONE, WRAP = 2**64, 2**128
 """Fees per unit of liquidity are summed in fixed point, and wrap around: only differences count."""
 
+NO_LIMIT = 2**64 - 1
+
 
 def root_at(tick: I64) -> U128:
     """The root of a tick's price, rounded up."""
@@ -96,15 +98,26 @@ class RangePool(grail.PooledApp):
         return (inside + WRAP - position.fees1) % WRAP * position.liquidity // ONE
 
     @action
-    def add(self, tx: Call, lower: I64, upper: I64, liquidity: U64) -> None:
-        """Open a position. Its ticks are rounded down to multiples of 60."""
+    def add(  # noqa: PLR0917 -- a range, its size and two limits
+        self,
+        tx: Call,
+        lower: I64,
+        upper: I64,
+        liquidity: U64,
+        max0: U64 = NO_LIMIT,
+        max1: U64 = NO_LIMIT,
+    ) -> None:
+        """Open a position for at most `max0` and `max1`. Ticks round down to multiples of 60."""
         lower, upper = lower - lower % SPACING, upper - upper % SPACING
         tx.require((lower > -END) & (lower < upper) & (upper < END), "this is no range of ticks")
         low, high = self._list(lower, liquidity, 0), self._list(upper, 0, liquidity)
         self.liquidity += where((lower <= self.tick) & (self.tick < upper), liquidity, 0)
         root = self._within(low, high)
-        tx.pay_in(self.token0, amount0(liquidity, root, high, round_up=True))
-        tx.pay_in(self.token1, amount1(liquidity, low, root, round_up=True))
+        cost0 = amount0(liquidity, root, high, round_up=True)
+        cost1 = amount1(liquidity, low, root, round_up=True)
+        tx.require((cost0 <= max0) & (cost1 <= max1), "this costs more than your limit")
+        tx.pay_in(self.token0, cost0)
+        tx.pay_in(self.token1, cost1)
         fees0, fees1 = self._fees_inside(lower, upper)
         ends = {"lower": lower, "upper": upper, "liquidity": liquidity}
         tx.open(self.Position(owner=tx.sender, **ends, fees0=fees0, fees1=fees1))
@@ -213,6 +226,12 @@ class RangePool(grail.PooledApp):
 
     def _pay(self, tx: Call, token: Token, amount: U64) -> None:
         tx.leave(token, self.holds(token) - amount)  # `pay_out` would refuse an amount of 0
+
+    @grail.invariant
+    def providers_pay_within_their_limits(self, step: Step) -> bool:
+        """`add` takes at most `max0` and `max1`."""
+        paid0, paid1 = (-step.gets(step.sender, t) for t in (self.token0, self.token1))
+        return step.action != "add" or (paid0 <= step.given.max0 and paid1 <= step.given.max1)
 
     @grail.invariant
     def ticks_are_in_order(self, _: Step) -> bool:

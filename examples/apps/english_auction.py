@@ -8,6 +8,9 @@ refunds the one that it beats. The new bidder adds the 1,000 sats that carry thi
 import grail
 from grail import NOBODY, SATS, U64, Call, Owner, Step, Token, action, invariant
 
+YEAR = 52_560
+"""In blocks. Without a limit, a date passed as `blocks` would lock the lot and a bid for good."""
+
 
 class EnglishAuction(grail.PooledApp):
     """Sells one unit of a token for sats."""
@@ -23,6 +26,7 @@ class EnglishAuction(grail.PooledApp):
         """Hand in the lot. This puts the seller's address on the chain, so others can pay him."""
         tx.require(tx.sender == self.seller, "only the seller may")
         tx.require(self.ends_at == 0, "it has begun")
+        tx.require(blocks <= YEAR, "an auction lasts a year at most")
         tx.pay_in(self.lot, 1)
         self.ends_at = tx.height + blocks
 
@@ -51,11 +55,11 @@ class EnglishAuction(grail.PooledApp):
 
     @invariant
     def the_seller_begins_once(self, step: Step) -> bool:
-        """Only the seller begins the auction, with the lot. Its end never moves."""
+        """Only the seller begins the auction, with the lot. Its end is near, and never moves."""
         if step.action != "begin":
             return True
         is_set = (step.before.ends_at, self.ends_at) == (0, step.height + step.given.blocks)
-        return is_set and step.gets(self.seller, self.lot) == -1
+        return is_set and step.given.blocks <= YEAR and step.gets(self.seller, self.lot) == -1
 
     @invariant
     def only_the_leader_has_paid(self, step: Step) -> bool:

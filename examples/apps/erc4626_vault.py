@@ -3,16 +3,31 @@
 Every rounding favours the vault. Unlike ERC-4626, `deposit` takes only what its whole shares cost,
 and `withdraw` pays all that its whole shares are worth. So a first depositor gains nothing if he
 inflates the price of a share by a gift.
+
+As in Yearn's vaults, a yield is released over time. So a newcomer cannot deposit just before a
+harvest, and leave with a part of it right away.
 """
 
 import grail
 from grail import U64, Call, Owner, Step, Token, action, ceil_div, invariant, where
+
+DAY = 144
 
 
 class Vault(grail.PooledApp):
     """A vault of one token."""
 
     asset: Token
+    unreleased: U64 = 0  # the yield that does not count for the shares yet
+
+    def before(self, tx: Call) -> None:
+        """Release 1/144 of the remaining yield for each block since the last action."""
+        blocks = tx.blocks_since_last
+        self.unreleased = self.unreleased * (DAY - where(blocks < DAY, blocks, DAY)) // DAY
+
+    def worth(self) -> U64:
+        """The assets that belong to the shareholders now."""
+        return self.holds(self.asset) - self.unreleased
 
     def to_shares(self, assets: U64) -> U64:
         """The shares that these assets buy, rounded down."""
@@ -39,7 +54,7 @@ class Vault(grail.PooledApp):
     @action
     def withdraw(self, tx: Call, assets: U64, receiver: Owner) -> None:
         """Give shares back for at least these assets, which go to the receiver."""
-        self.redeem(tx, ceil_div(assets * self.shares, self.holds(self.asset)), receiver)
+        self.redeem(tx, ceil_div(assets * self.shares, self.worth()), receiver)
 
     @action
     def redeem(self, tx: Call, shares: U64, receiver: Owner) -> None:
@@ -51,19 +66,28 @@ class Vault(grail.PooledApp):
     def harvest(self, tx: Call, assets: U64) -> None:
         """Pay a yield to all shareholders. An app receives tokens only through an action."""
         tx.pay_in(self.asset, assets)
+        self.unreleased += assets
 
     def _rate(self) -> tuple[U64, U64]:
         """All assets and all shares. In a vault without shares, a share costs one unit."""
         empty = self.shares == 0
-        return where(empty, 1, self.holds(self.asset)), where(empty, 1, self.shares)
+        return where(empty, 1, self.worth()), where(empty, 1, self.shares)
+
+    @invariant
+    def shares_keep_their_worth(self, step: Step) -> bool:
+        """A share's worth never falls. A yield without shareholders goes to the next ones."""
+        was = step.before
+        return was.shares == 0 or self.worth() * was.shares >= was.worth() * self.shares
 
     @invariant
     def users_lose_only_by_rounding(self, step: Step) -> bool:
         """Assets and shares change hands at the vault's price, to less than a unit."""
-        had, was = step.before.holds(self.asset), step.before.shares
-        assets, shares = self.holds(self.asset) - had, self.shares - was
-        if step.action == "harvest" or not was:
-            return step.action == "harvest" or assets == shares
+        had, was = step.before.worth(), step.before.shares
+        assets, shares = self.worth() - had, self.shares - was
+        if step.action in {"", "harvest"}:
+            return True
+        if not was:
+            return bool(assets == shares)
         return bool(0 <= assets * was - shares * had < was)
 
     @invariant
@@ -74,6 +98,13 @@ class Vault(grail.PooledApp):
         shares = self.shares - step.before.shares
         assets = step.before.holds(self.asset) - self.holds(self.asset)
         return bool(max(step.flows(step.given.receiver)) == max(shares, assets))
+
+    @invariant
+    def a_yield_takes_time(self, step: Step) -> bool:
+        """A harvest adds nothing to the shares at once. A day without calls releases all of it."""
+        if step.action == "harvest":
+            return bool(self.worth() == step.before.worth())
+        return step.blocks < DAY or self.worth() == self.holds(self.asset)
 
 
 def main(net: grail.Connection) -> Vault:
@@ -86,7 +117,7 @@ def main(net: grail.Connection) -> Vault:
     alice.use(vault.mint(2_000, receiver=alice))
     alice.use(vault.deposit(4_000, receiver=bob))
     alice.use(vault.harvest(3_000))
-    net.mine()
+    net.mine(DAY)
     print("1,000 shares are worth", vault.to_assets(1_000))
     print("bob redeems:", bob.use(vault.redeem(4_000, receiver=bob)).gets)
     print("alice withdraws:", alice.use(vault.withdraw(1_000, receiver=alice)).gets)

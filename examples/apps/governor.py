@@ -3,6 +3,7 @@
 An app cannot read old balances, so there is no snapshot. Voters stake their tokens instead, and a
 vote locks its stake until the voting is over. So no token votes twice, and a flash loan cannot
 vote. As in OpenZeppelin's governor, abstentions count for the quorum, and votes against do not.
+Unlike there, a proposal to set the quorum or the threshold to n needs at least n votes.
 """
 
 import grail
@@ -87,11 +88,14 @@ class Governor(grail.PooledApp):
             self.check_time(tx, value)
         else:
             tx.require(subject in ("pay", "quorum", "threshold"), "no such parameter")
+        # A higher quorum or threshold needs that many votes, which shows that it can be reached.
+        counts_tokens = (subject == "quorum") | (subject == "threshold")
+        quorum = where(counts_tokens & (value > self.quorum), value, self.quorum)
         end = tx.height + self.period
         ready = end + self.delay
         tx.open(
             self.Proposal(
-                subject=subject, value=value, to=to, quorum=self.quorum, ends_at=end, ready_at=ready
+                subject=subject, value=value, to=to, quorum=quorum, ends_at=end, ready_at=ready
             )
         )
 
@@ -142,11 +146,12 @@ class Governor(grail.PooledApp):
         if step.action != "propose":
             return True
         [new] = step.opened(self.Proposal)
+        proposed = new.value if new.subject in {"quorum", "threshold"} else 0
         terms = new.quorum, new.ends_at - step.height, new.ready_at - new.ends_at
         return (
             step.given.stake.holds(self.token) >= self.threshold
             and new.subject in {"pay", *PARAMETERS}
-            and terms == (self.quorum, self.period, self.delay)
+            and terms == (max(self.quorum, proposed), self.period, self.delay)
         )
 
     @grail.invariant

@@ -18,6 +18,9 @@ import secrets
 import grail
 from grail import SATS, U64, Bytes32, Call, Owner, Step, action, invariant
 
+YEAR = 52_560
+"""In blocks. Without a limit, a date passed as `blocks` would lock the sats for good."""
+
 
 class Htlc(grail.PooledApp):
     """The receiver gets the sats for the preimage. From the deadline on, the sender may refund."""
@@ -33,6 +36,7 @@ class Htlc(grail.PooledApp):
     @action
     def lock(self, tx: Call, receiver: Owner, digest: Bytes32, sats: U64, blocks: U64) -> None:
         """Lock sats under a SHA-256 digest, for a number of blocks."""
+        tx.require(blocks <= YEAR, "a lock lasts a year at most")
         until = tx.height + blocks
         lock = self.Lock(sender=tx.sender, receiver=receiver, digest=digest, until=until)
         tx.open(lock, {SATS: sats})
@@ -78,6 +82,11 @@ class Htlc(grail.PooledApp):
             return True
         published = [grail.sha256(event.preimage) for event in step.events("Claimed")]
         return published == [step.given.lock.digest]
+
+    @invariant
+    def the_deadline_is_near(self, step: Step) -> bool:
+        """A new lock can be refunded within a year."""
+        return all(lock.until <= step.height + YEAR for lock in step.opened(self.Lock))
 
 
 def main(net: grail.Connection) -> Htlc:

@@ -27,6 +27,9 @@ BORROW, LIQUIDATE = (75, 80, 70), (80, 85, 75)
 BONUS = 105
 """A liquidator gets collateral for so many percent of what he repays."""
 
+FAR, HOUR = 4, 6
+"""A price is within a factor `FAR` of the last one. Each `HOUR` of blocks adds 1 to that factor."""
+
 
 class Market(grail.PooledApp):
     """Supply tokens for interest, and borrow others against them."""
@@ -37,6 +40,8 @@ class Market(grail.PooledApp):
     borrowed: list[U64] = [0] * 3
     supply_index: list[U128] = [RAY] * 3
     borrow_index: list[U128] = [RAY] * 3
+    last_price: list[U64] = [0] * 2  # of reserves 1 and 2
+    priced_at: list[U64] = [0] * 2  # the heights of these prices
 
     class Account(grail.Guarded):
         """One user's part of the pool's `supplied` and `borrowed`."""
@@ -85,7 +90,7 @@ class Market(grail.PooledApp):
     ) -> None:
         """Take supplied tokens back, as far as no debt needs them."""
         self._take(tx, account, token, amount)
-        self._require_cover(tx, account, self._prices(price1, price2))
+        self._require_cover(tx, account, self._accept_prices(tx, price1, price2))
 
     @action
     def borrow(
@@ -97,7 +102,7 @@ class Market(grail.PooledApp):
         account.borrowed[i] += scaled
         self.borrowed[i] += scaled
         tx.pay_out(token, amount)
-        self._require_cover(tx, account, self._prices(price1, price2))
+        self._require_cover(tx, account, self._accept_prices(tx, price1, price2))
 
     @action
     def repay(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
@@ -121,7 +126,7 @@ class Market(grail.PooledApp):
         price2: Price,
     ) -> None:
         """Repay up to half of a debt of an unhealthy account, for collateral and a bonus of 5 %."""
-        prices = self._prices(price1, price2)
+        prices = self._accept_prices(tx, price1, price2)
         limit, debt = self._worth(account, prices, LIQUIDATE)
         tx.require(debt > limit, "this account is healthy")
         i, cash = self.reserves.index(token), self.holds(token)
@@ -143,10 +148,17 @@ class Market(grail.PooledApp):
         self.supplied[i] -= scaled
         tx.pay_out(token, amount)
 
-    def _prices(self, price1: Price, price2: Price) -> list[U64]:
-        """The price of 10^8 units of each reserve."""
-        for price, token in zip((price1, price2), self.reserves[1:], strict=True):
-            price.require_signed(self.oracle, within=1, of=token)
+    def _accept_prices(self, tx: Call, price1: Price, price2: Price) -> list[U64]:
+        """Return the price of 10^8 units of each reserve. Refuse an old or implausible price."""
+        for i, price in enumerate((price1, price2)):
+            price.require_signed(self.oracle, within=1, of=self.reserves[i + 1])
+            tx.require(price.at >= self.priced_at[i], "a newer price was used")
+            last = self.last_price[i]
+            factor = (FAR * HOUR + price.at - self.priced_at[i]) // HOUR
+            is_near = (price.value <= last * factor) & (last <= price.value * factor)
+            tx.require(is_near | (last == 0), "the price is too far from the last one")
+            self.last_price[i] = price.value
+            self.priced_at[i] = price.at
         return [10**8, price1.value, price2.value]
 
     def _worth(self, of: Account, prices: list[U64], percent: tuple[int, ...]) -> tuple[U128, U128]:
@@ -230,6 +242,20 @@ class Market(grail.PooledApp):
             and 2 * repaid <= was.borrowed[i]
             and gain * 100 <= (repaid * self.borrow_index[i] // RAY + 1) * prices[i] * (BONUS - 100)
         )
+
+    @grail.invariant
+    def prices_move_in_steps(self, step: Step) -> bool:
+        """Each price is stored, is no older than the one before it, and is near that one."""
+        if step.action not in {"withdraw", "borrow", "liquidate"}:
+            return True
+        for i, price in enumerate((step.given.price1, step.given.price2)):
+            signed_at = max(0, self.height - price.age)
+            blocks = signed_at - step.before.priced_at[i]
+            low, high = sorted((step.before.last_price[i] or price.value, price.value))
+            is_stored = self.last_price[i] == price.value and self.priced_at[i] == signed_at
+            if not is_stored or blocks < 0 or high > low * (FAR + blocks // HOUR):
+                return False
+        return True
 
 
 def _room(market: Market, of: Market.Account, prices: list[int], percent: tuple[int, ...]) -> int:

@@ -3,6 +3,7 @@
 A winning share pays one sat. Buyers pay what their shares add to the cost
 depth * ln(e^(yes / depth) + e^(no / depth)), so the maker loses at most depth * ln 2. Shares cannot
 be sold back. The judge is also the maker, and buyers must trust the judge to decide truthfully.
+If the judge misses the deadline, buyers get their money back, and the maker's deposit is forfeited.
 """
 
 import math
@@ -12,6 +13,8 @@ from grail import I64, SATS, U64, Call, Owner, Step, action, ceil_div, invariant
 
 ONE = 10**18
 """1 as a fixed-point number."""
+
+YEAR = 52_560
 
 
 def odds(yes: U64, no: U64, depth: U64, *, round_up: bool) -> U64:
@@ -35,6 +38,8 @@ class Market(grail.PooledApp):
     no: U64 = 0
     is_decided: bool = False
     outcome: bool = False
+    deadline: U64 = 0
+    is_void: bool = False
 
     class Ticket(grail.Guarded):
         """Shares of one answer."""
@@ -42,9 +47,12 @@ class Market(grail.PooledApp):
         owner: Owner
         answer: bool
         count: U64
+        price: U64
 
-    def start(self, tx: Call) -> None:
-        """The deployer pays in the most that the maker can lose."""
+    def start(self, tx: Call, blocks: U64 = YEAR) -> None:
+        """Pay in the most that the maker can lose. The judge has `blocks` to decide."""
+        tx.require(blocks <= 5 * YEAR, "a market lasts five years at most")
+        self.deadline = tx.height + blocks
         tx.pay_in(SATS, ceil_div(cost(0, 0, self.depth, round_up=True), ONE))
 
     def price_of_yes(self) -> U64:
@@ -55,20 +63,20 @@ class Market(grail.PooledApp):
     @action
     def buy(self, tx: Call, answer: bool, count: U64) -> U64:
         """Buy shares of an answer, and return their price. Each step rounds for the market."""
-        tx.require(not self.is_decided, "the market is closed")
+        tx.require(not (self.is_decided | self.is_void), "the market is closed")
         before = cost(self.yes, self.no, self.depth, round_up=False)
         self.yes += where(answer, count, 0)
         self.no += where(answer, 0, count)
         price = ceil_div(cost(self.yes, self.no, self.depth, round_up=True) - before, ONE)
         tx.pay_in(SATS, price)
-        tx.open(self.Ticket(owner=tx.sender, answer=answer, count=count))
+        tx.open(self.Ticket(owner=tx.sender, answer=answer, count=count, price=price))
         return price
 
     @action
     def decide(self, tx: Call, outcome: bool) -> None:
         """Close the market. The judge gets what the winners do not."""
         tx.require(tx.sender == self.judge, "only the judge decides")
-        tx.require(not self.is_decided, "the question is decided")
+        tx.require(not (self.is_decided | self.is_void), "the market is closed")
         self.is_decided, self.outcome = True, outcome
         tx.pay_out(SATS, self.holds(SATS) - where(outcome, self.yes, self.no))
 
@@ -82,10 +90,22 @@ class Market(grail.PooledApp):
             tx.pay_out(SATS, prize)
         tx.close(ticket)
 
+    @action
+    def refund(self, tx: Call, ticket: Ticket) -> None:
+        """Close a ticket for its price, if the judge is late. The first refund voids the market."""
+        tx.require(tx.sender == ticket.owner, "only its owner gets a refund")
+        tx.require(not self.is_decided, "the question is decided")
+        tx.require(tx.height >= self.deadline, "the judge still has time")
+        self.is_void = True
+        tx.pay_out(SATS, ticket.price, allow_zero=True)
+        tx.close(ticket)
+
     @invariant
     def winners_can_be_paid(self, step: Step) -> bool:
         """The market can pay for either answer. Once decided, it holds just the winners' sats."""
         tickets = step.coins(self.Ticket)
+        if self.is_void:
+            return self.holds(SATS) >= sum(ticket.price for ticket in tickets)
         no, yes = (sum(t.count for t in tickets if t.answer == each) for each in (False, True))
         if self.is_decided:
             return self.holds(SATS) == (yes if self.outcome else no)
@@ -98,7 +118,27 @@ class Market(grail.PooledApp):
             return bool(step.before.is_decided and step.sender == step.given.ticket.owner)
         if step.action == "decide" and step.sender != self.judge:
             return False
-        return step.action not in ("buy", "decide") or not step.before.is_decided
+        was_closed = step.before.is_decided or step.before.is_void
+        return step.action not in ("buy", "decide") or not was_closed
+
+    @invariant
+    def refunds_follow_the_deadline(self, step: Step) -> bool:
+        """After the deadline of an undecided market, an owner gets a ticket's price back, once."""
+        if step.action != "refund":
+            return True
+        ticket = step.given.ticket
+        return bool(
+            step.sender == ticket.owner
+            and step.height >= self.deadline
+            and not self.is_decided
+            and len(step.closed(self.Ticket)) == 1
+            and step.before.holds(SATS) - self.holds(SATS) == ticket.price
+        )
+
+    @invariant
+    def the_deadline_is_near(self, step: Step) -> bool:
+        """Between calls, the deadline is at most five years away. A call may see an old height."""
+        return step.action != "" or 0 < self.deadline <= step.height + 5 * YEAR
 
     @invariant
     def buyers_pay_by_the_rule(self, step: Step) -> bool:

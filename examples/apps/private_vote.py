@@ -17,6 +17,9 @@ POSTAGE = 5_000
 """Sats that a member leaves for the fee of his ballot. If the fee is higher, the wallet warns that
 one of its coins must pay. The new wallet gets the rest, which names him if he sends it home."""
 
+YEAR = 52_560
+"""In blocks. Without a limit, a date passed as `blocks` would lock the postage for good."""
+
 
 class PrivateVote(grail.PooledApp):
     """One question, with the answers yes and no."""
@@ -32,6 +35,7 @@ class PrivateVote(grail.PooledApp):
 
     def start(self, tx: Call, blocks: U64) -> None:
         """Members have `blocks` to register, and then as many to vote."""
+        tx.require(blocks <= YEAR, "the registration lasts a year at most")
         self.opens_at = tx.height + blocks
         self.closes_at = self.opens_at + blocks
 
@@ -85,6 +89,11 @@ class PrivateVote(grail.PooledApp):
     def all_ballots_hide_among_the_same(self, step: Step) -> bool:
         """Nobody registers after the voting has opened."""
         return step.action != "register" or (step.height < self.opens_at and not self.used)
+
+    @invariant
+    def the_voting_ends(self, _: Step) -> bool:
+        """The voting lasts a year at most."""
+        return self.closes_at <= self.opens_at + YEAR
 
 
 def main(net: grail.Connection) -> PrivateVote:

@@ -72,10 +72,11 @@ class Pair(grail.PooledApp):
         tx.pay_out(token, amount)
 
     @action
-    def add(self, tx: Call, amount0: U64, amount1: U64) -> None:
-        """Buy shares with at most these amounts, in the ratio of the reserves."""
+    def add(self, tx: Call, amount0: U64, amount1: U64, min_shares: U64 = 0) -> None:
+        """Buy at least `min_shares` with at most these amounts, in the ratio of the reserves."""
         total, x, y = self._pay_fee(tx), self.holds(self.token0), self.holds(self.token1)
         shares = min(amount0 * total // x, amount1 * total // y)
+        tx.require(shares >= min_shares, "too few shares")  # a price far from yours gives fewer
         tx.pay_in(self.token0, shares * x // total)
         tx.pay_in(self.token1, shares * y // total)
         tx.mint(shares)
@@ -129,6 +130,14 @@ class Pair(grail.PooledApp):
         """`add` takes at most its two amounts."""
         paid0, paid1 = (-step.gets(step.sender, t) for t in (self.token0, self.token1))
         return step.action != "add" or (paid0 <= step.given.amount0 and paid1 <= step.given.amount1)
+
+    @invariant
+    def providers_get_their_minimum(self, step: Step) -> bool:
+        """`add` mints at least `min_shares`, beside the protocol fee."""
+        if step.action != "add":
+            return True
+        minted = self.shares - step.before.shares - step.before.fee_shares()
+        return bool(minted >= step.given.min_shares)
 
     @invariant
     def the_keeper_gets_a_sixth(self, _: Step) -> bool:

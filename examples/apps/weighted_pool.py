@@ -15,6 +15,8 @@ ONE = 10**18
 FEE = 3
 """Traders pay so many thousandths of what they sell."""
 
+NO_LIMIT = 2**64 - 1
+
 
 class WeightedPool(grail.PooledApp):
     """An exchange of two tokens. `weight` is that of `token0`, in percent."""
@@ -47,10 +49,12 @@ class WeightedPool(grail.PooledApp):
         tx.pay_out(other, self.holds(other) * (ONE - left) // ONE)
 
     @action
-    def add(self, tx: Call, shares: U64) -> None:
-        """Buy shares for their part of both reserves."""
-        for token in (self.token0, self.token1):
-            tx.pay_in(token, ceil_div(shares * self.holds(token), self.shares + self.locked_shares))
+    def add(self, tx: Call, shares: U64, max0: U64 = NO_LIMIT, max1: U64 = NO_LIMIT) -> None:
+        """Buy shares for their part of both reserves, and pay at most `max0` and `max1`."""
+        for token, limit in ((self.token0, max0), (self.token1, max1)):
+            cost = ceil_div(shares * self.holds(token), self.shares + self.locked_shares)
+            tx.require(cost <= limit, "this costs more than your limit")
+            tx.pay_in(token, cost)
         tx.mint(shares)
 
     @action
@@ -90,6 +94,12 @@ class WeightedPool(grail.PooledApp):
             got = [step.gets(step.sender, token) for token in weights]
             return got == parts and self.shares == old.shares - given
         return True
+
+    @invariant
+    def providers_pay_within_their_limits(self, step: Step) -> bool:
+        """`add` takes at most `max0` and `max1`."""
+        paid0, paid1 = (-step.gets(step.sender, t) for t in (self.token0, self.token1))
+        return step.action != "add" or (paid0 <= step.given.max0 and paid1 <= step.given.max1)
 
 
 def main(net: grail.Connection) -> WeightedPool:

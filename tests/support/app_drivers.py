@@ -6,6 +6,7 @@ own token is "shares". A guarded coin is given by its serial number, and a price
 
 from __future__ import annotations
 
+import inspect
 from contextlib import ExitStack
 
 import pytest
@@ -21,6 +22,12 @@ from grail.errors import Unsatisfied
 REFUSED = (Refusal, Unsatisfied)
 
 
+def defaults_of(method):
+    """Return the default values of a method's parameters, by name."""
+    declared = inspect.signature(method).parameters.values()
+    return {each.name: each.default for each in declared if each.default is not each.empty}
+
+
 class Simulated:
     """Runs the methods as the audit does, and checks the app's invariants after each step."""
 
@@ -28,6 +35,7 @@ class Simulated:
         self.app, self.chain = app, Chain(app)
         self.ids = {each.name: each for each in (*OWNERS, *self.chain.tokens, *self.chain.keys)}
         ids = {each.name: each for each in (*self.chain.tokens, *self.chain.keys)}
+        given = defaults_of(app.start) | given
         given = ids | {name: self.ids.get(value, value) for name, value in given.items()}
         self._state = self.chain.act(Deed(OWNERS[0], "deploy", given), None).state
 
@@ -56,9 +64,9 @@ class Simulated:
         self._step(Deed(None, blocks=blocks))
 
     def _named(self, method, given):
-        named = {}
+        named = defaults_of(getattr(self.app, method))
         for (name, type_), value in zip(
-            parameters(getattr(self.app, method), self.app), given, strict=True
+            list(parameters(getattr(self.app, method), self.app))[: len(given)], given, strict=True
         ):
             if type_ is Price:
                 named[name] = Quote(value, 0, self.chain.keys[0])
@@ -116,7 +124,9 @@ class Compiled:
             if type_ is Price
             else self.ids.get(value, value)
             for (_, type_), value in zip(
-                parameters(getattr(self.cls, action), self.cls), given, strict=True
+                list(parameters(getattr(self.cls, action), self.cls))[: len(given)],
+                given,
+                strict=True,
             )
         ]
         gets = self.ids[who].use(self.app.action(action)(*values)).gets

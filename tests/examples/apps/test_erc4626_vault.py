@@ -1,6 +1,6 @@
 """The figures are those of `testMultipleMintDepositRedeemWithdraw`, in solmate's ERC4626.t.sol."""
 
-from erc4626_vault import Vault
+from erc4626_vault import DAY, Vault
 
 import grail
 
@@ -23,6 +23,8 @@ def test_each_step_leaves_what_it_leaves_at_solmate(deploy):
     vault = deploy(Vault)
     for who, action, number, shares, assets in STEPS:
         vault.use(who, action, number, *[who][action == "harvest" :])
+        if action == "harvest":
+            vault.wait(DAY)
         assert (vault.state.shares, vault.holds("asset")) == (shares, assets), (who, action)
 
 
@@ -30,6 +32,7 @@ def test_an_inflated_share_takes_nothing_from_the_next_depositor(deploy):
     vault = deploy(Vault)
     vault.use("carol", "mint", 1, "carol")
     vault.use("carol", "harvest", 10_000)
+    vault.wait(DAY)
     assert vault.use("bob", "deposit", 20_000, "bob") == {"shares": 1, "asset": -10_001}
     assert vault.use("carol", "redeem", 1, "carol") == {"shares": -1, "asset": 10_001}
 
@@ -38,6 +41,7 @@ def test_an_inflated_share_takes_nothing_from_a_small_withdrawal(deploy):
     vault = deploy(Vault)
     vault.use("carol", "mint", 1, "carol")
     vault.use("carol", "harvest", 10_000)
+    vault.wait(DAY)
     vault.use("bob", "deposit", 20_000, "bob")
     assert vault.use("bob", "withdraw", 10, "bob") == {"shares": -1, "asset": 10_001}
 

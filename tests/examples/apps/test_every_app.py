@@ -6,12 +6,14 @@ from gallery import NAMES, app_in, told
 import grail
 
 NO_PROMISE_NEEDS = {
+    # An argument of `start`, which no invariant can see.
+    "average_price_lender": ["self.min_debt = min_debt"],
     "hooked_pool": [
         # Only words the refusal: `holds` refuses another token too.
         "tx.require(token in (self.token0, self.token1), 'not a token of the...",
         # An argument for an unknown callee, which no invariant can see.
         "min(amount * ALL // x, ALL)",
-    ]
+    ],
 }
 
 

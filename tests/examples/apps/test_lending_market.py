@@ -35,7 +35,7 @@ def test_rates_follow_two_slopes_and_suppliers_get_the_interest(market):
     assert (state.borrow_index[0] - RAY) / RAY == pytest.approx(0.04 * years, rel=1e-12)
     assert (state.supply_index[0] - RAY) / RAY == pytest.approx(0.04 * 0.8 * years, rel=1e-12)
     assert market.use("bob", "repay", 2, USD, 2 * 10**9) == {USD: -1_600_121_766}
-    assert market.use("alice", "withdraw", 1, USD, 2_000_121_765, *prices(1)) == {
+    assert market.use("alice", "withdraw", 1, USD, 2_000_121_765, *prices(2_000)) == {
         USD: 2_000_121_765
     }
 
