@@ -77,7 +77,7 @@ class Vault(grail.PooledApp):
     def shares_keep_their_worth(self, step: Step) -> bool:
         """A share's worth never falls. A yield without shareholders goes to the next ones."""
         was = step.before
-        return was.shares == 0 or self.worth() * was.shares >= was.worth() * self.shares
+        return bool(was.shares == 0 or self.worth() * was.shares >= was.worth() * self.shares)
 
     @invariant
     def users_lose_only_by_rounding(self, step: Step) -> bool:
@@ -92,12 +92,12 @@ class Vault(grail.PooledApp):
 
     @invariant
     def the_receiver_gets_it(self, step: Step) -> bool:
-        """New shares, and assets that are paid out, go to the receiver."""
+        """A call mints or burns shares. The receiver gets the new shares, or the assets."""
         if step.action in {"", "harvest"}:
             return True
         shares = self.shares - step.before.shares
         assets = step.before.holds(self.asset) - self.holds(self.asset)
-        return bool(max(step.flows(step.given.receiver)) == max(shares, assets))
+        return bool(shares != 0 and max(step.flows(step.given.receiver)) == max(shares, assets))
 
     @invariant
     def a_yield_takes_time(self, step: Step) -> bool:

@@ -8,6 +8,8 @@ import grail
 NO_PROMISE_NEEDS = {
     # An argument of `start`, which no invariant can see.
     "average_price_lender": ["self.min_debt = min_debt"],
+    # The search finds no call after so deep a fall. test_added_guards.py makes one.
+    "lending_market": ["last <= price.value * factor"],
     "hooked_pool": [
         # Only words the refusal: `holds` refuses another token too.
         "tx.require(token in (self.token0, self.token1), 'not a token of the...",
