@@ -86,7 +86,10 @@ def classes_in(text: str, file: str) -> dict[str, type]:
 
     if not Path(file).is_absolute():
         exec(PRELUDE, vars(module))
-    body = ast.parse(text).body
+    try:
+        body = ast.parse(text).body
+    except SyntaxError:  # a test may take its class from a page of prose
+        return {}
     for statement in body:
         if not isinstance(statement, ast.With | ast.Expr):  # these would run an example
             run(statement, vars(module))
