@@ -34,6 +34,7 @@ SECTIONS = {
     "attestation": {"what-is-not-there-yet": "attestation.html#the-checks"},
     "links": {"limits": "attestation.html#limits-of-links"},
     "networks": {"a-simulation": "simulation.html"},
+    "simulation": {"a-known-fault": "simulation.html#the-differences"},
     "upgrade": {"what-is-now-refused": "upgrade.html#refused-inputs"},
 }
 """For a page of `docs`, where each section went that the rule above does not find."""
