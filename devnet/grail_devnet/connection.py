@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from grail.calls.open_payments import settle
-from grail.calls.shared_help import help_from
+from grail.calls.open_payments import settle_ended_calls
+from grail.calls.shared_help import inherit_help_from
 from grail.calls.sync_calls import Portal
 from grail.connection.connection import Connection, Wallet
 from grail.connection.network_kinds import SavedState
@@ -37,7 +37,7 @@ class DevnetSnapshot(SavedState):
     paused: tuple[str, ...] = field(repr=False)
 
 
-@help_from(Connection, "On a devnet")
+@inherit_help_from(Connection, "On a devnet")
 class DevnetConnection(Connection):
     """A connection to a devnet on this machine. `network` is the `Devnet`."""
 
@@ -92,7 +92,7 @@ class DevnetConnection(Connection):
 
         The state is on the disk, so `grail devnet load NAME` finds it too.
         """
-        settle()  # or else the state would record finished payments as unfinished
+        settle_ended_calls()  # or else the state would record finished payments as unfinished
         with locked(self._folder):
             self.network.save(name)
             for each in self._all():
@@ -114,7 +114,7 @@ class DevnetConnection(Connection):
                 f"got {type(to).__name__}, expected a snapshot of this devnet, or a state's name",
                 hint="take one first: before = net.snapshot()",
             )
-        settle()
+        settle_ended_calls()
         with locked(self._folder):
             self._revert(to)
 
@@ -147,7 +147,7 @@ class DevnetConnection(Connection):
         """Return a new key, or the key that a wallet of this name had before an undo."""
         if name in self._undone:
             self._undone.pop(name).keep_key()
-        return Account.find(*self._place(name)) or super().new_account(name)
+        return Account.find(*self._locate_wallet_file(name)) or super().new_account(name)
 
     def close(self) -> None:
         """Close the connection.

@@ -23,7 +23,7 @@ from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.tx import Tx
 from grail.calls.sync_calls import Portal
 from grail.client.founding import Deployed
-from grail.client.keys.folder import path_of
+from grail.client.keys.folder import read_folder_path
 from grail.client.keys.network import NetworkKeys
 from grail.client.rosters import RosterChanged
 from grail.contract.compiler import CompiledApp
@@ -161,8 +161,8 @@ class Devnet(Renderable):
         )
         plan = Plan(operators, quorum, deploy, node_port, bitcoind, rogue, replicas, zones, theirs)
         if keys is not None:
-            check_outside(path, "folder of keys", keys := path_of(keys))
-            plan = replace(plan, keys=NetworkKeys.verified(keys, shown=progress is None))
+            check_outside(path, "folder of keys", keys := read_folder_path(keys))
+            plan = replace(plan, keys=NetworkKeys.from_folder(keys, show_progress=progress is None))
         if kept := saved_states.set_aside(path):
             notebook.note(kept)
         self._claim = claim = Claim.take(path, daemon=daemon)

@@ -181,7 +181,7 @@ def _end_at_the_call(error: BaseException, project: Path) -> None:
     Tests of the SDK itself keep the whole traceback.
     """
     import grail
-    from grail.calls.tracebacks import app_steps, chained
+    from grail.calls.tracebacks import build_traceback, get_app_traceback_entries
 
     library = Path(grail.__file__).parent
     if not isinstance(error, grail.GrailError) or library.is_relative_to(project / "sdk"):
@@ -190,7 +190,7 @@ def _end_at_the_call(error: BaseException, project: Path) -> None:
     while step is not None and step.tb_next is not None:
         if _package(step.tb_next) in {"grail", "grail_devnet"}:
             if _package(step) not in {"_pytest", "pluggy"}:  # else our own fixture failed
-                step.tb_next = chained(app_steps(error))
+                step.tb_next = build_traceback(get_app_traceback_entries(error))
             return
         step = step.tb_next
 

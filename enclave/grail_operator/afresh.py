@@ -76,7 +76,9 @@ def check_unseated(board: Board, rosters: Sequence[Roster], final: int) -> None:
 async def _check_chain(board: Board, node: tuple[str, str]) -> None:
     async with Node(*node) as client:
         await check_chain(client, board.charter)
-    session = await invites.bare_session(board.charter, node[0], Path(node[1]), MemoryStore())
+    session = await invites.open_chain_only_session(
+        board.charter, node[0], Path(node[1]), MemoryStore()
+    )
     await session.close()
     ledger = session.ledger
     if any(coin.height is None for coin in ledger.holders(session.zkbtc.nft)):

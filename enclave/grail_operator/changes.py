@@ -77,7 +77,7 @@ class ProposalShown(Renderable):
 
     def _title(self) -> str:
         proposed = self.proposal.proposed
-        warning = f"\n{invites.NO_SPARE}" if proposed.quorum == len(proposed.seats) else ""
+        warning = f"\n{invites.NO_SPARE_WARNING}" if proposed.quorum == len(proposed.seats) else ""
         return (
             f"proposal {self.proposal.fingerprint}\n"
             f"roster of epoch {proposed.epoch}: any {proposed.quorum} of {len(proposed.seats)} "
@@ -288,7 +288,7 @@ async def publish(folder: Folder, fee_rate: int | None = None) -> Txid:
     if missing := next_roster.missing(proposal.last, proposal.proposed, board.statements):
         raise _too_early(missing)
     own = folder.node_settings()
-    joined = await invites.enter(
+    joined = await invites.join_network(
         charter,
         own.url,
         own.cookie,

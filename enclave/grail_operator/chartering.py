@@ -12,7 +12,7 @@ from typing import Any
 from grail.apps.shipped import network_apps
 from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.network import REGTEST
-from grail.client.founding import configure
+from grail.client.founding import build_configuration
 from grail.client.keys.network import NetworkKeys
 from grail.connection import invites
 from grail.contract.ceremony.keys import Keys
@@ -67,7 +67,7 @@ class CharterShown(Renderable):
             f"{chain}: {signs}, and {policy.network.k} blocks are final",
         ]
         if policy.quorum == policy.operators:
-            lines.append(invites.NO_SPARE)
+            lines.append(invites.NO_SPARE_WARNING)
         if self.keys is not None:
             lines.append(f"keys by {', '.join(each.name for each in self.keys.contributors)}")
             if not self.keys.hermez:
@@ -75,7 +75,7 @@ class CharterShown(Renderable):
         if policy.single_party:
             lines.append("The keys come from a public seed: anybody can forge proofs.")
         if charter.attesting.root != AWS_ROOT:
-            lines.append(invites.EMULATED)
+            lines.append(invites.EMULATED_WARNING)
         return "\n".join(lines)
 
     def _head(self) -> Sequence[str]:
@@ -98,7 +98,7 @@ def _bundles(inputs: FounderInputs) -> tuple[tuple[bytes, ...], Keys | None]:
     """Return the bundles of the network's apps, with the verified keys of the ceremony."""
     if inputs.keys is None:
         return tuple(app.bundle.serialize() for app in network_apps()), None
-    made = NetworkKeys.verified(inputs.keys, shown=inputs.progress)
+    made = NetworkKeys.from_folder(inputs.keys, show_progress=inputs.progress)
     return made.bundles, made.ceremony
 
 
@@ -127,7 +127,7 @@ async def found(
             )
         coin = await wallet.grail_coin(node, wallet.account_of(folder, on.chain))
         bundles, keys = _bundles(inputs)
-        policy = await configure(
+        policy = await build_configuration(
             node,
             on.chain,
             coin,
@@ -195,7 +195,9 @@ async def check_invite(
 ) -> tuple[CharterShown, Known]:
     """Make a user's checks of a network. Returns its charter, and a newcomer's first board."""
     with tempfile.TemporaryDirectory() as scratch:
-        joined = await invites.enter(invite, *node, folder=Path(scratch), shown=progress)
+        joined = await invites.join_network(
+            invite, *node, folder=Path(scratch), show_progress=progress
+        )
     _check_hardware(folder, joined.charter)
     consent.check_policy(joined.charter)
     seeds = tuple(member.card for member in joined.members if member.card is not None)

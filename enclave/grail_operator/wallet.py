@@ -9,7 +9,7 @@ from grail.bitcoin import addresses
 from grail.bitcoin.network import Chain
 from grail.bitcoin.script import dust_limit
 from grail.bitcoin.tx import Tx, TxIn
-from grail.connection.invites import CHARTER, CONFIGURATION
+from grail.connection.invites import CHARTER_FILE, CONFIGURATION_FILE
 from grail.display import user_input
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.node.node import Node
@@ -27,7 +27,7 @@ from grail_operator.folder import Folder
 
 FILE: Final = f"{WALLETS}/operator.json"
 
-NETWORK: Final = tuple(f"wallet/{name}" for name in (FILE_NAME, CONFIGURATION, CHARTER))
+NETWORK: Final = tuple(f"wallet/{name}" for name in (FILE_NAME, CONFIGURATION_FILE, CHARTER_FILE))
 """The files in an operator's folder that tie the wallet to one network."""
 
 MAX_INPUTS: Final = 500

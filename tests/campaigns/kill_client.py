@@ -256,7 +256,7 @@ def _answer(net: Connection, job: Job) -> None:
 
 async def _settle() -> None:
     """Drop finished requests now. A timer would report that step after the job's result."""
-    open_payments.settle()
+    open_payments.settle_ended_calls()
 
 
 def _tell(**fields: object) -> None:

@@ -10,7 +10,7 @@ from charter_world import card_of, charter_of, folder_of, key_of, notice_of
 import grail
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import REGTEST
-from grail.connection.invites import NO_SPARE
+from grail.connection.invites import NO_SPARE_WARNING
 from grail.errors import InsufficientFunds, InvalidInput, Unavailable
 from grail.protocol.founding.proposal import Proposal
 from grail.protocol.roster.shown import RosterShown, Sight
@@ -165,9 +165,9 @@ def test_another_spend_of_the_charters_coin_is_not_called_the_deploy(charter):
 
 
 def test_founders_are_warned_if_none_of_them_can_be_replaced(charter):
-    assert NO_SPARE in str(CharterShown(charter))
-    assert NO_SPARE in str(changes.ProposalShown(proposal_of(charter)))
-    assert NO_SPARE not in str(CharterShown(charter_of(*map(card_of, (*OLD, "dan")))))
+    assert NO_SPARE_WARNING in str(CharterShown(charter))
+    assert NO_SPARE_WARNING in str(changes.ProposalShown(proposal_of(charter)))
+    assert NO_SPARE_WARNING not in str(CharterShown(charter_of(*map(card_of, (*OLD, "dan")))))
 
 
 def test_a_withdrawal_pays_all_but_the_charters_coin_and_burns_no_token():

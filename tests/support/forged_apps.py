@@ -27,6 +27,6 @@ def deploy(wallet, app, edit=lambda same: same, **given):
     forged = edit(true(type(app)))
     with (
         patch.object(pooled_compiler, "describe", lambda c: forged if c is type(app) else true(c)),
-        patch.object(others, "check_deploy", AsyncMock()),
+        patch.object(others, "check_app_field_classes", AsyncMock()),
     ):
         return wallet.deploy(app, **given)

@@ -104,7 +104,9 @@ class World:
         return Invite(charter.digest, urls or tuple(c.url for c in charter.cards)).text()
 
     def join(self, invite: str | None = None, **given):
-        return anyio.run(partial(invites.enter, invite or self.invite(), *NODE.values(), **given))
+        return anyio.run(
+            partial(invites.join_network, invite or self.invite(), *NODE.values(), **given)
+        )
 
     def move(self, seat: Seat, url: str) -> None:
         seat.card = card_of(seat.card_key, seat.name, url)

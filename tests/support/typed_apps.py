@@ -17,7 +17,7 @@ from grail import (
     Token,
     action,
 )
-from grail.client.lists.entries import read_items
+from grail.client.lists.entries import read_list_field
 from grail.commands.app_arguments import read as from_shell
 from grail.contract.call import DEPLOY
 from grail.page.api.arguments import read as from_api
@@ -64,7 +64,9 @@ def by_api(app, reader, text):
 def by_csv(app, reader, text):
     file, means = io.StringIO(), app.description.method(DEPLOY).parameters["items_0"]
     csv.writer(file, quoting=csv.QUOTE_ALL).writerows([["key", "label"], [text, "-"]])
-    [entry] = read_items("items", means, io.BytesIO(file.getvalue().encode()), reader.part).entries
+    [entry] = read_list_field(
+        "items", means, io.BytesIO(file.getvalue().encode()), reader.part
+    ).entries
     return entry.key[0]
 
 

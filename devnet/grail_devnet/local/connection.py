@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from grail.calls.shared_help import help_from
+from grail.calls.shared_help import inherit_help_from
 from grail.connection.connection import Connection, check_history
 from grail.connection.network_kinds import SavedState
 from grail.display import notebook
@@ -36,7 +36,7 @@ class Snapshot(SavedState):
     receipts: Mapping[Client, tuple[Receipt, ...]] = field(repr=False)
 
 
-@help_from(Connection, "On a local network")
+@inherit_help_from(Connection, "On a local network")
 class LocalConnection(Connection):
     """A connection like that of `grail.connect()`, which can also undo changes.
 
@@ -106,7 +106,7 @@ class LocalConnection(Connection):
         `net.wallet(name)` stay the same wallet.
         """
         self.network.bring_back_key(name)
-        return Account.find(*self._place(name)) or super().new_account(name)
+        return Account.find(*self._locate_wallet_file(name)) or super().new_account(name)
 
     # ---- switched-off rules and corrupt operators
 
@@ -143,13 +143,13 @@ class LocalConnection(Connection):
         Without an argument, this traces the newest transaction that the operators checked, even if
         they refused it. Raises `InvalidInput` if no operator checked it and no app has acted.
         """
-        from grail.client.tracing.traces import is_unsent, traces_in
+        from grail.client.tracing.traces import is_unsent, trace_transaction
 
         if is_unsent(which):
             return RequestTrace(UNSENT, (), calls=super().trace(which).calls)
         txid = self.network.traces.of(None).txid if which is None else txid_of(which)
         try:
-            calls = self.portal.call(traces_in, self.session, txid)
+            calls = self.portal.call(trace_transaction, self.session, txid)
         except (Unavailable, DecodeError) as exc:  # the checks need no node and no description
             try:
                 checks = self.network.traces.of(txid)

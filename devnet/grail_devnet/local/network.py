@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING, NoReturn, Protocol
 from grail.apps.shipped import shipped
 from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.network import REGTEST
-from grail.calls.open_payments import settle
+from grail.calls.open_payments import settle_ended_calls
 from grail.calls.sync_calls import Portal
-from grail.connection.network_kinds import CALLS, LOCAL, lacks
+from grail.connection.network_kinds import CALLS, LOCAL, make_unsupported_call_error
 from grail.crypto.schnorr import KeyPair
 from grail.errors import InvalidInput
 from grail.node.node import Node
@@ -189,7 +189,7 @@ class LocalNetwork:
 
     def snapshot(self) -> Moment:
         """Return the current state of the network."""
-        settle()  # or else the snapshot would record finished payments as unfinished
+        settle_ended_calls()  # or else the snapshot would record finished payments as unfinished
         return self.portal.call(self._snapshot)
 
     def keys(self) -> dict[str, bytes]:
@@ -226,7 +226,7 @@ class LocalNetwork:
                 "got a snapshot of another network, expected one of this network",
                 hint="each grail.local() is a new network: take a snapshot of this one",
             )
-        settle()
+        settle_ended_calls()
         self.portal.call(self._revert, to)
 
     async def _revert(self, to: Moment) -> None:
@@ -383,7 +383,7 @@ class LocalNetwork:
 
         def __getattr__(self, name: str) -> NoReturn:
             if f"network.{name}" in CALLS:
-                raise lacks(LOCAL, f"network.{name}")
+                raise make_unsupported_call_error(LOCAL, f"network.{name}")
             raise AttributeError(f"'LocalNetwork' object has no attribute {name!r}", name=name)
 
     def close(self) -> None:

@@ -1,1 +1,1 @@
-"""Blocking calls over async code: the event loop's thread, Ctrl-C, and who got a call's result."""
+"""Blocking calls over async code: the event loop's thread, Ctrl-C, and unfinished payments."""

@@ -10,7 +10,7 @@ from typing import NamedTuple
 _PAUSED = ContextVar("whether blocks start no hooks", default=False)
 
 
-class Hook(NamedTuple):
+class KeeperHook(NamedTuple):
     """The callbacks of one keeper. `owner` is the session or the simulation of its wallet."""
 
     owner: object
@@ -20,23 +20,23 @@ class Hook(NamedTuple):
 
 
 @contextmanager
-def paused() -> Iterator[None]:
-    """Run no hooks for the blocks of the `with` block, such as those of a keeper's own calls."""
-    before = _PAUSED.set(True)
+def pause_hooks() -> Iterator[None]:
+    """Run no hooks for blocks mined inside the `with` statement, as by a keeper's own calls."""
+    reset_token = _PAUSED.set(True)
     try:
         yield
     finally:
-        _PAUSED.reset(before)
+        _PAUSED.reset(reset_token)
 
 
-class BlockHooks(dict[bytes, Hook]):
+class BlockHooks(dict[bytes, KeeperHook]):
     """The keepers of one network in this process, by their wallets' scripts, the oldest first."""
 
     automine = False
     """Whether the node mines a block for each transaction. `Portal.call` then runs the hooks."""
 
     def after_block(self) -> None:
-        """Give each keeper a round."""
+        """Run each keeper's block handlers once, unless hooks are paused."""
         if self and not _PAUSED.get():
             for hook in [*self.values()]:
                 hook.after_block()

@@ -13,30 +13,32 @@ from typing import ParamSpec, TypeVar
 P = ParamSpec("P")
 T = TypeVar("T")
 
-_left: ContextVar[list[Callable[[], None]] | None] = ContextVar("left for later", default=None)
+_deferred_callbacks: ContextVar[list[Callable[[], None]] | None] = ContextVar(
+    "left for later", default=None
+)
 
 
-def in_callers_thread(step: Callable[[], None]) -> None:
+def defer_to_caller_thread(callback: Callable[[], None]) -> None:
     """Run a function when the blocking call has succeeded. Without such a call, run it now."""
-    if (steps := _left.get()) is None:
-        step()
+    if (callbacks := _deferred_callbacks.get()) is None:
+        callback()
     else:
-        steps.append(step)
+        callbacks.append(callback)
 
 
-def runs_deferred(call: Callable[P, T]) -> Callable[P, T]:
-    """Decorate a function that waits for the event loop."""
+def runs_deferred_callbacks(call: Callable[P, T]) -> Callable[P, T]:
+    """Decorate a blocking call, so that it runs the deferred callbacks after it succeeds."""
 
     @wraps(call)
-    def waiting_call(*args: P.args, **kwargs: P.kwargs) -> T:
-        steps: list[Callable[[], None]] = []
-        before = _left.set(steps)
+    def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
+        callbacks: list[Callable[[], None]] = []
+        reset_token = _deferred_callbacks.set(callbacks)
         try:
             result = call(*args, **kwargs)
         finally:
-            _left.reset(before)
-        for step in steps:
-            step()
+            _deferred_callbacks.reset(reset_token)
+        for callback in callbacks:
+            callback()
         return result
 
-    return waiting_call
+    return wrapper

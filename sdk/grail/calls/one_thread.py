@@ -23,7 +23,7 @@ CLOSING_SECONDS = 5.0
 _sleep = inspect.unwrap(time.sleep)  # Pyodide's wrapper would run the browser's loop inside ours
 
 
-class _Timers:
+class _TimerOnlySelector:
     """A selector without files."""
 
     def select(self, timeout: float | None) -> list[object]:
@@ -35,25 +35,25 @@ class _Timers:
 class InPlaceLoop(asyncio.BaseEventLoop):
     """An event loop that can run inside a task of another loop, such as a notebook's cell."""
 
-    _selector = _Timers()
+    _selector = _TimerOnlySelector()
     _is_done: Callable[[], bool]
 
-    def run_until(self, is_done: Callable[[], bool], seconds: float = math.inf) -> None:
+    def run_until(self, is_done: Callable[[], bool], timeout: float = math.inf) -> None:
         """Run the loop until `is_done()`, or for this many seconds."""
-        end = self.time() + seconds
-        self._is_done = lambda: is_done() or self.time() > end
+        deadline = self.time() + timeout
+        self._is_done = lambda: is_done() or self.time() > deadline
         # asyncio allows one loop and one task in a thread, so the outer ones step aside.
-        outer = asyncio._get_running_loop()  # noqa: SLF001
-        task = None if outer is None else asyncio.current_task(outer)
-        if outer and task:
-            asyncio._leave_task(outer, task)  # noqa: SLF001
+        outer_loop = asyncio._get_running_loop()  # noqa: SLF001
+        task = None if outer_loop is None else asyncio.current_task(outer_loop)
+        if outer_loop and task:
+            asyncio._leave_task(outer_loop, task)  # noqa: SLF001
         asyncio._set_running_loop(None)  # noqa: SLF001
         try:
             self.run_forever()
         finally:
-            asyncio._set_running_loop(outer)  # noqa: SLF001
-            if outer and task:
-                asyncio._enter_task(outer, task)  # noqa: SLF001
+            asyncio._set_running_loop(outer_loop)  # noqa: SLF001
+            if outer_loop and task:
+                asyncio._enter_task(outer_loop, task)  # noqa: SLF001
 
     def end(self) -> None:
         """Cancel all tasks, and close the loop unless the caller runs inside it."""

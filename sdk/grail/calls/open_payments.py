@@ -6,7 +6,7 @@ record of the first payment on that list, or it would pay again. So a record is 
 last: after the call has returned, or after the command has written its output.
 
 Ctrl-C can interrupt the caller's thread between any two steps. So that thread does not close
-records, but only sets a flag in the call's `CallContext`. `settle` closes them later.
+records, but only sets a flag in the call's `CallContext`. `settle_ended_calls` closes them later.
 """
 
 from __future__ import annotations
@@ -18,21 +18,21 @@ from functools import wraps
 from threading import get_ident
 from typing import Any, ParamSpec, TypeVar
 
-from grail.calls.tracebacks import shorten
+from grail.calls.tracebacks import shorten_traceback
 from grail.errors import GrailError
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
-Step = Callable[[], object]
+Callback = Callable[[], object]
 
-REPEATED = (
+SAFE_TO_REPEAT_HINT = (
     "The same call again returns its receipt and pays nothing more. This holds for 144 blocks (a "
     "day), or for ever if the call has a key (once=, --once)"
 )
 """The hint for a payment whose result did not reach the user."""
 
-IN_TIME = "stopped in time: this call has paid nothing, and will pay nothing"
+NOTHING_PAID_HINT = "stopped in time: this call has paid nothing, and will pay nothing"
 """The hint for a call that Ctrl-C stopped before it sent anything to operators or to the node."""
 
 
@@ -41,10 +41,10 @@ class CallContext:
 
     - `acknowledged`: the caller has received the result
     - `failed`: the call has failed
-    - `paid`: the txids that the call has published
-    - `begun`: the transactions that may complete even if the call is stopped. Each txid maps to the
+    - `paid_txids`: the txids that the call has published
+    - `in_flight`: the transactions that may complete even if the call is stopped. Each txid maps to the
       message that the user then gets.
-    - `pays`: whether the call can make payments
+    - `can_pay`: whether the call can make payments
     - `cancelled`: the task that awaits the call was cancelled
     - `stop`: cancels the part of the call that runs in the event loop now
 
@@ -55,86 +55,99 @@ class CallContext:
         self.acknowledged = False
         self.failed = False
         self.thread = get_ident()
-        self.paid: list[str] = []
-        self.begun: dict[str, str] = {}
-        self.pays = False
+        self.paid_txids: list[str] = []
+        self.in_flight: dict[str, str] = {}
+        self.can_pay = False
         self.cancelled = False
-        self.stop: Step = lambda: None
-        self._if_acknowledged: list[Step] = []
-        self._at_end: list[Step] = []
+        self.stop: Callback = lambda: None
+        self._acknowledge_callbacks: list[Callback] = []
+        self._end_callbacks: list[Callback] = []
 
     def cancel(self) -> None:
         """Stop the call from another thread, as Ctrl-C does in the caller's own thread."""
         self.cancelled = True
         self.stop()
 
-    def sent(self, txid: str) -> None:
+    def record_broadcast(self, txid: str) -> None:
         """Record a published transaction. Later errors of the call mention its txid."""
-        if txid not in self.paid:
-            self.paid.append(txid)
+        if txid not in self.paid_txids:
+            self.paid_txids.append(txid)
 
     @property
-    def if_stopped(self) -> str:
+    def interrupt_message(self) -> str:
         """The message for a user who stopped the call by Ctrl-C, if the call can pay."""
-        paid = f"{', '.join(self.paid)} is paid. {REPEATED}" if self.paid else ""
-        begun = [said for txid, said in self.begun.items() if txid not in self.paid]
-        return ". ".join(filter(None, [paid, *begun])) or (IN_TIME if self.pays else "")
+        paid_message = (
+            f"{', '.join(self.paid_txids)} is paid. {SAFE_TO_REPEAT_HINT}"
+            if self.paid_txids
+            else ""
+        )
+        in_flight_messages = [
+            message for txid, message in self.in_flight.items() if txid not in self.paid_txids
+        ]
+        return ". ".join(filter(None, [paid_message, *in_flight_messages])) or (
+            NOTHING_PAID_HINT if self.can_pay else ""
+        )
 
-    def on_acknowledged(self, txid: str, step: Step) -> None:
+    def on_acknowledged(self, txid: str, callback: Callback) -> None:
         """Record a published transaction, and the function that closes its record."""
-        self.sent(txid)
-        self._if_acknowledged.append(step)
-        _OPEN.add(self)
+        self.record_broadcast(txid)
+        self._acknowledge_callbacks.append(callback)
+        _UNSETTLED_CALLS.add(self)
 
-    def at_end(self, step: Step) -> None:
+    def on_call_end(self, callback: Callback) -> None:
         """Run a function after the call has ended, whether it succeeded or not."""
-        self._at_end.append(step)
-        _OPEN.add(self)
+        self._end_callbacks.append(callback)
+        _UNSETTLED_CALLS.add(self)
 
-    def abandon(self, steps: list[Step]) -> None:
-        """End an inner call that has failed, and that registered `steps`. Its records stay open."""
-        for step in steps:
-            if step in self._if_acknowledged:
-                self._if_acknowledged.remove(step)
-            elif step in self._at_end:
-                self._at_end.remove(step)
+    def abandon_inner_call(self, callbacks: list[Callback]) -> None:
+        """End a failed inner call that registered `callbacks`. Its records stay open."""
+        for callback in callbacks:
+            if callback in self._acknowledge_callbacks:
+                self._acknowledge_callbacks.remove(callback)
+            elif callback in self._end_callbacks:
+                self._end_callbacks.remove(callback)
                 with suppress(GrailError):
-                    step()
+                    callback()
 
-    def settle(self) -> None:
+    def run_callbacks_if_ended(self) -> None:
         """If the call has ended, run the functions that were registered for its end."""
         if not self.acknowledged and not self.failed:
             return
-        _OPEN.discard(self)
-        for steps in (self._if_acknowledged if self.acknowledged else [], self._at_end):
-            while steps:
+        _UNSETTLED_CALLS.discard(self)
+        for callbacks in (
+            self._acknowledge_callbacks if self.acknowledged else [],
+            self._end_callbacks,
+        ):
+            while callbacks:
                 with suppress(GrailError):  # if the disk is full, the record stays open
-                    steps.pop(0)()
+                    callbacks.pop(0)()
 
 
-_OPEN: set[CallContext] = set()
+_UNSETTLED_CALLS: set[CallContext] = set()
 """The calls of this process whose registered functions have not run yet."""
 
-_CURRENT: ContextVar[CallContext | None] = ContextVar("the running call", default=None)
+_CURRENT_CALL: ContextVar[CallContext | None] = ContextVar("the running call", default=None)
 
-_STEPS: ContextVar[tuple[list[Step], ...]] = ContextVar("the steps of paying calls", default=())
+_CALLBACK_LISTS: ContextVar[tuple[list[Callback], ...]] = ContextVar(
+    "the steps of paying calls", default=()
+)
 """What each paying call of this task has registered. Several calls can share a `CallContext`."""
 
 
-def settle() -> None:
+def settle_ended_calls() -> None:
     """Run the registered functions of all calls that have ended."""
-    for context in list(_OPEN):
-        context.settle()
+    for context in list(_UNSETTLED_CALLS):
+        context.run_callbacks_if_ended()
 
 
-def _running() -> CallContext | None:
-    context = _CURRENT.get()
+def _get_running_context() -> CallContext | None:
+    context = _CURRENT_CALL.get()
     return None if context is None or context.acknowledged or context.failed else context
 
 
-def current() -> CallContext | None:
+def get_current_context() -> CallContext | None:
     """The `CallContext` of the call that runs in this thread, or None."""
-    context = _running()
+    context = _get_running_context()
     return context if context is not None and context.thread == get_ident() else None
 
 
@@ -145,62 +158,62 @@ def acknowledged_on_return(call: Callable[P, T]) -> Callable[P, T]:
     """
 
     @wraps(call)
-    def acknowledging_call(*args: P.args, **kwargs: P.kwargs) -> T:
-        context, outer = CallContext(), _running()
-        if current() is None:
-            _CURRENT.set(context)  # ignored once `acknowledged` or `failed` is set
+    def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
+        context, outer_context = CallContext(), _get_running_context()
+        if get_current_context() is None:
+            _CURRENT_CALL.set(context)  # ignored once `acknowledged` or `failed` is set
         try:
             result = call(*args, **kwargs)
             context.acknowledged = True
             return result  # noqa: TRY300 -- Ctrl-C may come until here
         except BaseException as exc:
             context.failed = True
-            if outer is not None:  # the outer call continues, and may still pay
-                _CURRENT.set(outer)
-            shorten(exc)
+            if outer_context is not None:  # the outer call continues, and may still pay
+                _CURRENT_CALL.set(outer_context)
+            shorten_traceback(exc)
             raise
 
-    return acknowledging_call
+    return wrapper
 
 
-def if_stopped() -> str:
-    """`CallContext.if_stopped` of the running call, or of the last call if none is running."""
-    context = _CURRENT.get()
-    return "" if context is None else context.if_stopped
+def get_interrupt_message() -> str:
+    """Return the Ctrl-C message of the running call, or of the last call if none is running."""
+    context = _CURRENT_CALL.get()
+    return "" if context is None else context.interrupt_message
 
 
-def paid() -> list[str]:
+def get_paid_txids() -> list[str]:
     """The txids that the running call has published, or the last call if none is running."""
-    context = _CURRENT.get()
-    return [] if context is None else context.paid
+    context = _CURRENT_CALL.get()
+    return [] if context is None else context.paid_txids
 
 
 @contextmanager
-def using(context: CallContext) -> Iterator[CallContext]:
+def use_context(context: CallContext) -> Iterator[CallContext]:
     """Use this `CallContext` to record the payments that are made inside the `with` block."""
-    before = _CURRENT.set(context)
+    reset_token = _CURRENT_CALL.set(context)
     try:
         yield context
     finally:
         with suppress(ValueError):  # the block has ended in another context
-            _CURRENT.reset(before)
+            _CURRENT_CALL.reset(reset_token)
 
 
-def detached() -> AbstractContextManager[object]:
+def detach_context() -> AbstractContextManager[object]:
     """Give each call in the `with` block its own `CallContext`, even inside a running call."""
-    ended = CallContext()
-    ended.acknowledged = True
-    return using(ended)
+    ended_context = CallContext()
+    ended_context.acknowledged = True
+    return use_context(ended_context)
 
 
 @contextmanager
 def call_context() -> Iterator[CallContext]:
     """Use one `CallContext` for all calls in the `with` block, and acknowledge them at its end."""
-    outer = _running()
-    if outer is not None:
-        yield outer
+    outer_context = _get_running_context()
+    if outer_context is not None:
+        yield outer_context
         return
-    with using(CallContext()) as context:
+    with use_context(CallContext()) as context:
         try:
             yield context
             context.acknowledged = True
@@ -208,73 +221,73 @@ def call_context() -> Iterator[CallContext]:
             context.failed = True
             raise
         finally:
-            context.settle()
+            context.run_callbacks_if_ended()
 
 
-def begin(begun: dict[str, str]) -> None:
+def set_in_flight(messages: dict[str, str]) -> None:
     """Record the transactions that may complete from now on, even if the running call is stopped.
 
-    `begun` maps their txids to messages for the user. It replaces the transactions that earlier
+    `messages` maps their txids to messages for the user. It replaces the transactions that earlier
     attempts of the same call have recorded.
     """
-    context = _CURRENT.get()
+    context = _CURRENT_CALL.get()
     if context is not None:
-        context.begun = begun
+        context.in_flight = messages
 
 
 @contextmanager
-def beginning(txid: str, if_stopped: str) -> Iterator[None]:
-    """Record one transaction that may complete, as `begin` does.
+def track_in_flight(txid: str, interrupt_message: str) -> Iterator[None]:
+    """Record one transaction that may complete, as `set_in_flight` does.
 
     If the `with` block raises an error, the transaction can no longer complete, and is forgotten.
     """
-    context = _CURRENT.get()
-    before = {} if context is None else context.begun
-    begin({txid: if_stopped})
+    context = _CURRENT_CALL.get()
+    previous = {} if context is None else context.in_flight
+    set_in_flight({txid: interrupt_message})
     try:
         yield
     except BaseException:
         if context is not None:
-            context.begun = before
+            context.in_flight = previous
         raise
 
 
-def sent(txid: str) -> None:
+def record_broadcast(txid: str) -> None:
     """Record a published transaction. Later errors of the running call mention its txid."""
-    context = _CURRENT.get()
+    context = _CURRENT_CALL.get()
     if context is not None:
-        context.sent(txid)
+        context.record_broadcast(txid)
 
 
-def on_acknowledged(txid: str, step: Step) -> None:
+def on_acknowledged(txid: str, callback: Callback) -> None:
     """Register a function that closes the record of a payment.
 
     The function runs after the caller has the result, or at once if no call is running. If the call
     is interrupted, the function never runs.
     """
-    context = _CURRENT.get()
+    context = _CURRENT_CALL.get()
     if context is None:
-        step()
+        callback()
     else:
-        context.on_acknowledged(txid, _noted(step))
+        context.on_acknowledged(txid, _track_callback(callback))
 
 
-def at_end(step: Step) -> None:
+def on_call_end(callback: Callback) -> None:
     """Run a function at the end of the running call, or at once if no call is running."""
-    context = _CURRENT.get()
+    context = _CURRENT_CALL.get()
     if context is None:
-        step()
+        callback()
     else:
-        context.at_end(_noted(step))
+        context.on_call_end(_track_callback(callback))
 
 
-def _noted(step: Step) -> Step:
-    for steps in _STEPS.get():
-        steps.append(step)
-    return step
+def _track_callback(callback: Callback) -> Callback:
+    for callbacks in _CALLBACK_LISTS.get():
+        callbacks.append(callback)
+    return callback
 
 
-def pays(
+def tracks_payments(
     method: Callable[P, Coroutine[Any, Any, T]],
 ) -> Callable[P, Coroutine[Any, Any, T]]:
     """Decorate a coroutine function that pays, so that its errors name the payments it has sent.
@@ -287,25 +300,25 @@ def pays(
     @wraps(method)
     async def call(*args: P.args, **kwargs: P.kwargs) -> T:
         with call_context() as context:
-            before, steps = len(context.paid), list[Step]()
-            outer = _STEPS.set((*_STEPS.get(), steps))
+            paid_before, callbacks = len(context.paid_txids), list[Callback]()
+            reset_token = _CALLBACK_LISTS.set((*_CALLBACK_LISTS.get(), callbacks))
             try:
                 return await method(*args, **kwargs)
             except BaseException as exc:
-                context.abandon(steps)
+                context.abandon_inner_call(callbacks)
                 if isinstance(exc, GrailError):
-                    _tell(exc, context.paid[before:])
+                    _add_payments_to_error(exc, context.paid_txids[paid_before:])
                 raise
             finally:
                 with suppress(ValueError):  # the call has ended in another context
-                    _STEPS.reset(outer)
+                    _CALLBACK_LISTS.reset(reset_token)
 
     call.pays = True  # type: ignore[attr-defined]
     return call
 
 
-def _tell(error: GrailError, paid: list[str]) -> None:
+def _add_payments_to_error(error: GrailError, txids: list[str]) -> None:
     """Add the payments that were sent before an error to the error's message and hint."""
-    if paid and REPEATED not in error.hint:
-        error.args = (f"{error} (after {', '.join(paid)} was sent)", *error.args[1:])
-        error.hint = f"that is paid. {REPEATED}{'; ' if error.hint else ''}{error.hint}"
+    if txids and SAFE_TO_REPEAT_HINT not in error.hint:
+        error.args = (f"{error} (after {', '.join(txids)} was sent)", *error.args[1:])
+        error.hint = f"that is paid. {SAFE_TO_REPEAT_HINT}{'; ' if error.hint else ''}{error.hint}"

@@ -1,4 +1,4 @@
-"""Lets the calls of every network show one text in `help()` and at Shift-Tab."""
+"""Gives a method the same help text on every kind of network, in `help()` and at Shift-Tab."""
 
 from __future__ import annotations
 
@@ -9,29 +9,39 @@ from typing import Any, TypeVar
 Class = TypeVar("Class", bound=type)
 
 
-def help_from(original: type, where: str) -> Callable[[Class], Class]:
-    """Show a class's public methods with the text and parameters of their namesakes in `original`.
+def inherit_help_from(original: type, heading: str) -> Callable[[Class], Class]:
+    """Copy docstrings and signatures from `original` to the public methods of the same names.
 
     That text replaces the first paragraph of a method's own docstring. Further paragraphs say what
-    differs, and follow after `where`, such as "In a simulation".
+    differs, and follow after `heading`, such as "In a simulation".
     """
 
     def decorate(cls: Class) -> Class:
-        public = (name for name in dir(original) if not name.startswith("_"))
-        pairs = ((getattr(cls, name, None), getattr(original, name)) for name in public)
-        for own, shared in {a: b for a, b in pairs if isfunction(a) and a is not b}.items():
-            _share(own, shared, where)
+        public_names = (name for name in dir(original) if not name.startswith("_"))
+        pairs = ((getattr(cls, name, None), getattr(original, name)) for name in public_names)
+        for method, source in {
+            method: source
+            for method, source in pairs
+            if isfunction(method) and method is not source
+        }.items():
+            _copy_help(method, source, heading)
         return cls
 
     return decorate
 
 
-def _share(own: Any, shared: Any, where: str) -> None:
-    difference = (getdoc(own) or "").partition("\n\n")[2]
-    own.__doc__ = f"{getdoc(shared)}\n\n{where}:\n\n{difference}" if difference else getdoc(shared)
-    shown, real = signature(shared), signature(own)
-    parameters = [*shown.parameters.values()]
+def _copy_help(method: Any, source: Any, heading: str) -> None:
+    difference = (getdoc(method) or "").partition("\n\n")[2]
+    method.__doc__ = (
+        f"{getdoc(source)}\n\n{heading}:\n\n{difference}" if difference else getdoc(source)
+    )
+    source_signature, own_signature = signature(source), signature(method)
+    parameters = [*source_signature.parameters.values()]
     if parameters[-1].kind is not Parameter.VAR_KEYWORD:
-        parameters += [p for p in real.parameters.values() if p.kind is Parameter.VAR_KEYWORD]
-    result = (shown if real.return_annotation == "Any" else real).return_annotation
-    own.__signature__ = Signature(parameters, return_annotation=result)
+        parameters += [
+            p for p in own_signature.parameters.values() if p.kind is Parameter.VAR_KEYWORD
+        ]
+    return_annotation = (
+        source_signature if own_signature.return_annotation == "Any" else own_signature
+    ).return_annotation
+    method.__signature__ = Signature(parameters, return_annotation=return_annotation)

@@ -13,35 +13,37 @@ from contextlib import contextmanager
 from contextvars import Context, ContextVar, copy_context
 from types import FrameType
 
-from grail.calls.tracebacks import LIBRARIES
+from grail.calls.tracebacks import LIBRARY_PACKAGES
 
-Place = tuple[str, int, str]
+CallSite = tuple[str, int, str]
 """A file, a line, and the name of the module."""
 
-Handler = Callable[[Warning], None]
+WarningHandler = Callable[[Warning], None]
 """Gets a warning in place of Python's filters. If it raises an error, the call is refused."""
 
-_CALLER: ContextVar[Place | None] = ContextVar("the line that made the call", default=None)
-_HANDLER: ContextVar[Handler | None] = ContextVar("the handler of warnings", default=None)
+_CALL_SITE: ContextVar[CallSite | None] = ContextVar("the line that made the call", default=None)
+_HANDLER: ContextVar[WarningHandler | None] = ContextVar("the handler of warnings", default=None)
 
 
 class PrivacyWarning(UserWarning):
-    """A call would show its caller on the chain, or link two calls that should stay apart."""
+    """A call would reveal its caller on the chain, or link two calls that should stay apart."""
 
 
-def _caller() -> Place:
-    if (known := _CALLER.get()) is not None:
-        return known
+def _find_call_site() -> CallSite:
+    if (call_site := _CALL_SITE.get()) is not None:
+        return call_site
     frame: FrameType = sys._getframe()  # noqa: SLF001 -- `inspect.stack()` reads source files
-    while frame.f_back and str(frame.f_globals.get("__name__")).partition(".")[0] in LIBRARIES:
+    while (
+        frame.f_back and str(frame.f_globals.get("__name__")).partition(".")[0] in LIBRARY_PACKAGES
+    ):
         frame = frame.f_back
     return frame.f_code.co_filename, frame.f_lineno, str(frame.f_globals.get("__name__"))
 
 
-def callers_context() -> Context:
+def copy_context_with_call_site() -> Context:
     """Return a copy of the context variables that knows the caller's line, for another thread."""
     context = copy_context()
-    context.run(_CALLER.set, _caller())
+    context.run(_CALL_SITE.set, _find_call_site())
     return context
 
 
@@ -50,15 +52,15 @@ def warn(warning: Warning) -> None:
     if (handler := _HANDLER.get()) is not None:
         handler(warning)
     else:
-        file, line, module = _caller()
+        file, line, module = _find_call_site()
         warnings.warn_explicit(warning, type(warning), file, line, module)
 
 
 @contextmanager
-def handled_by(handler: Handler) -> Iterator[None]:
+def redirect_warnings(handler: WarningHandler) -> Iterator[None]:
     """Pass the warnings of this task to `handler`. Other tasks and threads are not affected."""
-    before = _HANDLER.set(handler)
+    reset_token = _HANDLER.set(handler)
     try:
         yield
     finally:
-        _HANDLER.reset(before)
+        _HANDLER.reset(reset_token)

@@ -13,48 +13,54 @@ from grail.contract.traced.call import ANOTHER_WAY
 from grail.errors import escaped
 from grail.zk.gadgets import sha256
 
-_INTERNAL = (ANOTHER_WAY, "is not the Poseidon hash of its inputs", sha256.WRONG, NO_TEXT)
+_COMPILER_MESSAGES = (ANOTHER_WAY, "is not the Poseidon hash of its inputs", sha256.WRONG, NO_TEXT)
 """Messages of the compiler that look like those of the app."""
 
 
-class _Type(str):
+class _UnquotedName(str):
     """The name of a type. `inspect` shows it without quotes."""
 
     __slots__ = ()
     __repr__ = str.__str__
 
 
-def attributes(method: Method, example: str) -> dict[str, object]:
+def make_help_attributes(method: Method, example: str) -> dict[str, object]:
     """Return the `__doc__` and `__signature__` that `help()` and notebooks read."""
-    found: dict[str, object] = {"__doc__": _doc(method, example)}
+    attributes: dict[str, object] = {"__doc__": _format_docstring(method, example)}
     with suppress(ValueError):  # such as a keyword-only parameter after one with a default
-        found["__signature__"] = Signature(_parameters(method))
-    return found
+        attributes["__signature__"] = Signature(_build_parameters(method))
+    return attributes
 
 
-def _parameters(method: Method) -> list[Parameter]:
-    listed = []
+def _build_parameters(method: Method) -> list[Parameter]:
+    parameters = []
     for name, type_ in method.types.items():
-        shown: object = Parameter.empty
+        default: object = Parameter.empty
         if name in method.defaults and isinstance(type_, Scalar):
-            shown = _Type("NOBODY") if type_ is OWNER else type_.to_python(method.defaults[name])
+            default = (
+                _UnquotedName("NOBODY")
+                if type_ is OWNER
+                else type_.to_python(method.defaults[name])
+            )
         kind = Parameter.POSITIONAL_OR_KEYWORD
-        listed.append(Parameter(name, kind, default=shown, annotation=_Type(type_.written)))
-    return listed
+        parameters.append(
+            Parameter(name, kind, default=default, annotation=_UnquotedName(type_.written))
+        )
+    return parameters
 
 
-def _doc(method: Method, example: str) -> str:
-    given = [f"{name}: {type_}" for name, type_ in method.parameters.items()]
+def _format_docstring(method: Method, example: str) -> str:
+    parameter_lines = [f"{name}: {type_}" for name, type_ in method.parameters.items()]
     with suppress(ValueError):  # a stranger's description may have a keyword as a name
-        given = [str(each) for each in _parameters(method)]
-    given = [
+        parameter_lines = [str(parameter) for parameter in _build_parameters(method)]
+    parameter_lines = [
         f"{line}, given as {type_.given_as}" if type_.given_as else line
-        for line, type_ in zip(given, method.types.values(), strict=True)
+        for line, type_ in zip(parameter_lines, method.types.values(), strict=True)
     ]
     parts = ["\n".join(map(escaped, method.about.split("\n")))]
     for title, lines in (
-        ("Parameters", given),
-        ("Refusals", _refusals(method)),
+        ("Parameters", parameter_lines),
+        ("Refusals", _list_require_messages(method)),
         ("Example", [example]),
     ):
         if lines:
@@ -62,13 +68,15 @@ def _doc(method: Method, example: str) -> str:
     return "\n\n".join(filter(None, parts))
 
 
-def _refusals(method: Method) -> list[str]:
-    """The messages of the app's rules. The compiler's own checks name their sides otherwise."""
-    found = []
-    for way in method.ways:
-        if isinstance(way, FailingPath):
-            found.append(way.message)
+def _list_require_messages(method: Method) -> list[str]:
+    """Return the messages of the app's own rules, without those of the compiler's checks."""
+    messages = []
+    for path in method.ways:
+        if isinstance(path, FailingPath):
+            messages.append(path.message)
         else:
-            own = (c for c in way.claims if c.first < way.own and c.message)
-            found += [c.message for c in own if not c.sides or c.sides[0][0] == "got"]
-    return [str(each) for each in dict.fromkeys(found) if each not in _INTERNAL]
+            own_claims = (c for c in path.claims if c.first < path.own and c.message)
+            messages += [c.message for c in own_claims if not c.sides or c.sides[0][0] == "got"]
+    return [
+        str(message) for message in dict.fromkeys(messages) if message not in _COMPILER_MESSAGES
+    ]

@@ -56,7 +56,7 @@ class Holds(Gets):
 
 @dataclass(frozen=True, repr=False)
 class CoinView(Renderable):
-    """A guarded coin of an app, such as its pool or a loan; or an escrow that waits for the app.
+    """A guarded coin of an app, such as its main UTXO or a loan; or an open escrow.
 
     Each field is also an attribute, such as `loan.debt`. A field with the name of another
     attribute, such as `what`, is only in `fields`. `holds` has the units by token or by its name.
@@ -92,29 +92,31 @@ class CoinView(Renderable):
         return ("field", "value")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        rows: list[Sequence[Cell]] = [(name, _text(value)) for name, value in self.fields.items()]
-        held = [amount(units, token) for token, units in self.holds.items()]
-        return rows + [("holds", each) for each in held or ["nothing"]]
+        rows: list[Sequence[Cell]] = [
+            (name, _format_value(value)) for name, value in self.fields.items()
+        ]
+        holdings = [amount(units, token) for token, units in self.holds.items()]
+        return rows + [("holds", holding) for holding in holdings or ["nothing"]]
 
 
 class Positions(Table, list[CoinView]):
-    """A table of an app's guarded coins, without its pool."""
+    """A table of an app's guarded coins, without its main UTXO."""
 
     def _title(self) -> str:
         return "positions"
 
     def _head(self) -> Sequence[str]:
-        return ("what", *dict.fromkeys(name for each in self for name in each.fields), "holds")
+        return ("what", *dict.fromkeys(name for coin in self for name in coin.fields), "holds")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         names = self._head()[1:-1]
         return [
             (
-                each.what,
-                *(_cell(each.fields.get(name)) for name in names),
-                units_told(each.holds),
+                coin.what,
+                *(_to_table_cell(coin.fields.get(name)) for name in names),
+                units_told(coin.holds),
             )
-            for each in self
+            for coin in self
         ]
 
 
@@ -130,14 +132,14 @@ class CoinViews:
     def of(self, coin: Coin) -> CoinView:
         """The view of a coin on the chain."""
         units = {app: n for app, n in coin.charms.items() if app.tag == TOKEN}
-        return self._view(coin.charms[self._app.contract.nft], units, coin.sats, coin)
+        return self._build_view(coin.charms[self._app.contract.nft], units, coin.sats, coin)
 
     def after(self, outcome: Outcome) -> list[CoinView]:
-        """The views of the app's guarded coins after an action. The pool is the first.
+        """The views of the app's guarded coins after an action. The main UTXO is the first.
 
         Their handles have seen a coin at `NO_COIN`, so they follow that coin through later changes.
         """
-        app, pool = self._app, self._pool(outcome)
+        app, main_fields = self._app, self._evaluate_main_fields(outcome)
         return [
             self.of(
                 Coin(
@@ -145,7 +147,7 @@ class CoinViews:
                     TxOut(outcome.value(coin.sats), b""),
                     {
                         app.contract.nft: app.state(outcome, coin.kind, coin.fields),
-                        **app.units(outcome, coin.units, pool),
+                        **app.units(outcome, coin.units, main_fields),
                     },
                 )
             )
@@ -153,7 +155,7 @@ class CoinViews:
         ]
 
     def with_maps(self, pool: CoinView, outcome: Outcome | None, read: Read) -> CoinView:
-        """The view of the pool with the app's maps as fields, after the writes of `outcome`."""
+        """The main UTXO's view with the app's maps as fields, after the writes of `outcome`."""
         app = self._app if outcome is None else self._app.after(outcome, self._app.pool)
         maps = {
             tree.shape.name: (SetView if tree.shape.is_set else MapView)(
@@ -164,49 +166,59 @@ class CoinViews:
         return replace(pool, fields={**pool.fields, **maps})
 
     def published(self, of: Coin | Outcome) -> dict[str, Any]:
-        """The fields of `Published`, for an action's outcome or for the pool that it made."""
-        state = self._pool(of) if isinstance(of, Outcome) else of.charms[self._app.contract.nft]
+        """The fields of `Published`, for an action's outcome or the main UTXO that it made."""
+        state = (
+            self._evaluate_main_fields(of)
+            if isinstance(of, Outcome)
+            else of.charms[self._app.contract.nft]
+        )
         return published(self._app.description.journal, state, self.part)
 
     def part(self, column: Column, number: int) -> Any:
-        """A part of a key, a value or an event, as a field of its type is shown."""
+        """Decode one column of a key, a value or an event, like a field of the same type."""
         stored = number.to_bytes(32) if column.type == "id" else number
-        return self._field(column.abi, stored)
+        return self._decode_field(column.abi, stored)
 
     def escrow(self, escrow: OpenEscrow) -> CoinView:
         """The view of an escrow that waits for the app."""
-        left = self._app.description.escrow
-        assert left is not None
-        names = [name for name, _ in left.fields]
+        escrow_class = self._app.description.escrow
+        assert escrow_class is not None
+        names = [name for name, _ in escrow_class.fields]
         fields: dict[str, Any] = {"owner": self.owner(script_fe(escrow.terms.owner_script))}
-        own = dict(list(zip(names, escrow.terms.numbers, strict=True))[1:])
-        fields = beside(fields, own, {"take_back_at": escrow.take_back_at or "no block yet"})
+        app_fields = dict(list(zip(names, escrow.terms.numbers, strict=True))[1:])
+        fields = beside(fields, app_fields, {"take_back_at": escrow.take_back_at or "no block yet"})
         coin = escrow.coin
         units = {app: coin.units(app) for app in coin.charms}
-        return CoinView(left.name, fields, self._held(units, coin.sats), coin.outpoint)
+        return CoinView(
+            escrow_class.name, fields, self._label_holdings(units, coin.sats), coin.outpoint
+        )
 
     def answer(self, method: Method, outcome: Outcome) -> Answer:
-        """What a method returned, shown as a field of that type would be."""
+        """Decode a method's return value, like a field of the same type."""
         if outcome.way.answer is None:
             return None
         value = outcome.result
-        stated = outcome.way.answer_type
-        type_ = result_type(stated) if stated else self._passed_on(method, outcome, value)
+        declared_type = outcome.way.answer_type
+        type_ = (
+            result_type(declared_type)
+            if declared_type
+            else self._infer_return_type(method, outcome, value)
+        )
         return cast(Answer, type_.to_python(value, self))
 
-    def _passed_on(self, method: Method, outcome: Outcome, value: int) -> Scalar:
+    def _infer_return_type(self, method: Method, outcome: Outcome, value: int) -> Scalar:
         """The type of the input that a method returned. Methods cannot compute owners or tokens."""
-        for source, given in (*outcome.facts.items(), *outcome.private.items()):
-            if given != value or value < HASHES:
+        for source, input_value in (*outcome.facts.items(), *outcome.private.items()):
+            if input_value != value or value < HASHES:
                 continue
-            type_ = _input_type(method, source) if isinstance(source, str) else None
+            type_ = _find_input_type(method, source) if isinstance(source, str) else None
             if isinstance(source, Fact) and source.number == Name.SIGNER:
                 type_ = OWNER
             elif isinstance(source, Fact) and source.number == Name.STATE:
-                _, kind, _, at = cast("tuple[int, ...]", source.args)
+                _, kind, _, index = cast("tuple[int, ...]", source.args)
                 coin = self._app.description.coins[kind]
-                own = {identity.ADDRESS: OWNER, identity.TOKEN: scalars.TOKEN}
-                type_ = own.get(coin.fields[at][0], coin.types[at])
+                identity_types = {identity.ADDRESS: OWNER, identity.TOKEN: scalars.TOKEN}
+                type_ = identity_types.get(coin.fields[index][0], coin.types[index])
             if isinstance(type_, Scalar) and type_.name in UNSTATED:
                 return type_
         return U64
@@ -214,9 +226,9 @@ class CoinViews:
     def gets(self, planned: Planned) -> dict[str, int]:
         """What the sender of an action receives, by token; negative for what the sender pays."""
         gets = dict(sorted((self._app.shown(app), n) for app, n in planned.flows.items()))
-        return self._gets(gets | ({"sats": planned.sats} if planned.sats else {}))
+        return self._make_gets(gets | ({"sats": planned.sats} if planned.sats else {}))
 
-    def _gets(self, units: Mapping[str, int]) -> Gets:
+    def _make_gets(self, units: Mapping[str, int]) -> Gets:
         return Gets(units, self._session.labels)
 
     def paid(
@@ -226,37 +238,44 @@ class CoinViews:
 
         Payments and payouts to the script `sender` are left out, because `gets` has them.
         """
-        own = None if sender is None else script_fe(sender)
-        way, pool = outcome.way, self._pool(outcome)
+        sender_id = None if sender is None else script_fe(sender)
+        path, main_fields = outcome.way, self._evaluate_main_fields(outcome)
         owners = [script_fe(escrow.terms.owner_script) for escrow in answered]
-        outputs: list[tuple[int, PaymentOut | Payout]] = [*zip(owners, way.payouts, strict=False)]
-        outputs += [(outcome.value(each.to), each) for each in way.payments]
-        found: dict[str, dict[str, int]] = {}
-        for owner, output in (each for each in outputs if each[0] != own):
-            gets = found.setdefault(self.owner(owner), self._gets({}))
-            held = self._app.units(outcome, output.units, pool)
+        outputs: list[tuple[int, PaymentOut | Payout]] = [*zip(owners, path.payouts, strict=False)]
+        outputs += [(outcome.value(payment.to), payment) for payment in path.payments]
+        by_owner: dict[str, dict[str, int]] = {}
+        for owner, output in (pair for pair in outputs if pair[0] != sender_id):
+            gets = by_owner.setdefault(self.owner(owner), self._make_gets({}))
+            token_units = self._app.units(outcome, output.units, main_fields)
             sats = outcome.value(output.sats)
             # without tokens, no sats are set aside to carry them, so all sats count
-            for token, units in (self._held(held, sats) if held else {"sats": sats}).items():
+            for token, units in (
+                self._label_holdings(token_units, sats) if token_units else {"sats": sats}
+            ).items():
                 gets[token] = gets.get(token, 0) + units
-        return ByOwner(found)
+        return ByOwner(by_owner)
 
     @staticmethod
-    def _pool(outcome: Outcome) -> list[int]:
-        """The pool's fields after an action. They determine which tokens the app uses."""
+    def _evaluate_main_fields(outcome: Outcome) -> list[int]:
+        """The main UTXO's fields after an action. They determine which tokens the app uses."""
         return [outcome.value(terms) for terms in outcome.way.coins[0].fields]
 
-    def _view(
-        self, state: Sequence[Any], units: Mapping[App, int], sats: int, seen: Coin
+    def _build_view(
+        self, state: Sequence[Any], units: Mapping[App, int], sats: int, coin: Coin
     ) -> CoinView:
         app, kind = self._app, state[0]
-        held = app.description.coins[kind]
-        fields = held.shown(whole_fields(held.means, state[1:]), self._field)
+        coin_class = app.description.coins[kind]
+        fields = coin_class.shown(whole_fields(coin_class.means, state[1:]), self._decode_field)
         serial = int(fields.get("serial", 0))
-        handle = CoinHandle(kind, serial, app.contract, seen)
-        return CoinView(held.name if kind else self._name, fields, self._held(units, sats), handle)
+        handle = CoinHandle(kind, serial, app.contract, coin)
+        return CoinView(
+            coin_class.name if kind else self._name,
+            fields,
+            self._label_holdings(units, sats),
+            handle,
+        )
 
-    def _field(self, type_: Scalar, stored: int | bytes) -> Any:
+    def _decode_field(self, type_: Scalar, stored: int | bytes) -> Any:
         if type(type_) is Scalar:  # this version does not know the type
             return stored.hex() if isinstance(stored, bytes) else stored
         return type_.to_python(
@@ -274,7 +293,9 @@ class CoinViews:
         if not number:
             return OwnerName("nobody", 0)
         if number not in self._owners:
-            name, script = self._wallets.get(number) or self._apps.get(number, ("", None))
+            name, script = self._wallet_owners.get(number) or self._app_owners.get(
+                number, ("", None)
+            )
             script, address = script or self._session.ledger.owner_script(number), ""
             if script is not None:
                 with suppress(InvalidInput):  # a prover may name any output, such as an OP_RETURN
@@ -283,46 +304,50 @@ class CoinViews:
         return self._owners[number]
 
     @cached_property
-    def _wallets(self) -> dict[int, tuple[str, bytes | None]]:
-        found = scripts(self._session.store, self._session.network.chain)
-        apps = owners.by_number(self._session)
-        return apps | {script_fe(script): (name, script) for script, name in found.items()}
+    def _wallet_owners(self) -> dict[int, tuple[str, bytes | None]]:
+        names_by_script = scripts(self._session.store, self._session.network.chain)
+        apps = owners.index_app_owners(self._session)
+        return apps | {
+            script_fe(script): (name, script) for script, name in names_by_script.items()
+        }
 
     @cached_property
-    def _apps(self) -> dict[int, tuple[str, bytes | None]]:
+    def _app_owners(self) -> dict[int, tuple[str, bytes | None]]:
         """The apps that can be owners, and that have a name on this machine."""
-        ledger, found = self._session.ledger, dict[int, tuple[str, bytes | None]]()
-        owning = {vk for vk, bundle in ledger.bundles.items() if bundle.receives}
+        ledger, app_owners = self._session.ledger, dict[int, tuple[str, bytes | None]]()
+        receiving_vks = {vk for vk, bundle in ledger.bundles.items() if bundle.receives}
         for contract in (
-            (each for each in ledger.contracts() if each.vk in owning) if owning else ()
+            (candidate for candidate in ledger.contracts() if candidate.vk in receiving_vks)
+            if receiving_vks
+            else ()
         ):
             if "/" not in (name := self._app.shown(contract.token)):
                 script = self._app.context.guard(contract).script_pubkey
-                is_taken = any(name == wallet for wallet, _ in self._wallets.values())
-                found[script_fe(script)] = f"app {name}" if is_taken else name, script
-        return found
+                is_taken = any(name == wallet for wallet, _ in self._wallet_owners.values())
+                app_owners[script_fe(script)] = f"app {name}" if is_taken else name, script
+        return app_owners
 
-    def _held(self, units: Mapping[App, int], sats: int) -> dict[str, int]:
+    def _label_holdings(self, units: Mapping[App, int], sats: int) -> dict[str, int]:
         """An output's units by token name, and its sats beyond the 1,000 that carry tokens."""
-        found = {self._app.shown(app): n for app, n in units.items()}
-        return self._gets(found | ({"sats": sats - CARRIER} if sats > CARRIER else {}))
+        units_by_name = {self._app.shown(app): n for app, n in units.items()}
+        return self._make_gets(units_by_name | ({"sats": sats - CARRIER} if sats > CARRIER else {}))
 
 
-def _input_type(method: Method, name: str) -> AbiType | None:
+def _find_input_type(method: Method, name: str) -> AbiType | None:
     """The type of a private input that is a parameter, or a value in a list."""
-    of, *places = name.replace("]", "").split("[")
-    if places and isinstance(listed := method.types.get(of), ListOf):
-        return listed.types[int(places[1]) if len(places) > 1 else 0]
+    parameter, *indices = name.replace("]", "").split("[")
+    if indices and isinstance(list_type := method.types.get(parameter), ListOf):
+        return list_type.types[int(indices[1]) if len(indices) > 1 else 0]
     return method.types.get(name)
 
 
 def serial_of(coin: CoinView) -> tuple[int, int]:
-    """A coin's kind and its serial number; zeros for the pool and for escrows."""
+    """A coin's kind and its serial number; zeros for the main UTXO and for escrows."""
     handle = coin.handle
     return (handle.kind, handle.serial) if isinstance(handle, CoinHandle) else (0, 0)
 
 
-def _cell(value: int | bool | str | list[int] | None) -> Cell:
+def _to_table_cell(value: int | bool | str | list[int] | None) -> Cell:
     if isinstance(value, MapView | SetView):
         return told(value)
     if is_member(value) or (isinstance(value, list) and any(map(is_member, value))):
@@ -330,27 +355,31 @@ def _cell(value: int | bool | str | list[int] | None) -> Cell:
     return escaped(str(value)) if isinstance(value, bool | list | str | bytes) else value
 
 
-def _text(value: Any) -> str:
-    return "None" if value is None else text_of(_cell(value))
+def _format_value(value: Any) -> str:
+    return "None" if value is None else text_of(_to_table_cell(value))
 
 
 def beside(
     first: Mapping[str, Any], fields: Mapping[str, Any], last: Mapping[str, Any] | None = None
 ) -> dict[str, Any]:
-    """The SDK's values around an app's fields. If both have an `x`, the app's becomes `field x`."""
-    ours = {*first, *(last or ())}
-    own = {f"field {name}" if name in ours else name: value for name, value in fields.items()}
-    return {**first, **own, **(last or {})}
+    """Merge the SDK's values with an app's fields. On a clash, the app's `x` is `field x`."""
+    sdk_names = {*first, *(last or ())}
+    app_fields = {
+        f"field {name}" if name in sdk_names else name: value for name, value in fields.items()
+    }
+    return {**first, **app_fields, **(last or {})}
 
 
 def units_told(held: Mapping[str, int]) -> str:
-    """Units of tokens, as one line of text."""
+    """Format amounts of tokens as one line."""
     return ", ".join(amount(units, token) for token, units in held.items())
 
 
 def coin_told(coin: CoinView) -> str:
-    """A coin's fields and what it holds, as one line of text."""
-    fields = [f"{name} {_text(value)}" for name, value in coin.fields.items() if name != "serial"]
+    """Format a coin's fields and holdings as one line."""
+    fields = [
+        f"{name} {_format_value(value)}" for name, value in coin.fields.items() if name != "serial"
+    ]
     return ", ".join([*fields, f"holds {units_told(coin.holds) or 'nothing'}"])
 
 
@@ -359,21 +388,21 @@ def flow_rows(gets: Mapping[str, int]) -> list[Sequence[Cell]]:
     return [("gets" if n > 0 else "pays", amount(abs(n), token)) for token, n in gets.items()]
 
 
-def pool_changes(before: CoinView | None, after: CoinView) -> dict[str, tuple[str, str]]:
+def diff_main_utxo(before: CoinView | None, after: CoinView) -> dict[str, tuple[str, str]]:
     """The old and the new text of each field and holding that differs, apart from maps.
 
     Without `before`, these are all of them, except `last_block` and the SDK's unused counters.
     """
     tokens = {**(before.holds if before else {}), **after.holds}
 
-    def values(pool: CoinView) -> dict[str, Any]:
-        return {**pool.fields, **{f"holds {token}": pool.holds.get(token, 0) for token in tokens}}
+    def collect_values(coin: CoinView) -> dict[str, Any]:
+        return {**coin.fields, **{f"holds {token}": coin.holds.get(token, 0) for token in tokens}}
 
-    new = values(after)
+    new = collect_values(after)
     unused = {"last_block": new.get("last_block"), "shares": 0, "opened": 0}
-    old = values(before) if before else unused
+    old = collect_values(before) if before else unused
     return {
-        name: (_text(old.get(name, "")), _text(value))
+        name: (_format_value(old.get(name, "")), _format_value(value))
         for name, value in new.items()
         if not isinstance(value, MapView | SetView) and (name not in old or old[name] != value)
     }

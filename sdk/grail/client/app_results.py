@@ -1,4 +1,4 @@
-"""What an action tells its caller, and how a repeated call tells the same.
+"""The results of an action, and how a repeated call gets the same results.
 
 The chain does not hold an action's return value. So the wallet stores that value before anybody
 can sign the transaction, and a repeat reads it from there.
@@ -80,33 +80,42 @@ class ActionResult(Published):
     @property
     def details(self) -> list[Sequence[Cell]]:
         """Rows for what the action does apart from moving the sender's tokens."""
-        return [*self._paid_rows(), *self._own_rows()]
+        return [*self._format_payment_rows(), *self._format_effect_rows()]
 
-    def _paid_rows(self) -> list[Sequence[Cell]]:
-        return [(f"{who} gets", units_told(gets)) for who, gets in self.paid.items() if gets]
+    def _format_payment_rows(self) -> list[Sequence[Cell]]:
+        return [(f"{payee} gets", units_told(gets)) for payee, gets in self.paid.items() if gets]
 
-    def _own_rows(self) -> list[Sequence[Cell]]:
+    def _format_effect_rows(self) -> list[Sequence[Cell]]:
         return [
-            *coin_rows(self.opened),
-            *self._published_rows(),
-            *self._called_rows(),
+            *format_coin_rows(self.opened),
+            *self._format_journal_rows(),
+            *self._format_callee_rows(),
             *returned_rows(self.returned),
         ]
 
-    def _called_rows(self) -> list[Sequence[Cell]]:
-        return [(f"{e.app}: {what}", text) for e in self.called for what, text in e._rows()]  # noqa: SLF001 -- both are `Renderable`
+    def _format_callee_rows(self) -> list[Sequence[Cell]]:
+        return [
+            (f"{callee.app}: {label}", text)
+            for callee in self.called
+            for label, text in callee._rows()
+        ]  # noqa: SLF001 -- both are `Renderable`
 
-    def _result(self) -> dict[str, Any]:
+    def _result_as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON. Empty parts after `gets` are left out."""
         action = str(getattr(self.action, "name", self.action))
-        told = {"app": self.app, "action": action, "gets": dict(self.gets), **self._published()}
+        values = {
+            "app": self.app,
+            "action": action,
+            "gets": dict(self.gets),
+            **self._journal_as_dict(),
+        }
         if self.paid:
-            told["paid"] = {who: dict(gets) for who, gets in self.paid.items()}
+            values["paid"] = {payee: dict(gets) for payee, gets in self.paid.items()}
         if self.opened:
-            told["opened"] = [beside({"what": coin.what}, coin.as_dict()) for coin in self.opened]
+            values["opened"] = [beside({"what": coin.what}, coin.as_dict()) for coin in self.opened]
         if self.called:
-            told["called"] = [each.as_dict() for each in self.called]
-        return told if self.returned is None else {**told, "returned": plain(self.returned)}
+            values["called"] = [callee.as_dict() for callee in self.called]
+        return values if self.returned is None else {**values, "returned": plain(self.returned)}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         """Add the members that earlier releases did not store."""
@@ -124,15 +133,15 @@ class AppReceipt(ActionResult, Receipt):
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
-        return super().as_dict() | self._result()
+        return super().as_dict() | self._result_as_dict()
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [*super()._rows(), *self._own_rows()]
+        return [*super()._rows(), *self._format_effect_rows()]
 
 
 @dataclass(frozen=True, repr=False)
 class CalledApp(Published, Renderable):
-    """What an app does that an action calls or deploys. A child's `action` is "deploy".
+    """The effects on an app that an action calls or deploys. For a child, that is its deploy.
 
     - `coins`, `ended`: the guarded coins that it opens or changes, and those that it closes.
     - `contract`: its id, for `net.app`.
@@ -154,15 +163,15 @@ class CalledApp(Published, Renderable):
         cls, contract: Contract, action: str, changes: CoinChanges, published: Mapping[str, Any]
     ) -> CalledApp:
         """Return the result of an app's action. `published` has `wrote` and `events`."""
-        pool, *coins = changes.after
+        main_utxo, *coins = changes.after
         return cls(
-            pool.what,
+            main_utxo.what,
             action,
             Positions(coins),
-            changes.ended,
+            changes.closed_coins,
             contract=contract,
             gains=changes.gains,
-            state=None if changes.before else pool,
+            state=None if changes.before else main_utxo,
             **published,
         )
 
@@ -177,14 +186,20 @@ class CalledApp(Published, Renderable):
             values["contract"] = str(self.contract)
         if self.state is not None:
             values["state"] = self.state.as_dict()
-        return values | coins_as_dict(self.coins, self.ended) | self._published()
+        return values | coins_as_dict(self.coins, self.ended) | self._journal_as_dict()
 
     def _title(self) -> str:
         return f"{self.app} {self.action}"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        pool = flow_rows(self.gains) if self.state is None else [("is new", coin_told(self.state))]
-        return [*pool, *coin_rows(self.coins, self.ended), *self._published_rows()]
+        state_rows = (
+            flow_rows(self.gains) if self.state is None else [("is new", coin_told(self.state))]
+        )
+        return [
+            *state_rows,
+            *format_coin_rows(self.coins, self.ended),
+            *self._format_journal_rows(),
+        ]
 
 
 def coins_as_dict(coins: Positions, ended: Positions) -> dict[str, Any]:
@@ -192,10 +207,16 @@ def coins_as_dict(coins: Positions, ended: Positions) -> dict[str, Any]:
     return {"coins": [c.as_dict() for c in coins], "ended": [c.as_dict() for c in ended]}
 
 
-def coin_rows(coins: Iterable[CoinView], ended: Iterable[CoinView] = ()) -> list[Sequence[Cell]]:
+def format_coin_rows(
+    coins: Iterable[CoinView], ended: Iterable[CoinView] = ()
+) -> list[Sequence[Cell]]:
     """A row for each guarded coin that an action leaves or closes."""
-    both = ("", coins), ("ends: ", ended)
-    return [(f"{c.what} {c.serial}", how + coin_told(c)) for how, found in both for c in found]
+    groups = ("", coins), ("ends: ", ended)
+    return [
+        (f"{coin.what} {coin.serial}", prefix + coin_told(coin))
+        for prefix, group in groups
+        for coin in group
+    ]
 
 
 def returned_rows(value: Answer) -> list[Sequence[Cell]]:
@@ -221,11 +242,13 @@ class Renamed(Gets):
 def with_name(flow: Flow, token: App, name: str) -> Flow:
     """A transaction's coins, with `name` in place of the id of an app and of its token."""
 
-    def renamed(part: Part) -> Part:
+    def rename_part(part: Part) -> Part:
         charms = {key.replace(str(token), name): units for key, units in part.charms.items()}
         return replace(part, whose=part.whose.replace(str(token), name), charms=charms)
 
-    return replace(flow, spent=tuple(map(renamed, flow.spent)), made=tuple(map(renamed, flow.made)))
+    return replace(
+        flow, spent=tuple(map(rename_part, flow.spent)), made=tuple(map(rename_part, flow.made))
+    )
 
 
 class Returned:
@@ -233,36 +256,42 @@ class Returned:
 
     def __init__(self, session: Session, nft: App, call: bytes) -> None:
         """`call` identifies the wallet, the action and its arguments."""
-        self._session, self._nft, self._call = session, nft, call
+        self._session, self._nft, self._call_id = session, nft, call
 
     def keep(self, tx: Tx, value: Answer) -> None:
         """Store the return value of a transaction that may not have its proof yet."""
         if value is not None:
-            self._session.store.write(self._name(tx), json.dumps(_stored(value)).encode())
+            self._session.store.write(
+                self._make_file_name(tx), json.dumps(_encode_return_value(value)).encode()
+            )
 
     def of(self, tx: Tx) -> Answer:
         """Return the stored value for this transaction, or None."""
         with suppress(ValueError):  # the file is damaged
-            return _loaded(json.loads(self._session.store.read(self._name(tx)) or b"null"))
+            return _decode_return_value(
+                json.loads(self._session.store.read(self._make_file_name(tx)) or b"null")
+            )
         return None
 
     def forget(self, tx: Tx) -> None:
         """Delete the stored value for this transaction."""
-        self._session.store.remove(self._name(tx))
+        self._session.store.remove(self._make_file_name(tx))
 
-    def _name(self, tx: Tx) -> str:
-        """Name the action's state and height, which neither a proof nor a higher fee changes."""
-        spent = b"".join(at.serialize() for at in _spent(self._session, self._nft, tx))
-        about = self._call + spent + tx.locktime.to_bytes(4, "little")
-        return f"{RETURNED}/{hashlib.sha256(about).hexdigest()}"
+    def _make_file_name(self, tx: Tx) -> str:
+        """Name the file by spent state and height, which no proof or fee bump changes."""
+        spent = b"".join(
+            outpoint.serialize() for outpoint in _list_app_inputs(self._session, self._nft, tx)
+        )
+        preimage = self._call_id + spent + tx.locktime.to_bytes(4, "little")
+        return f"{RETURNED}/{hashlib.sha256(preimage).hexdigest()}"
 
 
-def _stored(value: Answer) -> object:
+def _encode_return_value(value: Answer) -> object:
     """Return a value for JSON, with its type where JSON has none for it."""
     if isinstance(value, Record):
-        return {"record": {name: _stored(part) for name, part in vars(value).items()}}
+        return {"record": {name: _encode_return_value(part) for name, part in vars(value).items()}}
     if isinstance(value, tuple):
-        return [*map(_stored, value)]
+        return [*map(_encode_return_value, value)]
     if is_member(value):
         choice = choice_of(type(value))
         return {"type": choice.__name__, "number": choice.number_of(value)}
@@ -277,13 +306,13 @@ def _stored(value: Answer) -> object:
     return value
 
 
-def _loaded(stored: object) -> Answer:
-    """The inverse of `_stored`. Raises `ValueError`."""
+def _decode_return_value(stored: object) -> Answer:
+    """The inverse of `_encode_return_value`. Raises `ValueError`."""
     match stored:
         case {"record": dict(parts)}:
-            return Record.of({name: _loaded(part) for name, part in parts.items()})
+            return Record.of({name: _decode_return_value(part) for name, part in parts.items()})
         case list():
-            return tuple(map(_loaded, stored))
+            return tuple(map(_decode_return_value, stored))
         case {"type": str(name), "number": int(number)}:
             return cast(Answer, scalar(name).to_python(number))
         case {"hash": str(digits)}:
@@ -299,20 +328,25 @@ def _loaded(stored: object) -> Answer:
     return None
 
 
-def _spent(session: Session, nft: App, tx: Tx) -> list[OutPoint]:
+def _list_app_inputs(session: Session, nft: App, tx: Tx) -> list[OutPoint]:
     return [txin.outpoint for txin in tx.inputs if nft in charms_at(session, txin.outpoint)]
 
 
-def spent_coins(session: Session, tx: Tx) -> dict[int, Coin]:
+def find_spent_coins(session: Session, tx: Tx) -> dict[int, Coin]:
     """The coins that a transaction spends, by input index. Leaves out those of unknown parents."""
     return {
-        index: Coin(at, parent.outputs[at.vout], charms_at(session, at), signed_by_quorum=True)
-        for index, at in enumerate(txin.outpoint for txin in tx.inputs)
-        if (parent := session.ledger.ever_seen(at.txid)) is not None
+        index: Coin(
+            outpoint,
+            parent.outputs[outpoint.vout],
+            charms_at(session, outpoint),
+            signed_by_quorum=True,
+        )
+        for index, outpoint in enumerate(txin.outpoint for txin in tx.inputs)
+        if (parent := session.ledger.ever_seen(outpoint.txid)) is not None
     }
 
 
-def gained_by(
+def compute_sender_gains(
     session: Session, contract: Contract, tx: Tx, sender: bytes
 ) -> tuple[dict[str, int], int]:
     """What an app's action gave the script `sender`, read from the chain: `gets`, and `carrier`.
@@ -320,62 +354,76 @@ def gained_by(
     That is what left the app's coins and escrows, less what the app paid to others, plus the units
     that it minted. See `Planned` for `carrier`.
     """
-    spelled = spell.parse(tx)
-    assert spelled is not None  # every action has one
-    inputs, spent = spelled.inputs(contract), spent_coins(session, tx)
-    part = past_calls.Part.of(session, tx, spelled, contract)
-    made = {i: Coin(tx.outpoint(i), tx.outputs[i], held) for i, held in enumerate(spelled.outs)}
+    tx_spell = spell.parse(tx)
+    assert tx_spell is not None  # every action has one
+    inputs, spent = tx_spell.inputs(contract), find_spent_coins(session, tx)
+    part = past_calls.CallFootprint.from_tx(session, tx, tx_spell, contract)
+    outputs = {
+        i: Coin(tx.outpoint(i), tx.outputs[i], charms) for i, charms in enumerate(tx_spell.outs)
+    }
     escrows = {row.input for row in inputs.rows}
     payouts = {row.output for row in inputs.rows if row.owner_script != sender}
-    away = {i for i in part.pays if made[i].output.script != sender}
+    to_others = {i for i in part.payment_indices if outputs[i].output.script != sender}
     before = [c for i, c in spent.items() if c.output.script in part.scripts or i in escrows]
-    guarded = {i for i, c in made.items() if not part.nfts.isdisjoint(c.charms)}
-    after = [c for i, c in made.items() if i in guarded | payouts | away]
-    units = _units(before)
-    units.subtract(_units(after))
-    for own in part.tokens:
-        units[own] += _units(made.values())[own] - _units(spent.values())[own]
+    guarded = {i for i, c in outputs.items() if not part.nfts.isdisjoint(c.charms)}
+    after = [c for i, c in outputs.items() if i in guarded | payouts | to_others]
+    units = _sum_token_units(before)
+    units.subtract(_sum_token_units(after))
+    for own_token in part.tokens:
+        units[own_token] += (
+            _sum_token_units(outputs.values())[own_token]
+            - _sum_token_units(spent.values())[own_token]
+        )
     sats = sum(coin.sats for coin in before) - sum(coin.sats for coin in after)
-    opened = sum(i in guarded or (i in away and bool(c.charms)) for i, c in made.items())
-    carrier = only_carrier(sats, len(before) - len(payouts) - opened)
-    named = sorted((session.labels.show(token), n) for token, n in units.items())
-    return {name: n for name, n in [*named, ("sats", sats - carrier)] if n}, carrier
+    new_carriers = sum(
+        i in guarded or (i in to_others and bool(c.charms)) for i, c in outputs.items()
+    )
+    carrier = only_carrier(sats, len(before) - len(payouts) - new_carriers)
+    amounts = sorted((session.labels.show(token), n) for token, n in units.items())
+    return {name: n for name, n in [*amounts, ("sats", sats - carrier)] if n}, carrier
 
 
-def paid_by(
+def compute_third_party_payments(
     session: Session, views: CoinViews, contract: Contract, tx: Tx, sender: bytes
 ) -> Mapping[str, Gets]:
     """What an app's action gave others than the script `sender`, read from the chain."""
-    spelled = spell.parse(tx)
-    assert spelled is not None  # every action has one
-    payouts = [row.output for row in spelled.inputs(contract).rows]
+    tx_spell = spell.parse(tx)
+    assert tx_spell is not None  # every action has one
+    payouts = [row.output for row in tx_spell.inputs(contract).rows]
     paid: dict[str, Counter[str]] = {}
-    for at in [*payouts, *sorted(past_calls.Part.of(session, tx, spelled, contract).pays)]:
-        if (output := tx.outputs[at]).script != sender:
-            units = _units([Coin(tx.outpoint(at), output, spelled.outs[at])])
+    for vout in [
+        *payouts,
+        *sorted(past_calls.CallFootprint.from_tx(session, tx, tx_spell, contract).payment_indices),
+    ]:
+        if (output := tx.outputs[vout]).script != sender:
+            units = _sum_token_units([Coin(tx.outpoint(vout), output, tx_spell.outs[vout])])
             gets = paid.setdefault(views.owner(script_fe(output.script)), Counter())
             gets.update({session.labels.show(token): n for token, n in units.items()})
             gets["sats"] += output.sats - CARRIER * bool(units)
-    return ByOwner({who: Gets(+gets, session.labels) for who, gets in paid.items()})
+    return ByOwner({payee: Gets(+gets, session.labels) for payee, gets in paid.items()})
 
 
-def _units(coins: Iterable[Coin]) -> Counter[App]:
-    found = Counter[App]()
+def _sum_token_units(coins: Iterable[Coin]) -> Counter[App]:
+    totals = Counter[App]()
     for coin in coins:
-        found.update({token: n for token, n in coin.charms.items() if token.tag == TOKEN})
-    return found
+        totals.update({token: n for token, n in coin.charms.items() if token.tag == TOKEN})
+    return totals
 
 
 def opened_by(session: Session, views: CoinViews, nft: App, tx: Tx) -> Positions:
     """The guarded coins that a published transaction opened, read from the chain."""
 
-    def coin(at: OutPoint) -> Coin | None:
-        source, charms = session.ledger.ever_seen(at.txid), charms_at(session, at)
+    def find_position(outpoint: OutPoint) -> Coin | None:
+        source, charms = session.ledger.ever_seen(outpoint.txid), charms_at(session, outpoint)
         if source is None or nft not in charms or not kind_of(charms[nft]):
             return None
-        return Coin(at, source.outputs[at.vout], charms)
+        return Coin(outpoint, source.outputs[outpoint.vout], charms)
 
-    before = {serial_of(views.of(each)) for each in map(coin, _spent(session, nft, tx)) if each}
-    made = (coin(tx.outpoint(vout)) for vout in range(len(tx.outputs)))
-    after = (views.of(replace(each, outpoint=NO_COIN)) for each in made if each)
-    return Positions(each for each in after if serial_of(each) not in before)
+    spent_serials = {
+        serial_of(views.of(spent))
+        for spent in map(find_position, _list_app_inputs(session, nft, tx))
+        if spent
+    }
+    outputs = (find_position(tx.outpoint(vout)) for vout in range(len(tx.outputs)))
+    output_views = (views.of(replace(output, outpoint=NO_COIN)) for output in outputs if output)
+    return Positions(view for view in output_views if serial_of(view) not in spent_serials)

@@ -41,7 +41,7 @@ class Deployed:
     proving_seconds: float
 
 
-async def configure(
+async def build_configuration(
     node: Node,
     chain: Chain,
     coin: OutPoint,
@@ -89,10 +89,10 @@ async def publish_deploy(
     coin cannot pay the estimate. Raises `InsufficientFunds` if the coin cannot pay the rate.
     """
     outpoint = configuration.network.grail_outpoint
-    held = await node.gettxout(outpoint)
-    if held is None:
+    utxo = await node.gettxout(outpoint)
+    if utxo is None:
         raise InvalidInput(f"the grail outpoint {outpoint} is spent: zkBTC is deployed already")
-    if held.script != account.script:
+    if utxo.script != account.script:
         raise InvalidInput(
             f"the grail outpoint {outpoint} does not belong to {account.address}",
             hint="publish with the wallet whose coin the configuration names",
@@ -102,13 +102,13 @@ async def publish_deploy(
             f"zkBTC has the vk {app.vk.hex()}, expected {configuration.zkbtc_vk.hex()}",
             hint="use the proving keys that the network was configured with",
         )
-    coin = Coin(outpoint, TxOut(held.sats, held.script))
+    coin = Coin(outpoint, TxOut(utxo.sats, utxo.script))
     height = await node.getblockcount() + 1
 
-    def drafted(rate: int) -> Assembled:
-        purse = Purse((), account.script, rate)
+    def draft_at_rate(rate: int) -> Assembled:
+        funding = Purse((), account.script, rate)
         try:
-            return draft_deploy(configuration.network, app, roster, coin, purse, height=height)
+            return draft_deploy(configuration.network, app, roster, coin, funding, height=height)
         except InsufficientFunds:
             raise InsufficientFunds(
                 f"the grail coin's {coin.sats:,} sats do not pay {rate:,} sat/vB for the deploy",
@@ -117,11 +117,11 @@ async def publish_deploy(
             ) from None
 
     try:
-        draft = drafted(await fee_rates.rate_at(node, fee_rate))
+        draft = draft_at_rate(await fee_rates.rate_at(node, fee_rate))
     except InsufficientFunds:
         if fee_rate is not None:
             raise
-        draft = drafted(fee_rates.lowest((await node.getmempoolinfo()).least))
+        draft = draft_at_rate(fee_rates.lowest((await node.getmempoolinfo()).least))
     # This runs in a thread, because proving would block the event loop.
     proven = await anyio.to_thread.run_sync(draft.prove)
     proven.check()

@@ -19,7 +19,7 @@ def read_as(held: str) -> str:
     return "sats tied to tokens" if held == "sats under charms" else unit(held)
 
 
-NOTHING = Balance.of(())
+EMPTY_BALANCE = Balance.of(())
 
 
 @dataclass(frozen=True, repr=False)
@@ -40,7 +40,7 @@ class Holdings(Table):
     unchecked: Mapping[App, int] = field(default_factory=dict)
     names: Labels | None = field(default=None, compare=False)
     late: Balance | None = field(default=None, compare=False)
-    dropped: Balance = NOTHING
+    dropped: Balance = EMPTY_BALANCE
     immature: int = 0
     mature_at: int = 0
     also: tuple[str, ...] = ()
@@ -52,8 +52,8 @@ class Holdings(Table):
 
     def units(self, app: Token) -> int:
         """Units of a token. Raises `InvalidInput` if no token has the given name."""
-        found = app if isinstance(app, App) or self.names is None else self.names.token(app)
-        return self.balance.tokens.get(found, 0) if isinstance(found, App) else 0
+        token = app if isinstance(app, App) or self.names is None else self.names.token(app)
+        return self.balance.tokens.get(token, 0) if isinstance(token, App) else 0
 
     def __getitem__(self, token: Token | Sats) -> int:
         """`balance[gold]` or `balance["GOLD"]` gives its units, and `balance["sats"]` the sats."""
@@ -80,17 +80,17 @@ class Holdings(Table):
 
     def held(self) -> dict[str, int]:
         """Sats, sats on coins with tokens, and the units of each token by its name."""
-        held = {**self.balance.tokens, **self.balance.nfts}
+        charms = {**self.balance.tokens, **self.balance.nfts}
         return {
             "sats": self.balance.sats,
             "sats under charms": self.balance.carriers,
-            **dict(sorted((self.labels[app], amount) for app, amount in held.items())),
+            **dict(sorted((self.labels[app], amount) for app, amount in charms.items())),
             **{f"{self.labels[app]}, unchecked": n for app, n in self.unchecked.items()},
         }
 
-    def _dropped(self) -> dict[str, int]:
-        held, sats = self.dropped, self.dropped.sats + self.dropped.carriers
-        return {"sats": sats, **{self.labels[app]: n for app, n in sorted(held.tokens.items())}}
+    def _sum_dropped_amounts(self) -> dict[str, int]:
+        balance, sats = self.dropped, self.dropped.sats + self.dropped.carriers
+        return {"sats": sats, **{self.labels[app]: n for app, n in sorted(balance.tokens.items())}}
 
     def _title(self) -> str:
         return all_names(self.name, self.also)
@@ -99,21 +99,21 @@ class Holdings(Table):
         return ("what", "amount")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        rows: list[Sequence[Cell]] = [(read_as(what), n) for what, n in self.held().items()]
+        rows: list[Sequence[Cell]] = [(read_as(label), n) for label, n in self.held().items()]
         late = self.late or self.balance
-        fresh = {"all sats": (self.balance.unconfirmed, late.unconfirmed)}
+        unconfirmed = {"all sats": (self.balance.unconfirmed, late.unconfirmed)}
         for app, n in sorted(self.balance.waiting.items()):
-            fresh[unit(self.labels[app])] = n, late.waiting.get(app, 0)
+            unconfirmed[unit(self.labels[app])] = n, late.waiting.get(app, 0)
         rows += [
-            (f"{read_as(what)} of dropped payments, back when they are sent again", n)
-            for what, n in self._dropped().items()
+            (f"{read_as(label)} of dropped payments, back when they are sent again", n)
+            for label, n in self._sum_dropped_amounts().items()
             if n
         ]
         if self.immature:
-            what = f"sats of mined blocks, all spendable from block {self.mature_at:,}"
-            rows.append((what, self.immature))
+            label = f"sats of mined blocks, all spendable from block {self.mature_at:,}"
+            rows.append((label, self.immature))
         return rows + [  # apps accept unconfirmed coins if the operators signed them
-            (f"of {name}, in no block yet{'' if waits else ': usable'}", n)
-            for name, (n, waits) in fresh.items()
+            (f"of {name}, in no block yet{'' if unusable else ': usable'}", n)
+            for name, (n, unusable) in unconfirmed.items()
             if n
         ]

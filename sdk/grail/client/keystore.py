@@ -94,10 +94,10 @@ class Kept(Renderable):
     def _rows(self) -> Sequence[Sequence[Cell]]:
         passkey = "its passkey" if self.readers.passkey is not None else ""
         enclave = "an attested enclave" if self.readers.builds is not None else ""
-        also = ", and the passkey's own secret" if self.hardened else ""
+        hardening_note = ", and the passkey's own secret" if self.hardened else ""
         return [
             ("opens by", " and ".join(filter(None, (passkey, enclave)))),
-            ("takes", f"any {self.quorum} of the operators together{also}"),
+            ("takes", f"any {self.quorum} of the operators together{hardening_note}"),
         ]
 
 
@@ -106,7 +106,7 @@ class AsyncKeystore:
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._notes = _Notes(session.store)
+        self._name_index = _NameIndex(session.store)
 
     async def put(self, name: str, value: bytes, *readers: Reader) -> Kept:
         """Store a value with the operators, for these readers. The default is a new passkey.
@@ -116,20 +116,20 @@ class AsyncKeystore:
         user has authenticated as a reader of the old value. Raises `InvalidInput`,
         `QuorumNotReached`, and `Unavailable` if no passkey was created.
         """
-        _check(name, value)
-        owner = self._notes.find(name)
+        _check_name_and_value(name, value)
+        owner = self._name_index.find(name)
         if owner is None:
-            kept = await self.create(name, value, *readers)
-            self._notes.add(name, kept.id)
-            return kept
-        if any(isinstance(each, Policy) for each in readers):
+            new_entry = await self.create(name, value, *readers)
+            self._name_index.add(name, new_entry.id)
+            return new_entry
+        if any(isinstance(reader, Policy) for reader in readers):
             raise InvalidInput(
                 f"{name!r} is stored already, and its readers cannot be changed",
                 hint="choose another name",
             )
-        entry, contents, prf = await self._open(name, owner, readers)
-        changed = replace(contents, value=value)
-        return await self._written(changed, entry.readers, entry.version + 1, prf)
+        entry, contents, prf = await self._open_entry(name, owner, readers)
+        new_contents = replace(contents, value=value)
+        return await self._write_entry(new_contents, entry.readers, entry.version + 1, prf)
 
     async def get(self, name: str, *credentials: Credential) -> bytes:
         """Read a value. By default, the browser asks for the passkey.
@@ -137,7 +137,7 @@ class AsyncKeystore:
         `name` is the name or the `id` of the value. Raises `InvalidInput` if there is no such
         value, and `QuorumNotReached` with the operators' reason if they do not release the value.
         """
-        contents = (await self._open(name, self._notes.find(name), credentials))[1]
+        contents = (await self._open_entry(name, self._name_index.find(name), credentials))[1]
         if name not in (contents.name, str(KeyPair(contents.secret).public)):
             raise InvalidInput(
                 f"this passkey is for {contents.name!r}, not for {name!r}",
@@ -147,34 +147,38 @@ class AsyncKeystore:
 
     async def opened(self, name: str, *credentials: Credential) -> Contents:
         """Open the entry that belongs to the user's passkey. `name` is only shown in the prompt."""
-        return (await self._open(name, None, credentials))[1]
+        return (await self._open_entry(name, None, credentials))[1]
 
     async def create(self, name: str, value: bytes, *readers: Reader) -> Kept:
         """As `put`, but always makes a new entry with a new id, even if the name is taken."""
-        _check(name, value)
-        _check_kinds(readers)
-        policies = [each for each in readers if isinstance(each, Policy)]
-        holders: list[Any] = [each for each in readers if not isinstance(each, Policy)]
-        if len(policies) > 1 or len(holders) > 1:
+        _check_name_and_value(name, value)
+        _check_reader_types(readers)
+        policies = [reader for reader in readers if isinstance(reader, Policy)]
+        authenticators: list[Any] = [reader for reader in readers if not isinstance(reader, Policy)]
+        if len(policies) > 1 or len(authenticators) > 1:
             raise InvalidInput(
                 "keystore: got too many readers, expected at most one passkey and one policy"
             )
         contents = Contents(secrets.token_bytes(32), name, value, hardened=False)
-        created = None
-        if holders or not policies:
-            holder: Authenticator = holders[0] if holders else _browser()
+        registration = None
+        if authenticators or not policies:
+            authenticator: Authenticator = (
+                authenticators[0] if authenticators else _make_browser_authenticator()
+            )
             owner = KeyPair(contents.secret).public
             # first check that operators answer, so that no passkey is made for nothing
-            with self._asking() as asking:
-                await Opening.begin(asking, await self._group_key())
-            created = await _waited(holder, holder.create, owner, name)
-        terms = Readers(
-            None if created is None else created.passkey,
+            with self._open_operator_client() as operators:
+                await Opening.begin(operators, await self._fetch_group_key())
+            registration = await _wait_for_user(authenticator, authenticator.create, owner, name)
+        allowed_readers = Readers(
+            None if registration is None else registration.passkey,
             Builds.of(policies[0]) if policies else None,
         )
-        return await self._written(contents, terms, 0, None if created is None else created.prf)
+        return await self._write_entry(
+            contents, allowed_readers, 0, None if registration is None else registration.prf
+        )
 
-    async def _written(
+    async def _write_entry(
         self, contents: Contents, readers: Readers, version: int, prf: bytes | None
     ) -> Kept:
         """Encrypt and store an entry. `prf` is a secret that only the passkey can compute.
@@ -183,45 +187,50 @@ class AsyncKeystore:
         value.
         """
         network = self._session.network.id
-        held = contents if prf is None else hardened(network, contents, prf)
-        entry = written_entry(network, await self._group_key(), held, readers, version)
-        with self._asking() as asking:
-            kept = await keep(asking, entry)
+        payload = contents if prf is None else hardened(network, contents, prf)
+        entry = written_entry(network, await self._fetch_group_key(), payload, readers, version)
+        with self._open_operator_client() as operators:
+            operator_count = await keep(operators, entry)
         return Kept(
-            contents.name, str(entry.owner), kept, asking.scope.quorum, readers, prf is not None
+            contents.name,
+            str(entry.owner),
+            operator_count,
+            operators.scope.quorum,
+            readers,
+            prf is not None,
         )
 
-    async def _open(
+    async def _open_entry(
         self, name: str, owner: XOnlyKey | None, credentials: Sequence[Any]
     ) -> tuple[Entry, Contents, bytes | None]:
         """Open an entry; returns the entry, its contents, and the secret of the passkey (`prf`)."""
-        _check_kinds(credentials)
-        network, group = self._session.network.id, await self._group_key()
-        with self._asking() as asking:
-            opening = await Opening.begin(asking, group)
-            answered, document = await _shown(name, opening, credentials)
-            if answered is not None:
-                if owner not in (None, answered.owner):
+        _check_reader_types(credentials)
+        network, group_key = self._session.network.id, await self._fetch_group_key()
+        with self._open_operator_client() as operators:
+            opening = await Opening.begin(operators, group_key)
+            assertion, document = await _present_credentials(name, opening, credentials)
+            if assertion is not None:
+                if owner not in (None, assertion.owner):
                     raise InvalidInput(
                         f"this passkey does not belong to {name!r}", hint="choose another passkey"
                     )
-                owner = answered.owner
+                owner = assertion.owner
             if owner is None:
                 raise InvalidInput(
                     f"this machine knows no entry called {name!r}",
                     hint="if another machine stored the entry, give the id that put() returned",
                 )
-            entry = await newest(asking, owner)
+            entry = await newest(operators, owner)
             if entry is None:
                 raise InvalidInput(
                     f"the operators of this network store nothing for the passkey of {name!r}",
                     hint="choose another passkey, or open the network on which this one was made",
                 )
-            answer, prf = (None, None) if answered is None else (answered.answer, answered.prf)
-            shared = await opening.opened(entry, answer, document)
-        return entry, softened(network, read_entry(network, entry, shared), prf), prf
+            answer, prf = (None, None) if assertion is None else (assertion.answer, assertion.prf)
+            shared_secret = await opening.opened(entry, answer, document)
+        return entry, softened(network, read_entry(network, entry, shared_secret), prf), prf
 
-    async def _group_key(self) -> XOnlyKey:
+    async def _fetch_group_key(self) -> XOnlyKey:
         roster = (await self._session.refresh()).roster
         if not roster.has_group_key:
             raise InvalidInput(
@@ -232,18 +241,18 @@ class AsyncKeystore:
         return roster.internal_key
 
     @contextmanager
-    def _asking(self) -> Iterator[Operators]:
+    def _open_operator_client(self) -> Iterator[Operators]:
         """A client for the operators of the current roster. Errors show the operators' names."""
         session, scope = self._session, self._session.scope()
-        asking = Operators(scope, session.ranked(scope.keys), session.limits)
+        operators = Operators(scope, session.ranked(scope.keys), session.limits)
         try:
-            yield asking
+            yield operators
         except QuorumNotReached as exc:
             raise in_names(session, exc, scope) from exc
-        if asking.report.lying:
-            named = session.file.named(", ".join(asking.report.lying), scope.keys)
+        if operators.report.lying:
+            liars = session.file.named(", ".join(operators.report.lying), scope.keys)
             warnings.warn(
-                f"false answers from {named} were ignored: enough other operators answered",
+                f"false answers from {liars} were ignored: enough other operators answered",
                 stacklevel=2,
             )
 
@@ -255,37 +264,37 @@ class Keystore(SyncWrapper[AsyncKeystore]):
     get = blocking(AsyncKeystore.get, 'net.keystore.get("deploy key")')
 
 
-class _Notes:
+class _NameIndex:
     """The names that this user has given to entries on this machine, with the entries' ids."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
 
-    def _read(self) -> dict[str, str]:
+    def _read_ids(self) -> dict[str, str]:
         raw = self._store.read(FILE)
         try:
-            found = {} if raw is None else json.loads(raw)
-            return {str(name): str(XOnlyKey.from_hex(id_)) for name, id_ in found.items()}
+            ids = {} if raw is None else json.loads(raw)
+            return {str(name): str(XOnlyKey.from_hex(id_)) for name, id_ in ids.items()}
         except (ValueError, AttributeError, TypeError, RecursionError) as exc:
             raise DecodeError(f"{self._store.shown(FILE)}: not a list of names and ids") from exc
 
     def find(self, name: str) -> XOnlyKey | None:
         """The id of the entry with this name or id; None for a name that is not known here."""
-        noted = self._read().get(name)
-        if noted is None and len(name) == 64:
+        entry_id = self._read_ids().get(name)
+        if entry_id is None and len(name) == 64:
             try:
                 return XOnlyKey.from_hex(name)
             except ValueError:
                 return None
-        return None if noted is None else XOnlyKey.from_hex(noted)
+        return None if entry_id is None else XOnlyKey.from_hex(entry_id)
 
     def add(self, name: str, id_: str) -> None:
         with self._store.locked():
-            noted = {**self._read(), name: id_}
-            self._store.write(FILE, json.dumps(noted, indent=1).encode(), lasting=True)
+            ids = {**self._read_ids(), name: id_}
+            self._store.write(FILE, json.dumps(ids, indent=1).encode(), lasting=True)
 
 
-def _check(name: str, value: bytes) -> None:
+def _check_name_and_value(name: str, value: bytes) -> None:
     if not isinstance(name, str) or not 0 < len(name) <= MAX_NAME or not name.isprintable():
         raise InvalidInput(
             f"keystore: the name {as_given(name, 60)} is invalid",
@@ -303,45 +312,51 @@ def _check(name: str, value: bytes) -> None:
         )
 
 
-def _check_kinds(given: Sequence[object]) -> None:
-    """Raise `WrongArguments` for what is no reader. It may be a password, so it is not shown."""
-    for each in given:
-        is_device = any(hasattr(each, method) for method in ("create", "answer", "document"))
-        if not is_device and not isinstance(each, Policy):
+def _check_reader_types(readers: Sequence[object]) -> None:
+    """Raise `WrongArguments` for an invalid reader. It may be a password, so it is not shown."""
+    for reader in readers:
+        is_device = any(hasattr(reader, method) for method in ("create", "answer", "document"))
+        if not is_device and not isinstance(reader, Policy):
             raise WrongArguments(
-                f"got a {type(each).__name__}, expected a passkey's device, such as a USB key",
+                f"got a {type(reader).__name__}, expected a passkey's device, such as a USB key",
                 hint="the keystore takes no password. Leave the argument out, and the browser asks "
                 "for a passkey. To back up a wallet without one, write down wallet.words()",
             )
 
 
-async def _shown(
+async def _present_credentials(
     name: str, opening: Opening, credentials: Sequence[Any]
 ) -> tuple[Answered | None, bytes | None]:
-    modules = [each for each in credentials if hasattr(each, "document")]
-    holders = [each for each in credentials if not hasattr(each, "document")]
-    answered = document = None
-    if modules:
+    attestors = [credential for credential in credentials if hasattr(credential, "document")]
+    authenticators = [
+        credential for credential in credentials if not hasattr(credential, "document")
+    ]
+    assertion = document = None
+    if attestors:
         fields = opening.challenge, opening.reply.public, None
-        document = await anyio.to_thread.run_sync(modules[0].document, *fields)
-    if holders or not modules:
-        holder: Authenticator = holders[0] if holders else _browser()
-        answered = await _waited(holder, holder.answer, opening.challenge, name)
-    return answered, document
+        document = await anyio.to_thread.run_sync(attestors[0].document, *fields)
+    if authenticators or not attestors:
+        authenticator: Authenticator = (
+            authenticators[0] if authenticators else _make_browser_authenticator()
+        )
+        assertion = await _wait_for_user(
+            authenticator, authenticator.answer, opening.challenge, name
+        )
+    return assertion, document
 
 
-async def _waited(holder: Authenticator, call: Callable[..., T], *given: Any) -> T:
+async def _wait_for_user(authenticator: Authenticator, call: Callable[..., T], *args: Any) -> T:
     """Run a call that waits for the user. If it is cancelled, close the page in the browser."""
     try:
-        return await anyio.to_thread.run_sync(call, *given, abandon_on_cancel=True)
+        return await anyio.to_thread.run_sync(call, *args, abandon_on_cancel=True)
     except BaseException:
-        stop = getattr(holder, "stop", None)
+        stop = getattr(authenticator, "stop", None)
         if stop is not None:
             stop()
         raise
 
 
-def _browser() -> Authenticator:
+def _make_browser_authenticator() -> Authenticator:
     from grail.web.passkeys import PasskeyPage
 
     return PasskeyPage()

@@ -16,39 +16,43 @@ from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 
 
-def given_lists(description: Description) -> dict[str, list[str]]:
+def find_deploy_lists(description: Description) -> dict[str, list[str]]:
     """Return the lists that the deployer gives, each with the parameters of its items."""
-    pool, lists = description.coins[0], dict[str, list[str]]()
-    for (item, _), of in zip(pool.fields, pool.lists, strict=True):
-        if of and item in description.method(DEPLOY).parameters:
-            lists.setdefault(of, []).append(item)
+    main_utxo, lists = description.coins[0], dict[str, list[str]]()
+    for (item, _), list_name in zip(main_utxo.fields, main_utxo.lists, strict=True):
+        if list_name and item in description.method(DEPLOY).parameters:
+            lists.setdefault(list_name, []).append(item)
     return lists
 
 
-def spread(
-    description: Description, method: Method, named: Mapping[str, object]
+def expand_list_arguments(
+    description: Description, method: Method, kwargs: Mapping[str, object]
 ) -> dict[str, object]:
     """Return named arguments with each list replaced by its items. Raises `InvalidInput`."""
-    found = dict(named)
-    for name, items in given_lists(description).items() if method.name == DEPLOY else ():
-        if name in named or not named.keys() & items:
-            found |= zip(items, _items(method, name, found.pop(name, None), items), strict=True)
-    return found
+    arguments = dict(kwargs)
+    for name, items in find_deploy_lists(description).items() if method.name == DEPLOY else ():
+        if name in kwargs or not kwargs.keys() & items:
+            arguments |= zip(
+                items, _read_list_items(method, name, arguments.pop(name, None), items), strict=True
+            )
+    return arguments
 
 
-def _items(method: Method, name: str, value: object, items: Sequence[str]) -> list[object]:
-    """Return the items of a list. The shell gives them in one text, between commas."""
-    found = [*value] if isinstance(value, list | tuple) else [] if value is None else [value]
+def _read_list_items(
+    method: Method, name: str, value: object, item_names: Sequence[str]
+) -> list[object]:
+    """Return the items of a list. The shell gives them as one comma-separated string."""
+    values = [*value] if isinstance(value, list | tuple) else [] if value is None else [value]
     if isinstance(value, str):
-        found = [*words(value)] or [""]
-    if len(found) != len(items):
-        got = "is missing" if value is None else f"has {len(found)}: {as_given(value, 60)}"
+        values = [*words(value)] or [""]
+    if len(values) != len(item_names):
+        problem = "is missing" if value is None else f"has {len(values)}: {as_given(value, 60)}"
         raise InvalidInput(
-            f"{method.name}: {name} {got}, expected a list of {len(items)}",
+            f"{method.name}: {name} {problem}, expected a list of {len(item_names)}",
             hint=f"write {name}=[.., ..]; in a shell, put commas between the items",
         )
     with about(method.name, name):
-        type_ = method.types[items[0]]
+        type_ = method.types[item_names[0]]
         if isinstance(type_, OptionalType) and not isinstance(value, str):
             type_ = type_.inner  # in Python, a text is never None
-        return [type_.from_text(item) if isinstance(item, str) else item for item in found]
+        return [type_.from_text(item) if isinstance(item, str) else item for item in values]

@@ -11,14 +11,14 @@ from grail.contract import source
 from grail.contract.description import Description
 from grail.contract.reflection.instructions import summary
 
-OF_A_COIN = frozenset({"as_dict", "fields", "handle", "what"})
+COIN_ATTRIBUTES = frozenset({"as_dict", "fields", "handle", "what"})
 """The attributes of a `CoinView` that a field may also be called."""
 
-OF_PLACE = frozenset({"app", "delay", "fee_limit", "holding", "once"})
+PLACE_PARAMETERS = frozenset({"app", "delay", "fee_limit", "holding", "once"})
 """The parameters of `wallet.place`, beside the fields of an escrow."""
 
 
-OF_AN_EVENT = frozenset({"as_dict", "name", "values"})
+EVENT_ATTRIBUTES = frozenset({"as_dict", "name", "values"})
 """The attributes of an `Event` that one of its values may also be called."""
 
 
@@ -31,7 +31,7 @@ def warn_of_hidden_names(description: Description) -> None:
 
     These are no errors, because earlier versions deployed such classes.
     """
-    for text in _hidden(description):
+    for text in _iter_name_clashes(description):
         warn(AppWarning(f"{text}, or choose another name"))
 
 
@@ -44,7 +44,7 @@ def warn_of_hidden_event_values(functions: Iterable[FunctionType]) -> None:
             match node:
                 case ast.Call(ast.Attribute(attr="emit"), [first], keywords):
                     event = ast.unparse(first).strip("'")
-                    names = OF_AN_EVENT.intersection(each.arg for each in keywords)
+                    names = EVENT_ATTRIBUTES.intersection(each.arg for each in keywords)
                     clashes.update((event, name) for name in names)
     for event, name in sorted(clashes):
         warn(AppWarning(f"{_explain_event_value(event, name)}, or choose another name"))
@@ -54,15 +54,15 @@ def _explain_event_value(event: str, name: str) -> str:
     return f"{event}.{name}: events have this attribute; read event.values[{name!r}]"
 
 
-def _hidden(description: Description) -> Iterator[str]:
+def _iter_name_clashes(description: Description) -> Iterator[str]:
     escrow = description.escrow
     for coin in (*description.coins, *([escrow] if escrow else [])):
-        for name in sorted(OF_A_COIN & dict(coin.fields).keys()):
+        for name in sorted(COIN_ATTRIBUTES & dict(coin.fields).keys()):
             yield f"{coin.name}.{name}: every coin has this attribute; read coin.fields[{name!r}]"
-    for name in sorted(OF_PLACE & dict(escrow.fields).keys()) if escrow else ():
+    for name in sorted(PLACE_PARAMETERS & dict(escrow.fields).keys()) if escrow else ():
         yield f"wallet.place takes {name}= as its own option, not as the escrow's field: remove it"
     for event in description.journal.events if description.journal else ():
-        for name in sorted(OF_AN_EVENT & {column.name for column in event.columns}):
+        for name in sorted(EVENT_ATTRIBUTES & {column.name for column in event.columns}):
             yield _explain_event_value(event.name, name)
     if "inner" in description.methods:
         yield f"{description.name}.inner: every app has this attribute; write app.action('inner')"

@@ -25,85 +25,105 @@ MAX_LISTED = 5
 """Maximum number of addresses in a warning."""
 
 
-def restored(store: Store, file: str, chain: Chain, words: str, passphrase: str = "") -> Account:
+def restore_from_mnemonic(
+    store: Store, file: str, chain: Chain, mnemonic: str, passphrase: str = ""
+) -> Account:
     """Store the key derived from the seed words. Raises `InvalidInput` if the name is taken."""
-    account = Account.from_words(Path(file).stem, chain, words, passphrase)
+    account = Account.from_words(Path(file).stem, chain, mnemonic, passphrase)
     account.keep_in(store, file)
     return account
 
 
-async def from_passkey(session: Session, name: str, passkey: Authenticator | None) -> Account:
+async def restore_from_passkey(
+    session: Session, name: str, passkey: Authenticator | None
+) -> Account:
     """Fetch a wallet's backup from the operators with a passkey, and store it as wallet `name`.
 
     Raises `InvalidInput` if another wallet has this name, and the same errors as
     `AsyncKeystore.get`.
     """
     credentials = () if passkey is None else (passkey,)
-    kept = await AsyncKeystore(session).opened(f"{WALLET}{name}", *credentials)
-    if not kept.name.startswith(WALLET):
+    backup = await AsyncKeystore(session).opened(f"{WALLET}{name}", *credentials)
+    if not backup.name.startswith(WALLET):
         raise InvalidInput(
-            f"this passkey is for {kept.name!r}, which is not a wallet",
-            hint=f"read that entry with net.keystore.get({kept.name!r})",
+            f"this passkey is for {backup.name!r}, which is not a wallet",
+            hint=f"read that entry with net.keystore.get({backup.name!r})",
         )
-    file, before = f"{WALLETS}/{name}.json", kept.name.removeprefix(WALLET)
-    found = Account.restore_in(session.store, file, session.network.chain, kept.value)
-    if name != before:  # the user may have chosen another one of his passkeys
-        notebook.note(f"{name} is the wallet that was backed up as {before}")
-    return found
+    file, original_name = f"{WALLETS}/{name}.json", backup.name.removeprefix(WALLET)
+    account = Account.restore_in(session.store, file, session.network.chain, backup.value)
+    if name != original_name:  # the user may have chosen another one of his passkeys
+        notebook.note(f"{name} is the wallet that was backed up as {original_name}")
+    return account
 
 
-async def follow_seed(session: Session, words: str, passphrase: str = "") -> None:
+async def scan_seed_addresses(session: Session, mnemonic: str, passphrase: str = "") -> None:
     """Refresh the session, so that its ledger has the payments to all addresses of a seed."""
     ledger = session.ledger
-    while ledger.selective and ledger.watch(_searched(ledger, words, passphrase)):
+    while ledger.selective and ledger.watch(
+        _derive_scripts_to_gap_limit(ledger, mnemonic, passphrase)
+    ):
         await session.refresh()
     await session.refresh()
 
 
-def coins_elsewhere(ledger: Ledger, account: Account, words: str, passphrase: str = "") -> str:
+def report_coins_elsewhere(
+    ledger: Ledger, account: Account, mnemonic: str, passphrase: str = ""
+) -> str:
     """A warning about coins at other addresses derived from the seed words; empty if none exist.
 
     Other wallet programs use a new address for each payment. This wallet has only one address. If
     the seed was never used, a note says so: a wrong passphrase opens an empty wallet.
     """
-    used = {script for script, paid in _searched(ledger, words, passphrase).items() if paid}
-    if not used:
+    used_scripts = {
+        script
+        for script, was_paid in _derive_scripts_to_gap_limit(ledger, mnemonic, passphrase).items()
+        if was_paid
+    }
+    if not used_scripts:
         cause = "check the passphrase" if passphrase else "they may need a passphrase"
-        ever, where = ("", f"from block {ledger.first:,} on") if ledger.first else ("ever ", "")
+        ever, block_range = (
+            ("", f"from block {ledger.first:,} on") if ledger.first else ("ever ", "")
+        )
         notebook.note(
             f"nothing was {ever}paid to the taproot addresses of these words "
-            f"{where or 'on this chain'}; if you expected coins, {cause}"
+            f"{block_range or 'on this chain'}; if you expected coins, {cause}"
         )
     if ledger.first:
         notebook.note(
             f"this wallet does not see coins from before block {ledger.first:,}. If these words "
             f"have some, pay them to {account.address} with another wallet program"
         )
-    coins = ledger.at(used - {account.script})
+    coins = ledger.at(used_scripts - {account.script})
     if not coins:
         return ""
-    places = [*dict.fromkeys(to_address(coin.output.script, account.chain.hrp) for coin in coins)]
-    more = f" and {len(places) - MAX_LISTED:,} more" if len(places) > MAX_LISTED else ""
+    addresses = [
+        *dict.fromkeys(to_address(coin.output.script, account.chain.hrp) for coin in coins)
+    ]
+    more_note = f" and {len(addresses) - MAX_LISTED:,} more" if len(addresses) > MAX_LISTED else ""
     return (
         f"{amount(sum(coin.sats for coin in coins))} of this seed are at addresses that only "
-        f"other wallet programs use: {', '.join(places[:MAX_LISTED])}{more}. With such a program, "
+        f"other wallet programs use: {', '.join(addresses[:MAX_LISTED])}{more_note}. With such a program, "
         f"pay them to {account.address}"
     )
 
 
-def _searched(ledger: Ledger, words: str, passphrase: str) -> dict[bytes, bool]:
+def _derive_scripts_to_gap_limit(
+    ledger: Ledger, mnemonic: str, passphrase: str
+) -> dict[bytes, bool]:
     """The seed's scripts up to the gap limit, each with whether it was ever paid."""
-    paid = {output.script for tx in ledger.newest() for output in tx.outputs}
-    used = dict[bytes, bool]()
+    paid_scripts = {output.script for tx in ledger.newest() for output in tx.outputs}
+    is_used = dict[bytes, bool]()
     for branch in (RECEIVE, CHANGE):
-        searched, needed = 0, GAP_LIMIT
-        while searched < needed:
-            count = max(needed, 2 * searched)  # doubling keeps the time linear
-            secrets = secrets_of(words, ledger.network.chain, branch, count, passphrase)
-            for index in range(searched, count):
+        next_index, end_index = 0, GAP_LIMIT
+        while next_index < end_index:
+            count = max(end_index, 2 * next_index)  # doubling keeps the time linear
+            secrets = secrets_of(mnemonic, ledger.network.chain, branch, count, passphrase)
+            for index in range(next_index, count):
                 script = taproot.output(KeyPair(secrets[index]).public).script_pubkey
-                used[script] = script in paid or bool(ledger.at([script]))  # no coinbase in `paid`
-                if used[script]:
-                    needed = index + 1 + GAP_LIMIT
-            searched = count
-    return used
+                is_used[script] = script in paid_scripts or bool(
+                    ledger.at([script])
+                )  # no coinbase in `paid`
+                if is_used[script]:
+                    end_index = index + 1 + GAP_LIMIT
+            next_index = count
+    return is_used

@@ -16,8 +16,8 @@ from fractions import Fraction
 from typing import Any, TypeGuard
 
 from grail.client.app_coins import CoinView, CoinViews, serial_of
-from grail.client.apps.changes import CoinChanges, difference
-from grail.client.maps.reads import updated_parts
+from grail.client.apps.changes import CoinChanges, diff_holdings
+from grail.client.maps.reads import find_relative_writes
 from grail.client.maps.views import entry_name, told
 from grail.contract.abi.scalars import OWNER
 from grail.contract.maps.hashes import Digest
@@ -39,16 +39,16 @@ Value = int | bool | str | bytes | list[Any]
 Units = Mapping[tuple[str, str], int]
 """Units by receiver and token. The sender has an empty name."""
 
-AGAIN = "make the same call again to accept the present result"
-NEW_PREVIEW = "make a new preview with this wallet, and send that"
-NEXT_BLOCK = "wait for the next block, which settles the price, and call again"
+CALL_AGAIN_HINT = "make the same call again to accept the present result"
+NEW_PREVIEW_HINT = "make a new preview with this wallet, and send that"
+NEXT_BLOCK_HINT = "wait for the next block, which settles the price, and call again"
 """The advice after a missed limit: without a preview, with one, and for a price just moved."""
 
-FASTER = "others were faster"
-_OWN = "this wallet has used the app since"
-_UNDONE = "an earlier call of the app was undone or displaced"
+CAUSE_OTHERS_FASTER = "others were faster"
+_CAUSE_OWN_CALL = "this wallet has used the app since"
+_CAUSE_UNDONE = "an earlier call of the app was undone or displaced"
 
-MOST_SLIPPAGE = 10_000
+MAX_SLIPPAGE = 10_000
 
 
 @dataclass(frozen=True)
@@ -68,24 +68,28 @@ class Written:
     key: Sequence[int] = field(default=(), compare=False)
     serial: int | None = field(default=None, compare=False)
 
-    def is_renumbered(self, now: Written, was: object, number: object) -> bool:
+    def is_renumbered(self, current: Written, old_number: object, new_number: object) -> bool:
         """Whether two numbers end with the serials of two writes, and are otherwise the same."""
-        if self.serial is None or now.serial is None or not (type(was) is type(number) is int):
+        if (
+            self.serial is None
+            or current.serial is None
+            or not (type(old_number) is type(new_number) is int)
+        ):
             return False
-        rest = was - self.serial
-        return number == rest + now.serial and (rest % 256 == 0 or rest % 1_000 == 0)
+        prefix = old_number - self.serial
+        return new_number == prefix + current.serial and (prefix % 256 == 0 or prefix % 1_000 == 0)
 
-    def has_moved_to(self, now: Written) -> bool:
-        """Whether `now` has this write's key, but for the serial of the action's new coin."""
-        return self.place == now.place and all(
-            was == part or self.is_renumbered(now, was, part)
-            for was, part in zip(self.key, now.key, strict=True)
+    def has_moved_to(self, current: Written) -> bool:
+        """Whether `current` has this write's key, except for the new coin's serial."""
+        return self.place == current.place and all(
+            old_part == new_part or self.is_renumbered(current, old_part, new_part)
+            for old_part, new_part in zip(self.key, current.key, strict=True)
         )
 
 
 @dataclass(frozen=True)
 class Quoted:
-    """The result of an action at a certain height. Negative numbers are payments.
+    """A quote: the result of an action at a certain height. Negative numbers are payments.
 
     - `own`: what the sender gets, and the contents of the coins and children that it creates.
     - `others`: what other people get, and how the contents of existing coins change.
@@ -112,70 +116,80 @@ class Quoted:
         """The result of an action and its callees. Payouts for orders have their own minimums."""
         gets = {("", token): units for token, units in views.gets(planned).items()}
         paid = {
-            (who, token): units
-            for who, each in others_paid(planned, views).items()
-            for token, units in each.items()
+            (payee, token): units
+            for payee, amounts in sum_third_party_payments(planned, views).items()
+            for token, units in amounts.items()
         }
-        found = _kept(planned, views, planned.sender)
-        for each in planned.called:
-            name = each.app.shown(each.app.contract.token)
-            found = found.with_callee(name, _kept(each, _views_of(each, views), planned.sender))
+        quote = _quote_call_changes(planned, views, planned.sender)
+        for callee in planned.called:
+            name = callee.app.shown(callee.app.contract.token)
+            quote = quote.with_callee(
+                name, _quote_call_changes(callee, _make_callee_views(callee, views), planned.sender)
+            )
         app = planned.app
         apps = (app, *(at_route(app, use.route) for use in planned.outcome.way.links.uses))
-        apps += tuple(each.app for each in planned.called)
-        pools = {each.contract.nft: each.pool.outpoint for each in apps if each.pool}
-        own, others = {**gets, **found.own}, {**paid, **found.others}
-        found = replace(found, own=own, others=others, sender=planned.sender, pools=pools)
-        new = planned.children
-        return found.with_children({str(e.contract.token): e.description.name for e in new})
+        apps += tuple(callee.app for callee in planned.called)
+        main_outpoints = {
+            used_app.contract.nft: used_app.pool.outpoint for used_app in apps if used_app.pool
+        }
+        own, others = {**gets, **quote.own}, {**paid, **quote.others}
+        quote = replace(quote, own=own, others=others, sender=planned.sender, pools=main_outpoints)
+        children = planned.children
+        return quote.with_children({str(e.contract.token): e.description.name for e in children})
 
     def with_children(self, classes: Mapping[str, str]) -> Quoted:
-        """Name new apps by their classes, given by their ids: a rebuilt call gives them others."""
+        """Replace the ids of new apps by their class names, since a rebuilt call has other ids."""
 
-        def named(value: Any) -> Any:
+        def replace_ids(value: Any) -> Any:
             if isinstance(value, Written):
-                return replace(value, value=named(value.value))
+                return replace(value, value=replace_ids(value.value))
             if isinstance(value, tuple | list):
-                return type(value)(map(named, value))
+                return type(value)(map(replace_ids, value))
             for id_, name in classes.items() if isinstance(value, str) else ():
                 value = value.replace(id_, f"the new {name}") if id_ in value else value
             return value
 
         parts = ("own", "others", "fields", "written", "taken") if classes else ()
-        renamed: Any = {p: {named(k): named(v) for k, v in getattr(self, p).items()} for p in parts}
+        renamed: Any = {
+            p: {replace_ids(k): replace_ids(v) for k, v in getattr(self, p).items()} for p in parts
+        }
         return replace(self, **renamed)
 
     def with_callee(self, name: str, part: Quoted) -> Quoted:
         """Add what the callee `name` does to its coins and its maps, and what it takes."""
 
-        def named(values: Mapping[tuple[str, str], Any]) -> dict[tuple[str, str], Any]:
+        def qualify_keys(values: Mapping[tuple[str, str], Any]) -> dict[tuple[str, str], Any]:
             return {(f"{coin} of {name}", key): value for (coin, key), value in values.items()}
 
         return replace(
             self,
-            own={**self.own, **named(part.own)},
-            others={**self.others, **named(part.others)},
-            fields={**self.fields, **named(part.fields)},
+            own={**self.own, **qualify_keys(part.own)},
+            others={**self.others, **qualify_keys(part.others)},
+            fields={**self.fields, **qualify_keys(part.fields)},
             written={**self.written, **{f"{k} of {name}": w for k, w in part.written.items()}},
             taken={**self.taken, **{(name, token): n for (_, token), n in part.taken.items()}},
         )
 
     def cause(self, now: Quoted, session: Session) -> str:
-        """Why the result may be another one `now`, for the start of an error's message."""
+        """Say why the `now` result may differ, for the start of an error's message."""
         if self.sender != now.sender:
             return "the preview was made for another wallet"
-        calls = {
-            _calls_between(session, nft, at, now.pools.get(nft), now.sender)
-            for nft, at in self.pools.items()
+        causes = {
+            _attribute_calls_between(session, nft, outpoint, now.pools.get(nft), now.sender)
+            for nft, outpoint in self.pools.items()
         }
-        if found := [each for each in (FASTER, _UNDONE, _OWN) if each in calls]:
-            return found[0]
+        if ranked_causes := [
+            cause
+            for cause in (CAUSE_OTHERS_FASTER, _CAUSE_UNDONE, _CAUSE_OWN_CALL)
+            if cause in causes
+        ]:
+            return ranked_causes[0]
         if (blocks := now.height - self.height) > 0:
             return "a block has passed" if blocks == 1 else f"{blocks:,} blocks have passed"
         return "blocks were undone" if blocks else "the wallet's coins or the fee have changed"
 
     def is_partly_filled(self, now: Quoted) -> bool:
-        """Whether the sender only closes coins of his own, and others have drawn on them since.
+        """Whether the sender only closes their own coins, and others have drawn on them since.
 
         That is a maker who cancels an order. A refusal would leave the rest to the takers, so no
         default limit applies. But his result may fall only in proportion to what was drawn: any
@@ -183,93 +197,121 @@ class Quoted:
         """
         if not (self.closed and now.closed) or min(now.own.values(), default=0) < 0:
             return False
-        parts = (Fraction(now.closed.get(key, 0), n) for key, n in self.closed.items() if n > 0)
-        if (left := min(parts, default=1)) >= 1:
+        fractions = (Fraction(now.closed.get(key, 0), n) for key, n in self.closed.items() if n > 0)
+        if (remaining := min(fractions, default=1)) >= 1:
             return False
-        least = left * (10_000 - SLIPPAGE)
-        return all(now.own.get(key, 0) >= n * least // 10_000 for key, n in self.own.items())
+        min_basis_points = remaining * (10_000 - SLIPPAGE)
+        return all(
+            now.own.get(key, 0) >= n * min_basis_points // 10_000 for key, n in self.own.items()
+        )
 
-    def check(self, now: Quoted, action: str, slippage: int, cause: str = FASTER) -> None:
+    def check(
+        self, now: Quoted, action: str, slippage: int, cause: str = CAUSE_OTHERS_FASTER
+    ) -> None:
         """Raise `LimitMissed` if the sender's result is worse by more than `slippage`.
 
         A number under the sender's key in a map counts as a balance: the result is worse if the
         action adds less to that number, and also leaves it lower.
         """
-        _check(self.own, now.own, f"{cause}, and {action}", slippage)
-        written = self._aligned(now)
-        for name, was in self.written.items():
-            if was.is_own and was.change is not None:
-                entry = written.get(name)
+        _check_amounts(self.own, now.own, f"{cause}, and {action}", slippage)
+        current_writes = self._align_writes(now)
+        for name, expected in self.written.items():
+            if expected.is_own and expected.change is not None:
+                entry = current_writes.get(name)
                 change = 0 if entry is None else entry.change or 0
-                is_lower = entry is None or entry.value < was.value
-                if is_lower and change < was.change - abs(was.change) * slippage // 10_000:
-                    comes = f"changes {name} by {change:+,} in place of {was.change:+,}"
-                    raise stale(f"{cause}, and {action} now {comes}", change, was.change)
+                is_lower = entry is None or entry.value < expected.value
+                if (
+                    is_lower
+                    and change < expected.change - abs(expected.change) * slippage // 10_000
+                ):
+                    outcome = f"changes {name} by {change:+,} in place of {expected.change:+,}"
+                    raise stale(f"{cause}, and {action} now {outcome}", change, expected.change)
 
-    def check_all(self, now: Quoted, action: str, slippage: int, cause: str = FASTER) -> None:
+    def check_all(
+        self, now: Quoted, action: str, slippage: int, cause: str = CAUSE_OTHERS_FASTER
+    ) -> None:
         """As `check`, but also compares payments to other people, fields of coins, and writes."""
         self.check(now, action, slippage, cause)
-        _check(self.others, now.others, f"{cause}, and {action}", slippage)
-        self._check_taken(now, f"{cause}, and {action}", slippage)
-        for (coin, name), was in self.fields.items():
+        _check_amounts(self.others, now.others, f"{cause}, and {action}", slippage)
+        self._check_callee_amounts(now, f"{cause}, and {action}", slippage)
+        for (coin, name), expected in self.fields.items():
             value = now.fields.get((coin, name), "gone")
-            if not self._same(was, value, slippage, now.height - self.height):
-                change = f"{name} of {coin} was {told(was)}, is {told(value)}"
-                raise stale(f"{action} is not what you were shown: {change}", value, was)
-        written = self._aligned(now)
-        for name in {**self.written, **written}:
-            shown, entry = self.written.get(name), written.get(name)
+            if not self._is_within_tolerance(expected, value, slippage, now.height - self.height):
+                change = f"{name} of {coin} was {told(expected)}, is {told(value)}"
+                raise stale(f"{action} is not what you were shown: {change}", value, expected)
+        current_writes = self._align_writes(now)
+        for name in {**self.written, **current_writes}:
+            expected_write, entry = self.written.get(name), current_writes.get(name)
             if not (
-                shown and entry and self._alike(shown, entry, slippage, now.height - self.height)
+                expected_write
+                and entry
+                and self._is_equivalent_write(
+                    expected_write, entry, slippage, now.height - self.height
+                )
             ):
-                before, after = (each.value if each else "nothing" for each in (shown, entry))
+                before, after = (
+                    write.value if write else "nothing" for write in (expected_write, entry)
+                )
                 change = f"it wrote {text_of(before)} to {name}, and now writes {text_of(after)}"
                 raise stale(f"{action} is not what you were shown: {change}", after, before)
 
-    def _check_taken(self, now: Quoted, action: str, slippage: int) -> None:
+    def _check_callee_amounts(self, current: Quoted, action: str, slippage: int) -> None:
         """Compare what each callee gets, as for any other payee, less what the sender saves.
 
         An app may trade its own money at a better price, or elsewhere. So a callee that gives
         something back is compared only in the tokens that the sender pays.
         """
-        trading = {callee for (callee, _), units in self.taken.items() if units < 0}
+        trading_callees = {callee for (callee, _), units in self.taken.items() if units < 0}
         for (callee, token), units in self.taken.items():
-            saved = max(now.own.get(("", token), 0) - self.own.get(("", token), 0), 0)
-            if units > saved and (callee not in trading or self.own.get(("", token), 0) < 0):
+            savings = max(current.own.get(("", token), 0) - self.own.get(("", token), 0), 0)
+            if units > savings and (
+                callee not in trading_callees or self.own.get(("", token), 0) < 0
+            ):
                 key = callee, token
-                _check({key: units - saved}, {key: now.taken.get(key, 0)}, action, slippage)
+                _check_amounts(
+                    {key: units - savings}, {key: current.taken.get(key, 0)}, action, slippage
+                )
 
-    def _aligned(self, now: Quoted) -> dict[str, Written]:
-        """Return the writes of `now`. A key with a new coin's serial has the name that was shown.
+    def _align_writes(self, current: Quoted) -> dict[str, Written]:
+        """Return the writes of `current`. A key with a new coin's serial gets its quoted name.
 
         That serial changes whenever somebody else opens a coin first.
         """
-        rest, aligned = dict(now.written), {}
-        for name, was in self.written.items():
-            moved = (
+        unmatched, aligned = dict(current.written), {}
+        for name, expected in self.written.items():
+            moved_names = (
                 n
-                for n, each in rest.items()
-                if was.serial != each.serial and was.has_moved_to(each)
+                for n, write in unmatched.items()
+                if expected.serial != write.serial and expected.has_moved_to(write)
             )
-            if (match := name if name in rest else next(moved, None)) is not None:
-                aligned[name] = rest.pop(match)
-        return rest | aligned
+            if (match := name if name in unmatched else next(moved_names, None)) is not None:
+                aligned[name] = unmatched.pop(match)
+        return unmatched | aligned
 
-    def _alike(self, was: Written, now: Written, slippage: int, blocks: int) -> bool:
+    def _is_equivalent_write(
+        self, expected: Written, current: Written, slippage: int, blocks: int
+    ) -> bool:
         """Whether a write makes the change that the user was shown, or sets the same value.
 
         For an update only the change counts: half a percent of a large debt can exceed a new loan.
         """
-        if was.change is None or now.change is None:
-            return bool(was.value == now.value)
-        if self._same(was.change, now.change, slippage, blocks):
+        if expected.change is None or current.change is None:
+            return bool(expected.value == current.value)
+        if self._is_within_tolerance(expected.change, current.change, slippage, blocks):
             return True
-        if was.serial != now.serial and (was.value, now.value) == (was.serial, now.serial):
+        if expected.serial != current.serial and (expected.value, current.value) == (
+            expected.serial,
+            current.serial,
+        ):
             return True
-        is_update = was.is_update or now.is_update
-        return not is_update and self._same(was.value, now.value, slippage, blocks)
+        is_update = expected.is_update or current.is_update
+        return not is_update and self._is_within_tolerance(
+            expected.value, current.value, slippage, blocks
+        )
 
-    def _same(self, was: Value, now: Value, slippage: int, blocks: int) -> bool:
+    def _is_within_tolerance(
+        self, expected: Value, current: Value, slippage: int, blocks: int
+    ) -> bool:
         """Whether a field still has the value that the user was shown, within the limit.
 
         A field might count blocks, so a change of one for each new block is always allowed. A field
@@ -277,12 +319,15 @@ class Quoted:
         such a deadline by a month. So if a value is closer to the quote's height than to zero,
         `slippage` applies only to its distance from that height.
         """
-        if isinstance(was, list) and isinstance(now, list):
-            return all(self._same(a, b, slippage, blocks) for a, b in zip(was, now, strict=True))
-        if not (_is_quantity(was) and _is_quantity(now)):
-            return was == now
-        size = min(abs(was), abs(was - self.height))
-        return abs(now - was) <= max(size * slippage // 10_000, blocks)
+        if isinstance(expected, list) and isinstance(current, list):
+            return all(
+                self._is_within_tolerance(a, b, slippage, blocks)
+                for a, b in zip(expected, current, strict=True)
+            )
+        if not (_is_quantity(expected) and _is_quantity(current)):
+            return expected == current
+        size = min(abs(expected), abs(expected - self.height))
+        return abs(current - expected) <= max(size * slippage // 10_000, blocks)
 
 
 def _is_quantity(value: Value) -> TypeGuard[int]:
@@ -290,7 +335,7 @@ def _is_quantity(value: Value) -> TypeGuard[int]:
     return isinstance(value, int) and not isinstance(value, bool | Digest) and not is_member(value)
 
 
-def quoted_part(
+def quote_app_changes(
     changes: CoinChanges,
     written: Mapping[str, Written],
     *,
@@ -313,51 +358,54 @@ def quoted_part(
         }
     elif uses_others:  # the app may trade badly
         others |= {("the app", token): units for token, units in changes.gains.items()}
-    before, opened = {serial_of(coin): coin.holds for coin in changes.before[1:]}, list[int]()
+    holdings_before, new_serials = (
+        {serial_of(coin): coin.holds for coin in changes.before[1:]},
+        list[int](),
+    )
     for coin in changes.after[1:]:
-        held, called = before.get(serial_of(coin)), f"{coin.what} {coin.serial}"
-        if held is None:  # its serial number changes if somebody else opens a coin first
-            opened.append(coin.serial)
-            called = f"the new {coin.what}" + f" ({len(opened)})" * (len(opened) > 1)
-        for token, more in difference(held or {}, coin.holds).items():
-            (own if held is None else others)[called, token] = more
-        fields |= {(called, name): v for name, v in coin.fields.items() if name != "serial"}
-    if opened:
-        written = {name: replace(each, serial=opened[0]) for name, each in written.items()}
-    quoted = Quoted(height, own, others, fields, written)
+        old_holdings, label = holdings_before.get(serial_of(coin)), f"{coin.what} {coin.serial}"
+        if old_holdings is None:  # its serial number changes if somebody else opens a coin first
+            new_serials.append(coin.serial)
+            label = f"the new {coin.what}" + f" ({len(new_serials)})" * (len(new_serials) > 1)
+        for token, change in diff_holdings(old_holdings or {}, coin.holds).items():
+            (own if old_holdings is None else others)[label, token] = change
+        fields |= {(label, name): v for name, v in coin.fields.items() if name != "serial"}
+    if new_serials:
+        written = {name: replace(write, serial=new_serials[0]) for name, write in written.items()}
+    quote = Quoted(height, own, others, fields, written)
     if passed_on is not None:
         taken = Counter[tuple[str, str]]()
         for units in (*passed_on, *(coin.holds for coin in changes.after)):
             taken.update({("", token): n for token, n in units.items()})
         for coin in changes.before:
             taken.subtract({("", token): n for token, n in coin.holds.items()})
-        return replace(quoted, taken=dict(taken))
-    ended = changes.ended
-    is_own = ended and all(_names(coin, sender) for coin in ended)
+        return replace(quote, taken=dict(taken))
+    closed_coins = changes.closed_coins
+    is_own = closed_coins and all(_has_owner_field(coin, sender) for coin in closed_coins)
     if uses_others or len(changes.after) > 1 or not is_own:
-        return quoted
+        return quote
     closed = {("", name): -w.change for name, w in written.items() if w.change and not w.value}
-    for coin in ended:
+    for coin in closed_coins:
         numbers = {**coin.fields, **{f"holds {token}": n for token, n in coin.holds.items()}}
         closed |= {
             (f"{coin.what} {coin.serial}", k): n for k, n in numbers.items() if _is_quantity(n)
         }
-    return replace(quoted, closed=closed)
+    return replace(quote, closed=closed)
 
 
-def _names(coin: CoinView, owner: int) -> bool:
+def _has_owner_field(coin: CoinView, owner: int) -> bool:
     return any(isinstance(v, OwnerName) and v.number == owner for v in coin.fields.values())
 
 
-def _kept(call: Planned | Called, views: CoinViews, sender: bytes) -> Quoted:
-    """Return `quoted_part` for a call on a chain. `sender` is the user's script."""
+def _quote_call_changes(call: Planned | Called, views: CoinViews, sender: bytes) -> Quoted:
+    """Return `quote_app_changes` for a call on a chain. `sender` is the user's script."""
     links, passed_on = call.outcome.way.links, None
     if isinstance(call, Called):
         minted = {call.app.shown(call.app.contract.token): -call.outcome.minted}
         passed_on = [minted, *views.paid(call.outcome, ()).values()]
-    return quoted_part(
-        CoinChanges.of(call, views),
-        dict(_written(call, views, sender)),
+    return quote_app_changes(
+        CoinChanges.from_call(call, views),
+        dict(_iter_writes(call, views, sender)),
         height=call.app.height,
         sender=script_fe(sender),
         uses_others=bool(links.calls or links.requests),
@@ -365,94 +413,107 @@ def _kept(call: Planned | Called, views: CoinViews, sender: bytes) -> Quoted:
     )
 
 
-def _views_of(callee: Called, views: CoinViews) -> CoinViews:
+def _make_callee_views(callee: Called, views: CoinViews) -> CoinViews:
     return CoinViews(views._session, callee.app, "")  # noqa: SLF001 -- views of the same machine
 
 
-def others_paid(planned: Planned, views: CoinViews, escrows: Sequence[OpenEscrow] = ()) -> Any:
+def sum_third_party_payments(
+    planned: Planned, views: CoinViews, escrows: Sequence[OpenEscrow] = ()
+) -> Any:
     """Return what people other than the sender get from an action and from its callees."""
-    found = views.paid(planned.outcome, escrows, planned.sender)
-    for each in planned.called:
-        for who, gets in _views_of(each, views).paid(each.outcome, (), planned.sender).items():
-            if who not in found:
-                found[who] = gets
+    by_payee = views.paid(planned.outcome, escrows, planned.sender)
+    for callee in planned.called:
+        for payee, gets in (
+            _make_callee_views(callee, views).paid(callee.outcome, (), planned.sender).items()
+        ):
+            if payee not in by_payee:
+                by_payee[payee] = gets
                 continue
-            found[who].update({t: found[who].get(t, 0) + units for t, units in gets.items()})
-    return found
+            by_payee[payee].update(
+                {t: by_payee[payee].get(t, 0) + units for t, units in gets.items()}
+            )
+    return by_payee
 
 
-def _calls_between(
-    session: Session, nft: App, at: OutPoint, now: OutPoint | None, sender: bytes
+def _attribute_calls_between(
+    session: Session, nft: App, outpoint: OutPoint, target: OutPoint | None, sender: bytes
 ) -> str:
-    """Return who has made the calls that lead from one pool of an app to a later one; else ""."""
-    ledger, found = session.ledger, ""
-    while at != now:
-        txid = ledger.spender(at)
+    """Say who made the calls between two versions of an app's main UTXO; empty if none."""
+    ledger, cause = session.ledger, ""
+    while outpoint != target:
+        txid = ledger.spender(outpoint)
         if txid is None or (tx := ledger.ever_seen(txid)) is None:
-            return _UNDONE
+            return _CAUSE_UNDONE
         parents = ((ledger.ever_seen(i.outpoint.txid), i.outpoint.vout) for i in tx.inputs)
-        if not any(made and made.outputs[vout].script == sender for made, vout in parents):
-            return FASTER
+        if not any(parent and parent.outputs[vout].script == sender for parent, vout in parents):
+            return CAUSE_OTHERS_FASTER
         outputs = map(tx.outpoint, range(len(tx.outputs)))
-        pools = (each for each in outputs if kind_of(charms_at(session, each).get(nft)) == 0)
-        at, found = next(pools, tx.outpoint(0)), _OWN
-    return found
+        main_outpoints = (
+            output for output in outputs if kind_of(charms_at(session, output).get(nft)) == 0
+        )
+        outpoint, cause = next(main_outpoints, tx.outpoint(0)), _CAUSE_OWN_CALL
+    return cause
 
 
-def enough_slippage(check: Callable[[int], object]) -> int | None:
+def find_min_slippage(check: Callable[[int], object]) -> int | None:
     """Return the smallest slippage with which `check` raises no `Refused`; None if none does."""
 
-    def passes(slippage: int) -> bool:
+    def is_enough(slippage: int) -> bool:
         try:
             check(slippage)
         except Refused:
             return False
         return True
 
-    found = bisect_left(range(MOST_SLIPPAGE + 1), True, key=passes)
-    return found if found <= MOST_SLIPPAGE else None
+    minimum = bisect_left(range(MAX_SLIPPAGE + 1), True, key=is_enough)
+    return minimum if minimum <= MAX_SLIPPAGE else None
 
 
-def missed_hint(first: str, check: Callable[[int], object], allow: str = "") -> str:
-    """Return the hint for a missed limit: the advice `first`, and how to `allow` the result.
+def format_missed_limit_hint(
+    advice: str, check: Callable[[int], object], override_hint: str = ""
+) -> str:
+    """Return the hint for a missed limit: the `advice`, and how to allow the result.
 
     By default, that is the slippage with which `check` passes, if there is one.
     """
-    if not allow and (enough := enough_slippage(check)) is not None:
-        allow = f"allow this result with slippage={enough} or --slippage {enough}"
-    return f"{first}; or {allow}" if allow else first
+    if not override_hint and (slippage := find_min_slippage(check)) is not None:
+        override_hint = f"allow this result with slippage={slippage} or --slippage {slippage}"
+    return f"{advice}; or {override_hint}" if override_hint else advice
 
 
-def _written(
+def _iter_writes(
     call: Planned | Called, views: CoinViews, user: bytes
 ) -> Iterator[tuple[str, Written]]:
     sender = OWNER, script_fe(user)
-    updated = updated_parts(call.outcome, call.app.description.maps)
+    relative_writes = find_relative_writes(call.outcome, call.app.description.maps)
     for write in call.outcome.writes:
         shape, name = write.shape, entry_name(write.shape, write.key, views.part)
         is_own = sender in zip((c.abi for c in shape.keys), write.key, strict=True)
         parts = zip(shape.values, write.old or shape.zeros, write.new or shape.zeros, strict=True)
         for i, (column, old, new) in enumerate(parts):
             change = new - old if column.is_number else None
-            part = f"{name}.{column.name}" if len(shape.values) > 1 else name
-            is_update = (shape.name, write.key, i) in updated
+            label = f"{name}.{column.name}" if len(shape.values) > 1 else name
+            is_update = (shape.name, write.key, i) in relative_writes
             place = call.app.contract, shape.name, column.name
             yield (
-                part,
+                label,
                 Written(views.part(column, new), change, is_own, is_update, place, write.key),
             )
 
 
-def _check(before: Units, now: Units, action: str, slippage: int) -> None:
-    for who, token in {**before, **now}:
-        was, units = before.get((who, token), 0), now.get((who, token), 0)
-        if units < was - abs(was) * slippage // 10_000:
-            gives = f"gives {who}".strip()
-            comes = f"{gives} {amount(units, token)} in place of {was:,}"
+def _check_amounts(expected: Units, current: Units, action: str, slippage: int) -> None:
+    for receiver, token in {**expected, **current}:
+        expected_units, units = (
+            expected.get((receiver, token), 0),
+            current.get((receiver, token), 0),
+        )
+        if units < expected_units - abs(expected_units) * slippage // 10_000:
+            gives = f"gives {receiver}".strip()
+            outcome = f"{gives} {amount(units, token)} in place of {expected_units:,}"
             if units < 0:
-                costs = f"costs {who}".strip()
-                comes = f"{costs} {amount(-units, token)} in place of {-was:,}"
-            raise stale(f"{action} now {comes}", units, was)
+                costs = f"costs {receiver}".strip()
+                outcome = f"{costs} {amount(-units, token)} in place of {-expected_units:,}"
+            raise stale(f"{action} now {outcome}", units, expected_units)
 
 
 def stale(what: str, got: Value, expected: Value, hint: str = "") -> Refused:

@@ -60,7 +60,7 @@ if TYPE_CHECKING:
     PublicKey: TypeAlias = keys.PublicKey | Any
     Signed: TypeAlias = parameter.Signed[R] | Any
 
-    class Called(ActionCall, Generic[R_co]):
+    class TypedActionCall(ActionCall, Generic[R_co]):
         """An action with its arguments, for `wallet.use` and for `tx.call`."""
 
         def result_type(self) -> R_co:
@@ -70,7 +70,7 @@ if TYPE_CHECKING:
         """A method under `@action`. A wallet calls it without `tx`, another action with `tx`."""
 
         @overload
-        def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> Called[R_co]: ...
+        def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> TypedActionCall[R_co]: ...
         @overload
         def __call__(self, tx: Call, /, *args: P.args, **kwargs: P.kwargs) -> R_co: ...
         def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
@@ -83,7 +83,7 @@ if TYPE_CHECKING:
         """A method in an app's class, and a table by token in `app.state`."""
 
         def __call__(self, token: values.Token | held.Sats) -> int:
-            """Return how many units of a token, or how many sats, the pool holds."""
+            """Return how many units of a token, or how many sats, the main UTXO holds."""
 
     class Deployed(SyncWrapper[AsyncDeployedApp]):
         """The attributes of `DeployedApp`. An app's field may replace those of type `Any`."""
@@ -106,7 +106,7 @@ if TYPE_CHECKING:
             """The action with this name."""
 
         def preview(
-            self, wallet: Any, action: object, /, *given: object, **named: object
+            self, wallet: Any, action: object, /, *args: object, **kwargs: object
         ) -> Preview:
             """What an action of this wallet would do now. Nothing is sent."""
 
@@ -170,19 +170,21 @@ if TYPE_CHECKING:
         @overload
         def __call__(self, app: Callable[P, A], /, *args: P.args, **fields: P.kwargs) -> A: ...
         @overload
-        def __call__(self, app: type[A], /, *, name: str | None, **more: object) -> A: ...
+        def __call__(self, app: type[A], /, *, name: str | None, **kwargs: object) -> A: ...
         @overload
-        def __call__(self, app: type[A], /, *, fee_limit: int | None, **more: object) -> A: ...
+        def __call__(self, app: type[A], /, *, fee_limit: int | None, **kwargs: object) -> A: ...
         @overload
-        def __call__(self, app: type[A], /, *, fee_rate: int | None, **more: object) -> A: ...
+        def __call__(self, app: type[A], /, *, fee_rate: int | None, **kwargs: object) -> A: ...
         @overload
-        def __call__(self, app: type[A], /, *, once: str | None, **more: object) -> A: ...
+        def __call__(self, app: type[A], /, *, once: str | None, **kwargs: object) -> A: ...
         @overload
-        def __call__(self, app: type[A], /, *, keys: str | PathLike[str], **more: object) -> A: ...
+        def __call__(
+            self, app: type[A], /, *, keys: str | PathLike[str], **kwargs: object
+        ) -> A: ...
         @overload
-        def __call__(self, app: type[S], /, **more: object) -> S: ...
+        def __call__(self, app: type[S], /, **kwargs: object) -> S: ...
         @overload
-        def __call__(self, app: type[Plain] | Plain, **more: object) -> DeployedApp: ...
+        def __call__(self, app: type[Plain] | Plain, **kwargs: object) -> DeployedApp: ...
 
     class Plain(Protocol):
         """An app that does not derive from `grail.PooledApp`, such as the SDK's own apps."""
@@ -190,7 +192,7 @@ if TYPE_CHECKING:
         def start(self, *args: Any, **kwargs: Any) -> None:
             """Runs when the app is deployed."""
 
-    Given: TypeAlias = Action[..., object]
+    AnyAction: TypeAlias = Action[..., object]
 
     class Use(Protocol):
         """`Wallet.use`. Python's types cannot add options to an action's arguments.
@@ -213,27 +215,27 @@ if TYPE_CHECKING:
         ) -> AppReceipt: ...
         @overload
         def __call__(
-            self, action: Action[P, object], /, *given: P.args, **named: P.kwargs
+            self, action: Action[P, object], /, *args: P.args, **kwargs: P.kwargs
         ) -> AppReceipt: ...
         @overload
-        def __call__(self, action: AppAction, *given: object, **named: object) -> AppReceipt: ...
+        def __call__(self, action: AppAction, *args: object, **kwargs: object) -> AppReceipt: ...
         @overload
         def __call__(
-            self, action: Given, *given: object, fee_limit: int | None, **named: object
-        ) -> AppReceipt: ...
-        @overload
-        def __call__(
-            self, action: Given, *given: object, fee_rate: int | None, **named: object
+            self, action: AnyAction, *args: object, fee_limit: int | None, **kwargs: object
         ) -> AppReceipt: ...
         @overload
         def __call__(
-            self, action: Given, *given: object, slippage: int, **named: object
+            self, action: AnyAction, *args: object, fee_rate: int | None, **kwargs: object
         ) -> AppReceipt: ...
         @overload
         def __call__(
-            self, action: Given, *given: object, once: str | None, **named: object
+            self, action: AnyAction, *args: object, slippage: int, **kwargs: object
         ) -> AppReceipt: ...
         @overload
         def __call__(
-            self, action: Given, *given: object, patience: float | None, **named: object
+            self, action: AnyAction, *args: object, once: str | None, **kwargs: object
+        ) -> AppReceipt: ...
+        @overload
+        def __call__(
+            self, action: AnyAction, *args: object, patience: float | None, **kwargs: object
         ) -> AppReceipt: ...

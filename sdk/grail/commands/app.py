@@ -250,13 +250,13 @@ def place(
 
     An action of the app fills or cancels it: give the order's id to `grail app use`.
     """
-    from grail.client.app_escrows import with_fee_rate
-    from grail.client.name_clashes import OF_PLACE
+    from grail.client.app_escrows import make_place_kwargs
+    from grail.client.name_clashes import PLACE_PARAMETERS
     from grail.contract.held import SATS
     from grail.draft.escrow import DELAY
 
     units, fields = _order(given)
-    if options := sorted(OF_PLACE & fields.keys()):
+    if options := sorted(PLACE_PARAMETERS & fields.keys()):
         raise InvalidInput(
             f"{options[0]} is no field of an order", hint="see grail app place --help"
         )
@@ -267,7 +267,7 @@ def place(
         }
         if len(holding) < len(units):
             raise InvalidInput("one token is given twice", hint="give the sum once")
-        fields = with_fee_rate(app, fields, fee_rate)
+        fields = make_place_kwargs(app, fields, fee_rate)
         receipt = user.place(
             app, holding, delay=delay or DELAY, fee_limit=fee_limit, once=once, **fields
         )
@@ -350,12 +350,12 @@ def sign(
     as_json: Json = False,
 ) -> None:
     """Sign a message for an app, and print it as text. Nothing is sent."""
-    from grail.client.apps.messages import shape_of
+    from grail.client.apps.messages import find_message_shape
     from grail.contract.description import Method
 
     with opened(network) as net:
         app, names = net.app(which), dict.fromkeys(word.partition("=")[0] for word in given)
-        shape = shape_of(app.inner.description, message, names)
+        shape = find_message_shape(app.inner.description, message, names)
         values, fields = read(Method(message, False, "", dict(shape.fields), {}, ()), given)
         if values:
             raise InvalidInput(f"got {values[0]!r:.60}, expected NAME=VALUE for each field")
@@ -408,13 +408,13 @@ def show_keys(
     as_json: Json = False,
 ) -> None:
     """Who made an app's proving keys; or send them to the hosts again."""
-    from grail.client.keys.deployed import proving_keys, send_keys
+    from grail.client.keys.deployed import inspect_proving_keys, send_keys
 
     if keys is not None and not send:
         raise InvalidInput("--keys names the files for --send", hint="add --send")
     with opened(network) as net:
         app, call = net.app(which).inner, net.portal.call
-        found = call(send_keys, app, keys) if send else call(proving_keys, app)
+        found = call(send_keys, app, keys) if send else call(inspect_proving_keys, app)
     emit(found.as_dict(), as_json=as_json, text=str(found))
 
 

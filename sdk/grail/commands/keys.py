@@ -41,12 +41,12 @@ Name = Annotated[
 
 def _compiled(classes: Sequence[str] | None) -> Sequence[CompiledApp]:
     from grail.apps.shipped import network_apps
-    from grail.client.keys.verifying import ceremony_apps
+    from grail.client.keys.verifying import compile_ceremony_apps
 
     if not classes:
         return network_apps()
     with prints_apart():
-        return ceremony_apps([loaded(which) for which in classes])
+        return compile_ceremony_apps([loaded(which) for which in classes])
 
 
 @contextmanager

@@ -51,13 +51,13 @@ def _file(shape: MapShape, text: str) -> Path:
 
 def with_files(description: Description, named: Mapping[str, object]) -> dict[str, object]:
     """The arguments of a deploy, with a path for each map, set or list that is given as `@FILE`."""
-    from grail.client.list_arguments import given_lists
+    from grail.client.list_arguments import find_deploy_lists
 
     found = dict(named)
     for shape in description.maps:
         if shape.name in named:
             found[shape.name] = _file(shape, str(named[shape.name]))
-    for name in given_lists(description).keys() & named.keys():
+    for name in find_deploy_lists(description).keys() & named.keys():
         if is_file(text := str(named[name])):
             found[name] = file_of(text)
     return found

@@ -81,7 +81,7 @@ def emit(value: Any, *, as_json: bool, text: Callable[[], str] | str) -> None:
         sys.stdout.flush()
     except OSError as exc:
         _give_up_output()
-        if isinstance(exc, BrokenPipeError) and not open_payments.paid():
+        if isinstance(exc, BrokenPipeError) and not open_payments.get_paid_txids():
             raise  # the reading program has ended, and nothing was paid
         raise unwritten(exc) from exc
 
@@ -89,13 +89,13 @@ def emit(value: Any, *, as_json: bool, text: Callable[[], str] | str) -> None:
 def unwritten(error: OSError) -> Unavailable:
     """The error for output that cannot be written. It lists the payments already made."""
     why = f"the output cannot be written: {error.strerror}"
-    paid = open_payments.paid()
+    paid = open_payments.get_paid_txids()
     if not paid:
         return Unavailable(why, hint="make room on the disk, or write it elsewhere")
     txids = ", ".join(paid)
     return Unavailable(
         f"done, txid {txids}; but {why}",
-        hint=f"it is paid. {open_payments.REPEATED}. To see its state, run: grail fate {paid[-1]}",
+        hint=f"it is paid. {open_payments.SAFE_TO_REPEAT_HINT}. To see its state, run: grail fate {paid[-1]}",
     )
 
 
@@ -196,7 +196,7 @@ def errors_in_one_line() -> Iterator[None]:
         ):
             raise
         note("grail: stopped")
-        if said := open_payments.if_stopped():
+        if said := open_payments.get_interrupt_message():
             note(f"  hint: {said}")
         else:
             note(

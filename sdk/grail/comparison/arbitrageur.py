@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable
 from typing import NamedTuple
 
-from grail.client.exchanges.market import FEW, Fill, Market
+from grail.client.exchanges.market import COARSE_UNITS, Fill, Market
 from grail.comparison.arbitrage import best_trade
 from grail.comparison.venue import Venue
 
@@ -100,17 +100,21 @@ class Arbitrageur:
     def _measure(self, side: int) -> Rate:
         venue, (units, coarse) = self.venue, self._probe_size(side)
         probe = venue.market.tried(side, units)
-        if probe is None or (probe.taken < FEW and 2 * probe.paid <= units):
+        if probe is None or (probe.taken < COARSE_UNITS and 2 * probe.paid <= units):
             if (beyond := self._beyond_idle_calls(side, units)) is not None:
                 return beyond
-        elif self._probes_work and coarse >= PRECISE and min(probe.paid, probe.taken) >= 10 * FEW:
+        elif (
+            self._probes_work
+            and coarse >= PRECISE
+            and min(probe.paid, probe.taken) >= 10 * COARSE_UNITS
+        ):
             error = 1 / probe.taken + 1 / probe.paid + 8 / math.sqrt(coarse)
             return Rate(probe.taken / probe.paid, error, probe)
         return Rate(float(venue.market.rate(side)), 4 / math.sqrt(coarse + 1))
 
     def _idle_call(self, venue: Venue, side: int, units: int) -> Fill | None:
         fill = venue.market.tried(side, units) or venue.idle_call(side, units)
-        return fill if fill and fill.taken < FEW and 2 * fill.paid <= units else None
+        return fill if fill and fill.taken < COARSE_UNITS and 2 * fill.paid <= units else None
 
     def _beyond_idle_calls(self, side: int, units: int) -> Rate | None:
         """The rate behind a gap. It is 0 if the app accepts the call and does nothing at all."""

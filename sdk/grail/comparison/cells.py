@@ -15,7 +15,7 @@ from typing import Any
 from unicodedata import normalize
 
 from grail import browser
-from grail.client.lists.sources import UNREADABLE, is_gap
+from grail.client.lists.sources import UNREADABLE, is_missing_cell
 
 _GAPS = {"", "-", ".", "null", "none", "nan", "na", "n/a", "#n/a", "<nil>", "nil", "--", "\\n"}
 
@@ -45,7 +45,7 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 def is_missing(cell: object) -> bool:
     """Whether a cell is empty, or has a mark for a missing value."""
-    return cell.strip().lower() in _GAPS if isinstance(cell, str) else is_gap(cell)
+    return cell.strip().lower() in _GAPS if isinstance(cell, str) else is_missing_cell(cell)
 
 
 def number(cell: Any, mark: str) -> float | None:

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from numbers import Integral
 from typing import Any
 
-from grail.client.lists.json_tables import table_in
-from grail.client.lists.sources import SAMPLE, Form, Row, Wanted, source_of
+from grail.client.lists.json_tables import find_json_table
+from grail.client.lists.sources import SAMPLE_ROWS, InputRow, RowLayout, RowSpec, read_rows
 from grail.comparison import cells
 from grail.display.user_input import as_given, nearest
 from grail.errors import InvalidInput
@@ -62,7 +62,7 @@ class Table:
     def sample(self, at: int) -> list[Any]:
         """Some cells from all over a column, in their order, without gaps."""
         column = self.columns[at]
-        return [c for c in column[:: len(column) // SAMPLE + 1] if not cells.is_missing(c)]
+        return [c for c in column[:: len(column) // SAMPLE_ROWS + 1] if not cells.is_missing(c)]
 
     def find(self, wanted: object, argument: str) -> int:
         """The column with this name, or at this position from 0. Raises `InvalidInput`."""
@@ -125,7 +125,7 @@ def _of_pandas(given: Any) -> Table:
     for level, name in enumerate(index.names):
         found = index.get_level_values(level)
         is_numbers = found.dtype.kind in "iuf"
-        if name is not None or not is_numbers or cells.are_stamps(found[:SAMPLE].tolist()):
+        if name is not None or not is_numbers or cells.are_stamps(found[:SAMPLE_ROWS].tolist()):
             unnamed = ("time",) if index.nlevels == 1 else ()  # a level may have tickers
             labels.append(unnamed if name is None else (str(name),))
             columns.append(_listed(found))
@@ -146,17 +146,19 @@ def _listed(column: Any) -> list[Any]:
 
 
 def _of_rows(given: Any) -> Table:
-    if isinstance(given, dict) and (inner := table_in(given, "prices")):
+    if isinstance(given, dict) and (inner := find_json_table(given, "prices")):
         given = inner[1]
-    source = source_of(given, Wanted("prices", 1, 1, _is_row))
+    source = read_rows(given, RowSpec("prices", 1, 1, _is_row))
     rows = source.rows
-    labels: list[Label] = [(name,) for name in source.head.cells] if source.head else []
-    if source.form is Form.ITEMS:
-        rows = [Row(at, item if isinstance(item, list | tuple) else [item]) for at, [item] in rows]
-    elif source.form is Form.TEXT:
+    labels: list[Label] = [(name,) for name in source.header.cells] if source.header else []
+    if source.layout is RowLayout.ITEMS:
+        rows = [
+            InputRow(at, item if isinstance(item, list | tuple) else [item]) for at, [item] in rows
+        ]
+    elif source.layout is RowLayout.TEXT:
         rows = [row for row in rows if not row.cells[0].startswith(("# ", "```"))]
         labels, rows = _below_header(rows, source.delimiter)
-    labels = labels or [()] * max((len(row.cells) for row in rows[:SAMPLE]), default=0)
+    labels = labels or [()] * max((len(row.cells) for row in rows[:SAMPLE_ROWS]), default=0)
     for place, row in rows:
         if len(row) > len(labels) and not all(map(cells.is_missing, row[len(labels) :])):
             raise InvalidInput(
@@ -164,18 +166,18 @@ def _of_rows(given: Any) -> Table:
                 hint='put a number with a comma between quotes: "1,234.5"',
             )
     columns = [[row[at] if at < len(row) else "" for _, row in rows] for at in range(len(labels))]
-    return Table(labels, columns, [row.place for row in rows].__getitem__)
+    return Table(labels, columns, [row.location for row in rows].__getitem__)
 
 
 def _is_row(row: Sequence[str]) -> bool:
     return any(map(cells.is_number, row))
 
 
-def _below_header(rows: list[Row], delimiter: str) -> tuple[list[Label], list[Row]]:
+def _below_header(rows: list[InputRow], delimiter: str) -> tuple[list[Label], list[InputRow]]:
     """Split off the header, and the titles around it. They have no numbers and no dates."""
     is_text = [
         not any(cells.is_number(cell) or cells.is_time(cell) for cell in row)
-        for _, row in rows[:SAMPLE]
+        for _, row in rows[:SAMPLE_ROWS]
     ]
     if len(rows) > 1 and len(rows[0].cells) == 1 and cells.is_time(rows[0].cells[0]):
         is_text[0] = not cells.is_time(rows[1].cells[0])  # a date as the title
@@ -199,7 +201,7 @@ def _below_header(rows: list[Row], delimiter: str) -> tuple[list[Label], list[Ro
         has_columns = delimiter not in ", " and any(first[1:])
         if len(first) > 1 and (has_columns or cells.times(first[:1])):
             return [], body  # it was a title
-        return [(head[0],)], [Row(place, [",".join(row)]) for place, row in body]  # 1,234.5
+        return [(head[0],)], [InputRow(place, [",".join(row)]) for place, row in body]  # 1,234.5
     # Further rows of the header, such as the tickers of yfinance, tell equal names apart.
     others = [rows[n].cells for n in above if rows[n].cells != head]
     more = [row for row in others if len(row) == len(head) and sum(map(bool, row)) > 1]

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from grail.calls.user_warnings import warn
-from grail.client.lists.sources import file_name
+from grail.client.lists.sources import get_file_name
 from grail.comparison import cells
 from grail.comparison.price_order import counts_rows, is_ordering, ordered
 from grail.comparison.price_table import QUANTITIES, Table, by_name, price_word, table_of, words
@@ -53,7 +53,7 @@ def read_prices(given: Any, column: object = None, order: object = None) -> Pric
     if column is None and order is None and _is_path(given):
         return Prices([*given])
     given = Path(given).expanduser() if isinstance(given, str) else given
-    where = file_name(given) or "prices"
+    where = get_file_name(given) or "prices"
     try:
         prices, doubts = _read(table_of(given), column, order)
     except InvalidInput as exc:

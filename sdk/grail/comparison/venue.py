@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple, NoReturn
 
-from grail.client.exchanges.market import Fill, Market, Run, sales_of
+from grail.client.exchanges.market import Fill, Market, Run, get_pair_sales
 from grail.contract.held import CARRIER
 from grail.contract.plain.app import NO_SENDER
 from grail.contract.plain.maps import writes_of
@@ -60,7 +60,7 @@ class Venue:
         self.world, self.state = world, state_of(world, contract)
         self.market, self._index = market_of(world, self.state, index=index), index
         self.name, fields = self.market.name, self.state.pool.fields
-        self.sales = sales_of(self.state.app.outline, self.name, index)
+        self.sales = get_pair_sales(self.state.app.outline, self.name, index)
         self.tokens = [fields[sale.field] for sale in self.sales]
         self._places = [self.state.tokens.index(token, 1) for token in self.tokens]
         self._calls = []

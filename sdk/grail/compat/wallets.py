@@ -350,8 +350,8 @@ async def take_back(
 
 def if_unheard(keep: Callable[[], object]) -> None:
     """Call `keep` if the running call ends, and its caller does not get the result."""
-    if answer := open_payments._CURRENT.get():  # noqa: SLF001 -- this was a function of that module
-        answer.at_end(lambda: answer.acknowledged or keep())
+    if answer := open_payments._CURRENT_CALL.get():  # noqa: SLF001 -- this was a function of that module
+        answer.on_call_end(lambda: answer.acknowledged or keep())
 
 
 def iterate(portal: Portal, values: AsyncIterator[T]) -> Iterator[T]:

@@ -21,29 +21,29 @@ from grail import browser
 from grail.calls import open_payments
 from grail.calls.open_payments import CallContext
 from grail.calls.sync_calls import STOPPING_SECONDS, StaysHere, SyncWrapper
-from grail.calls.user_warnings import callers_context
+from grail.calls.user_warnings import copy_context_with_call_site
 from grail.client.together.block import Together
 from grail.connection.connection import Connection
 from grail.errors import WrongArguments
 
-READS = frozenset({"height", "positions", "roster", "state"})
+AWAITED_PROPERTIES = frozenset({"height", "positions", "roster", "state"})
 """The properties that ask the network. They are awaited: `await app.state`."""
 
-IMMEDIATE = frozenset(
+NON_BLOCKING_METHODS = frozenset(
     {"action", "cancel", "contract", "keep_key", "note", "together", "token", "undo", "without"}
     | {"words"}
 )
 """The SDK's methods that wait for nothing, and so are not awaited."""
 
 
-class _Read:
+class _AwaitableProperty:
     """A property that is read when awaited. Tab completion may drop it without a warning."""
 
     def __init__(self, blocking: object, name: str) -> None:
         self._blocking, self._name = blocking, name
 
     def __await__(self) -> Generator[Any, None, Any]:
-        return _started(partial(getattr, self._blocking, self._name), self._name).__await__()
+        return _make_coroutine(partial(getattr, self._blocking, self._name), self._name).__await__()
 
     def __getattr__(self, name: str) -> NoReturn:
         raise AttributeError(f"await {self._name} first: (await x.{self._name}).{name}")
@@ -61,17 +61,23 @@ class Aio(StaysHere):
     def __getattr__(self, name: str) -> Any:
         if name == "blocking":
             raise AttributeError(name)
-        declared = getattr(type(self.blocking), name, None)  # None for an app's own methods
-        if name in READS and isinstance(declared, property):
-            return _Read(self.blocking, name)
-        found = getattr(self.blocking, name)
-        if name.startswith("_") or not (inspect.isroutine(found) or isinstance(found, partial)):
-            return _wrapped(found)
+        class_attribute = getattr(type(self.blocking), name, None)  # None for an app's own methods
+        if name in AWAITED_PROPERTIES and isinstance(class_attribute, property):
+            return _AwaitableProperty(self.blocking, name)
+        attribute = getattr(self.blocking, name)
+        if name.startswith("_") or not (
+            inspect.isroutine(attribute) or isinstance(attribute, partial)
+        ):
+            return _wrap_result(attribute)
 
-        @wraps(found)
-        def call(*given: object, **named: object) -> Any:
-            bound = partial(found, *_unwrapped(given), **_unwrapped(named))
-            return _wrapped(bound()) if declared and name in IMMEDIATE else _started(bound, name)
+        @wraps(attribute)
+        def call(*args: object, **kwargs: object) -> Any:
+            bound = partial(attribute, *_unwrap_argument(args), **_unwrap_argument(kwargs))
+            return (
+                _wrap_result(bound())
+                if class_attribute and name in NON_BLOCKING_METHODS
+                else _make_coroutine(bound, name)
+            )
 
         return call
 
@@ -82,7 +88,7 @@ class Aio(StaysHere):
         return repr(self.blocking)
 
     def __eq__(self, other: object) -> bool:
-        return bool(self.blocking == _unwrapped(other))
+        return bool(self.blocking == _unwrap_argument(other))
 
     def __hash__(self) -> int:
         return hash(self.blocking)
@@ -94,11 +100,11 @@ class Aio(StaysHere):
         """Never runs. Python needs it to call `__enter__`."""
 
     async def __aenter__(self) -> Self:
-        await _started(self.blocking.__enter__, "__enter__")
+        await _make_coroutine(self.blocking.__enter__, "__enter__")
         return self
 
     async def __aexit__(self, *error: object) -> None:
-        await _started(partial(self.blocking.__exit__, *error), "__exit__")
+        await _make_coroutine(partial(self.blocking.__exit__, *error), "__exit__")
 
 
 class _AioTogether(Aio):
@@ -106,36 +112,39 @@ class _AioTogether(Aio):
 
     def __init__(self, blocking: Together) -> None:
         super().__init__(blocking)
-        self._adding: list[Coroutine[Any, Any, Any]] = []
+        self._step_coroutines: list[Coroutine[Any, Any, Any]] = []
 
-    def use(self, /, *given: object, **named: object) -> Coroutine[Any, Any, Any]:
+    def use(self, /, *args: object, **kwargs: object) -> Coroutine[Any, Any, Any]:
         """Add an action, given as for `wallet.use`, and return its preview. Nothing is sent yet."""
-        self._adding.append(super().__getattr__("use")(*given, **named))
-        return self._adding[-1]
+        self._step_coroutines.append(super().__getattr__("use")(*args, **kwargs))
+        return self._step_coroutines[-1]
 
     def send(self) -> Any:
         """Send the transaction now, and return its receipt."""
-        self._check_awaited()
+        self._check_steps_awaited()
         return super().__getattr__("send")()
 
     async def __aexit__(self, *error: object) -> None:
         try:
             if error[0] is None:
-                self._check_awaited()
+                self._check_steps_awaited()
         except WrongArguments as exc:
             await super().__aexit__(type(exc))
             raise
         await super().__aexit__(*error)
 
-    def _check_awaited(self) -> None:
-        if any(inspect.getcoroutinestate(each) != inspect.CORO_CLOSED for each in self._adding):
+    def _check_steps_awaited(self) -> None:
+        if any(
+            inspect.getcoroutinestate(coroutine) != inspect.CORO_CLOSED
+            for coroutine in self._step_coroutines
+        ):
             raise WrongArguments(
                 "together: a step was not awaited, and the others must not be sent without it",
                 hint="write await in front of each t.use(..), and begin another transaction",
             )
 
 
-def _aio(blocking: object) -> Aio:
+def _make_async_wrapper(blocking: object) -> Aio:
     return _AioTogether(blocking) if isinstance(blocking, Together) else Aio(blocking)
 
 
@@ -154,63 +163,65 @@ def aio(blocking: Connection | SyncWrapper[Any] | Aio) -> Aio:
             f"aio: got a {type(blocking).__name__}, expected a network, a wallet or an app",
             hint="write net = grail.aio(grail.connect()), and then await net.wallet(name)",
         )
-    return blocking if isinstance(blocking, Aio) else _aio(blocking)
+    return blocking if isinstance(blocking, Aio) else _make_async_wrapper(blocking)
 
 
-def _wrapped(value: Any) -> Any:
-    """Return the result of a blocking call, with `Aio` around the objects that make calls."""
+def _wrap_result(value: Any) -> Any:
+    """Wrap the objects in a blocking call's result in `Aio`, if they make calls themselves."""
     if isinstance(value, list):  # in place, because a table is a list that shows itself
-        for at, each in enumerate(value):
-            if isinstance(each, SyncWrapper):
-                value[at] = Aio(each)
+        for index, item in enumerate(value):
+            if isinstance(item, SyncWrapper):
+                value[index] = Aio(item)
     makes_calls = isinstance(value, SyncWrapper | AbstractContextManager)
-    return _aio(value) if makes_calls else value
+    return _make_async_wrapper(value) if makes_calls else value
 
 
-def _unwrapped(value: Any) -> Any:
+def _unwrap_argument(value: Any) -> Any:
     """Return an argument with the ordinary object in place of each `Aio`."""
     if type(value) in (list, tuple):
-        return type(value)(map(_unwrapped, value))
+        return type(value)(map(_unwrap_argument, value))
     if type(value) is dict:
-        return {_unwrapped(key): _unwrapped(each) for key, each in value.items()}
+        return {_unwrap_argument(key): _unwrap_argument(item) for key, item in value.items()}
     return value.blocking if isinstance(value, Aio) else value
 
 
-def _started(call: Callable[[], Any], name: str) -> Coroutine[Any, Any, Any]:
-    """Return the coroutine of a call. The caller's line is read now: a task no longer has it."""
-    coroutine = _in_thread(call, callers_context())
+def _make_coroutine(call: Callable[[], Any], name: str) -> Coroutine[Any, Any, Any]:
+    """Return a call's coroutine. Record the caller's line now, since a task cannot see it."""
+    coroutine = _run_in_thread(call, copy_context_with_call_site())
     coroutine.__qualname__ = name  # type: ignore[attr-defined]  # shown if it is never awaited
     return coroutine
 
 
-async def _in_thread(call: Callable[[], Any], variables: Context) -> Any:
+async def _run_in_thread(call: Callable[[], Any], context_vars: Context) -> Any:
     """Run a blocking call in a thread. Its payments stay open until this task has the result."""
-    context, done = CallContext(), Future[Any]()
+    context, thread_future = CallContext(), Future[Any]()
 
-    def run() -> None:
+    def run_call() -> None:
         context.thread = get_ident()
         try:
-            with open_payments.using(context):
-                done.set_result(call())
+            with open_payments.use_context(context):
+                thread_future.set_result(call())
         except BaseException as exc:  # noqa: BLE001 -- the task gets the error
-            done.set_exception(exc)
+            thread_future.set_exception(exc)
 
-    def fail(_: object) -> None:
+    def mark_failed(_: object) -> None:
         context.failed = True
 
-    result = asyncio.wrap_future(done)
-    browser.start(partial(variables.run, run), "grail-aio")
+    loop_future = asyncio.wrap_future(thread_future)
+    browser.start(partial(context_vars.run, run_call), "grail-aio")
     try:
-        await asyncio.wait([result])  # unlike `await result`, cancelling this leaves `done` alone
+        await asyncio.wait(
+            [loop_future]
+        )  # unlike `await result`, cancelling this leaves `done` alone
     except asyncio.CancelledError as exc:
         context.cancel()
-        done.add_done_callback(fail)
-        result.add_done_callback(asyncio.Future.exception)  # or asyncio logs the error
-        await asyncio.wait([result], timeout=STOPPING_SECONDS)
-        if context.if_stopped:
-            exc.add_note(context.if_stopped)
+        thread_future.add_done_callback(mark_failed)
+        loop_future.add_done_callback(asyncio.Future.exception)  # or asyncio logs the error
+        await asyncio.wait([loop_future], timeout=STOPPING_SECONDS)
+        if context.interrupt_message:
+            exc.add_note(context.interrupt_message)
         raise
-    context.failed = result.exception() is not None
+    context.failed = loop_future.exception() is not None
     context.acknowledged = not context.failed
-    context.settle()
-    return _wrapped(result.result())
+    context.run_callbacks_if_ended()
+    return _wrap_result(loop_future.result())

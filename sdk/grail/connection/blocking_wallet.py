@@ -48,7 +48,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         return self.inner.script
 
     def words(self) -> str:
-        """The twelve words from which `net.restore(name, words)` restores this wallet.
+        """The twelve-word mnemonic from which `net.restore` restores this wallet.
 
         Anybody who has the words can spend the wallet's coins. Raises `InvalidInput` if the wallet
         has no words, as is the case for wallets from early versions of Grail Pro.
@@ -108,7 +108,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
     def __dir__(self) -> list[str]:
         return [name for name in super().__dir__() if name not in HIDDEN]
 
-    def _explain(self, error: GrailError) -> None:
+    def _annotate_error(self, error: GrailError) -> None:
         error.args = (self.inner.labels.named(str(error)), *error.args[1:])
         error.hint = fit_hint(self.inner.labels.named(error.hint), self.inner.session.file)
 
@@ -202,7 +202,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         once: str | None = None,
         patience: float = 0,
     ) -> Together:
-        """Use several apps in one transaction, which does all of their actions or none.
+        """Call several apps in one atomic transaction: all actions succeed, or none does.
 
         The wallet pays and gets only the sum, so one action may spend what another gives.
 

@@ -1,4 +1,4 @@
-"""A student's side of a class: sends his names and results to the teacher, and gets all names."""
+"""A student's side of a class: sends names and results to the teacher, and gets all names."""
 
 from __future__ import annotations
 
@@ -26,22 +26,22 @@ from grail.wallet.account import Account
 from grail.wallet.class_names import ClassNames, wallet_claim
 from grail.wallet.payee import wallet_names
 
-JOINED = "joined"
+CLASSES_FOLDER = "joined"
 """The folder in the state folder that has a folder for each class."""
 
-LAST = "last"
-"""The file in `JOINED` that names the class that was joined last."""
+LAST_CLASS_FILE = "last"
+"""The file in `CLASSES_FOLDER` that names the class that was joined last."""
 
 LESSON_SECONDS = 12 * 3_600
 """How long after `grail.join` the results of exercises go to the teacher."""
 
-PATIENCE, BRIEF = 60.0, 3.0
+JOIN_TIMEOUT, REPORT_TIMEOUT = 60.0, 3.0
 """Seconds to wait for the teacher's machine: to join, and to exchange names or results."""
 
 MAX_ANSWER = 1 << 23
 """Maximum number of bytes in an answer of the teacher's machine."""
 
-AT_ONCE = 100
+MAX_NAMES_PER_REQUEST = 100
 """Maximum number of wallets, and of tokens, in one request."""
 
 
@@ -52,25 +52,29 @@ class Classmates:
         self._session = session
         self._sent = set[object]()
 
-    async def exchange(self) -> None:
+    async def exchange_names(self) -> None:
         """Send this machine's new names, and store those of the class.
 
         An error only leaves the names as they are, because no payment may fail for a name.
         """
         with contextlib.suppress(GrailError):
-            await self._exchange()
+            await self._send_new_names()
 
-    def fetch(self) -> None:
-        """Store the names of the class. This blocks for `BRIEF` seconds at most."""
+    def fetch_names(self) -> None:
+        """Fetch and store the class's names. Blocks for at most `REPORT_TIMEOUT` seconds."""
         with contextlib.suppress(GrailError):
-            self._tell({})
+            self._report_and_store_names({})
 
-    async def _exchange(self) -> None:
+    async def _send_new_names(self) -> None:
         session = self._session
         store, chain = session.store, session.network.chain
         files = [FAUCET, *(f"{WALLETS}/{name}.json" for name in wallet_names(store))]
-        wallets = [each for each in files if each not in self._sent][:AT_ONCE]
-        tokens = [each for each in session.labels.own.items() if each not in self._sent][:AT_ONCE]
+        wallets = [path for path in files if path not in self._sent][:MAX_NAMES_PER_REQUEST]
+        tokens = [
+            named_token
+            for named_token in session.labels.own.items()
+            if named_token not in self._sent
+        ][:MAX_NAMES_PER_REQUEST]
         origins = {
             identity_of(sent.tx.inputs[0].outpoint): sent.tx.inputs[0].outpoint
             for sent in (session.outbox if tokens else ())
@@ -81,39 +85,51 @@ class Classmates:
                 if (account := Account.find(store, file, chain)) is None:
                     continue
                 claim = wallet_claim(session.file.token.partition(".")[0], account.name)
-                signed = {"key": bytes(account.internal_key), "signature": account.prove(claim)}
-                report["wallets"].append({"name": account.name, **_base64(signed)})
+                ownership_proof = {
+                    "key": bytes(account.internal_key),
+                    "signature": account.prove(claim),
+                }
+                report["wallets"].append(
+                    {"name": account.name, **_encode_base64_values(ownership_proof)}
+                )
         for name, token in tokens:
             origin = origins.get(token.identity)
             if origin and (parent := session.ledger.ever_seen(origin.txid)):
-                proof = {"vout": origin.vout, **_base64({"parent": parent.serialize()})}
+                proof = {
+                    "vout": origin.vout,
+                    **_encode_base64_values({"parent": parent.serialize()}),
+                }
                 report["tokens"].append({"name": name, "token": str(token), **proof})
-        await anyio.to_thread.run_sync(self._tell, report)
+        await anyio.to_thread.run_sync(self._report_and_store_names, report)
         self._sent.update(wallets, tokens)
 
-    def _tell(self, report: Mapping[str, Any]) -> None:
+    def _report_and_store_names(self, report: Mapping[str, Any]) -> None:
         """Send a report, and store the names in the answer."""
         store = self._session.store
-        known = hashlib.sha256(store.read(class_names.FILE) or b"").hexdigest()
-        told = tell(self._session.file, {**report, "known": known})
-        if isinstance(names := told.get("names"), str):
+        names_digest = hashlib.sha256(store.read(class_names.FILE) or b"").hexdigest()
+        response = send_report(self._session.file, {**report, "known": names_digest})
+        if isinstance(names := response.get("names"), str):
             raw = names.encode(errors="replace")
             ClassNames.parse(raw)
             store.write(class_names.FILE, raw)
 
 
-def _base64(values: Mapping[str, bytes]) -> dict[str, str]:
+def _encode_base64_values(values: Mapping[str, bytes]) -> dict[str, str]:
     return {name: b64encode(value).decode() for name, value in values.items()}
 
 
-def tell(file: NetworkFile, report: Mapping[str, Any], patience: float = BRIEF) -> dict[str, Any]:
-    """Send a report to the teacher of a joined network. Raises the errors of `ask`."""
-    return ask(file.node_url.removesuffix("/node"), "class", report, file.token, patience)
+def send_report(
+    file: NetworkFile, report: Mapping[str, Any], timeout: float = REPORT_TIMEOUT
+) -> dict[str, Any]:
+    """Send a report to a joined network's teacher. Raises the errors of `post_to_teacher`."""
+    return post_to_teacher(
+        file.node_url.removesuffix("/node"), "class", report, file.token, timeout
+    )
 
 
-def remember(folder: Path) -> None:
+def save_last_class(folder: Path) -> None:
     """Note that the user has just joined the class with this folder."""
-    write_private(folder.with_name(LAST), folder.name.encode())
+    write_private(folder.with_name(LAST_CLASS_FILE), folder.name.encode())
 
 
 def send_results(results: Mapping[str, Any]) -> None:
@@ -121,15 +137,15 @@ def send_results(results: Mapping[str, Any]) -> None:
 
     Errors are ignored: the next check sends all results again.
     """
-    last = state_root() / JOINED / LAST
+    last_class_file = state_root() / CLASSES_FOLDER / LAST_CLASS_FILE
     with contextlib.suppress(GrailError, OSError, ValueError):
-        if time.time() - last.stat().st_mtime < LESSON_SECONDS:
-            folder = last.with_name((read_private(last) or b"").decode())
-            tell(network_file.load(folder), {"results": results})
+        if time.time() - last_class_file.stat().st_mtime < LESSON_SECONDS:
+            folder = last_class_file.with_name((read_private(last_class_file) or b"").decode())
+            send_report(network_file.load(folder), {"results": results})
 
 
-def ask(
-    url: str, what: str, body: Mapping[str, Any], token: str = "", patience: float = PATIENCE
+def post_to_teacher(
+    url: str, endpoint: str, body: Mapping[str, Any], token: str = "", timeout: float = JOIN_TIMEOUT
 ) -> dict[str, Any]:
     """Send a request to the teacher's machine.
 
@@ -142,19 +158,19 @@ def ask(
         # The URL is http. Without `verify=False`, each request would load all certificates.
         with httpx.stream(
             "POST",
-            f"{url}/{what}",
+            f"{url}/{endpoint}",
             json=body,
             headers=headers,
-            timeout=patience,
+            timeout=timeout,
             trust_env=False,
             verify=False,  # noqa: S501
-        ) as answer:
+        ) as response:
             raw = bytearray()
-            for piece in answer.iter_raw():
-                raw += piece
+            for chunk in response.iter_raw():
+                raw += chunk
                 if len(raw) > MAX_ANSWER:
                     raise DecodeError(f"{url}: this is not a shared network")
-        told = json.loads(raw)
+        payload = json.loads(raw)
     except (httpx.HTTPError, httpx.InvalidURL) as exc:
         raise Unavailable(
             f"{url}: nobody answers",
@@ -162,12 +178,12 @@ def ask(
         ) from exc
     except (ValueError, RecursionError) as exc:
         raise DecodeError(f"{url}: this is not a shared network") from exc
-    if not isinstance(told, dict):
+    if not isinstance(payload, dict):
         raise DecodeError(f"{url}: this is not a shared network")
-    if answer.status_code != httpx.codes.OK:
-        title, detail = str(told.get("title", "Refused")), str(told.get("detail", ""))
-        detail, hint = detail.removeprefix(f"{title}: ")[:200], str(told.get("hint", ""))[:200]
+    if response.status_code != httpx.codes.OK:
+        title, detail = str(payload.get("title", "Refused")), str(payload.get("detail", ""))
+        detail, hint = detail.removeprefix(f"{title}: ")[:200], str(payload.get("hint", ""))[:200]
         if title == "InvalidInput":
             raise InvalidInput(detail, hint=hint)
         raise Refused(title[:40], detail, hint=hint)
-    return told
+    return payload

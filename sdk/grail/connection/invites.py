@@ -37,28 +37,28 @@ from grail.storage.network_file import ELSEWHERE, NetworkFile
 from grail.storage.private_files import private_folder, read_private, write_private
 from grail.storage.store import MemoryStore, Store
 
-CHARTER: Final = "charter.cbor"
-CONFIGURATION: Final = "configuration.json"
+CHARTER_FILE: Final = "charter.cbor"
+CONFIGURATION_FILE: Final = "configuration.json"
 
-RESERVED: Final = ("default", "class")
+RESERVED_NAMES: Final = ("default", "class")
 """Names that stand for a devnet, and for the class that was joined last."""
 
-EMULATED: Final = (
+EMULATED_WARNING: Final = (
     "The hardware is emulated: anybody can make its attestation documents, so they prove nothing, "
     "and each operator can read his enclave's keys. Use this network for tests only."
 )
-NO_SPARE: Final = (
+NO_SPARE_WARNING: Final = (
     "All operators must sign. If one of them loses his store or quits, nobody can replace him, and "
     "the vault's coins are lost."
 )
-TRUST: Final = (
+TRUST_WARNING: Final = (
     "Anybody can make a charter, and run all of its operators. Use this network only if the invite "
     "came from somebody whom you trust."
 )
 
 
 class _Mistyped(FoundingInvalid, InvalidInput):
-    """The text is no invite. That is a failed check, and also wrong input."""
+    """The string is not an invite. That is both a failed check and invalid input."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -77,43 +77,57 @@ class Joined(Renderable):
 
     @property
     def warnings(self) -> list[str]:
-        """What the checks cannot show, in words."""
+        """Warnings about the risks that the checks cannot rule out."""
         setups = (bundle.setup for bundle in self.charter.parsed_bundles)
-        alone = [app for app, setup in zip(APPS, setups, strict=True) if setup.single_party]
-        keys = f"One party made the keys of {', '.join(alone)}, and can forge proofs."
+        single_party_apps = [
+            app for app, setup in zip(APPS, setups, strict=True) if setup.single_party
+        ]
+        keys_warning = (
+            f"One party made the keys of {', '.join(single_party_apps)}, and can forge proofs."
+        )
         has_no_spare = self.state.quorum == len(self.state.seats)
-        said = {EMULATED: self.emulated, keys: alone, NO_SPARE: has_no_spare, TRUST: True}
-        return [text for text, applies in said.items() if applies]
+        conditions = {
+            EMULATED_WARNING: self.emulated,
+            keys_warning: single_party_apps,
+            NO_SPARE_WARNING: has_no_spare,
+            TRUST_WARNING: True,
+        }
+        return [text for text, applies in conditions.items() if applies]
 
     def _title(self) -> str:
-        about = f"{self.file.chain}, any {self.state.quorum} of {len(self.members)} must sign"
+        summary = f"{self.file.chain}, any {self.state.quorum} of {len(self.members)} must sign"
         charter = f"charter {self.charter.fingerprint}"
-        return "\n".join([f"joined network {self.file.name}: {about}", charter, *self.warnings])
+        return "\n".join([f"joined network {self.file.name}: {summary}", charter, *self.warnings])
 
     def _head(self) -> Sequence[str]:
         return "operator", "host", "build", "check"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return [
-            (each["name"], each["url"] or "", (each["build"] or "")[:12], each["told"])
-            for each in self._operators()
+            (
+                operator["name"],
+                operator["url"] or "",
+                (operator["build"] or "")[:12],
+                operator["told"],
+            )
+            for operator in self._describe_operators()
         ]
 
-    def _operators(self) -> list[dict[str, Any]]:
+    def _describe_operators(self) -> list[dict[str, Any]]:
         return [
             {
-                "name": each.name,
-                "key": str(each.key),
-                "url": each.card and each.card.url,
-                "build": each.build and each.build[0].hex(),
-                "verdict": each.verdict,
-                "told": each.told,
+                "name": member.name,
+                "key": str(member.key),
+                "url": member.card and member.card.url,
+                "build": member.build and member.build[0].hex(),
+                "verdict": member.verdict,
+                "told": member.told,
             }
-            for each in sorted(self.members, key=lambda member: member.name)
+            for member in sorted(self.members, key=lambda member: member.name)
         ]
 
     def as_dict(self) -> dict[str, Any]:
-        """The same as plain values for JSON. A `build` is PCR0."""
+        """Return the network's summary as plain values for JSON. A `build` is PCR0."""
         return {
             "network": self.file.name,
             "chain": self.file.chain,
@@ -121,12 +135,12 @@ class Joined(Renderable):
             "epoch": self.state.epoch,
             "quorum": self.state.quorum,
             "emulated": self.emulated,
-            "operators": self._operators(),
+            "operators": self._describe_operators(),
             "warnings": self.warnings,
         }
 
 
-def read_invite(invite: Invite | str) -> Invite:
+def parse_invite(invite: Invite | str) -> Invite:
     """Read an invite's text. Raises `FoundingInvalid` InviteInvalid, or `TooNew`."""
     try:
         return invite if isinstance(invite, Invite) else Invite.from_text(invite)
@@ -137,40 +151,40 @@ def read_invite(invite: Invite | str) -> Invite:
         raise _Mistyped("InviteInvalid", str(exc), hint=hint) from exc
 
 
-def _unpinned(urls: Sequence[str]) -> list[Host]:
-    """Return hosts whose certificates are not known. They get no secret, and are not believed."""
+def _make_unpinned_hosts(urls: Sequence[str]) -> list[Host]:
+    """Return hosts whose certificates are unknown. They get no secret, and are not trusted."""
     return [Host(url, is_unchecked=True) for url in urls]
 
 
-async def _download(invite: Invite) -> bytes:
-    """Ask all hosts of an invite at once, since most of them may be gone."""
-    found, faults, lacking = list[bytes](), list[str](), list[str]()
+async def _download_charter(invite: Invite) -> bytes:
+    """Request the charter from all of an invite's hosts at once, since most may be gone."""
+    downloads, errors, urls_without_charter = list[bytes](), list[str](), list[str]()
 
-    async def ask(host: Host) -> None:
-        async with HttpTransport([host]) as one:
+    async def download_from(host: Host) -> None:
+        async with HttpTransport([host]) as transport:
             try:
-                found.append(await files.fetch(invite.charter, one, most=MAX_BYTES))
+                downloads.append(await files.fetch(invite.charter, transport, most=MAX_BYTES))
                 tasks.cancel_scope.cancel()
             except Unavailable as exc:
-                faults.append(exc.faults)
+                errors.append(exc.faults)
                 with contextlib.suppress(GrailError, TimeoutError):
-                    if not await files.has(invite.charter, one, 0):
-                        lacking.append(host.url)
+                    if not await files.has(invite.charter, transport, 0):
+                        urls_without_charter.append(host.url)
 
     async with anyio.create_task_group() as tasks:
-        for host in _unpinned(invite.urls):
-            tasks.start_soon(ask, host)
-    if found:
-        return found[0]
-    if lacking:
+        for host in _make_unpinned_hosts(invite.urls):
+            tasks.start_soon(download_from, host)
+    if downloads:
+        return downloads[0]
+    if urls_without_charter:
         raise FoundingInvalid(
             "CharterUnknown",
-            f"the invite names a charter that {', '.join(sorted(lacking))} does not have",
+            f"the invite names a charter that {', '.join(sorted(urls_without_charter))} does not have",
             expected=invite.charter.hex(),
             hint="ask an operator for the present invite: grail operator status",
         )
     raise Unavailable(
-        f"no host of the invite delivers the charter: {'; '.join(sorted(faults))}",
+        f"no host of the invite delivers the charter: {'; '.join(sorted(errors))}",
         hint="check your connection, or ask an operator for a newer invite",
     )
 
@@ -181,18 +195,18 @@ async def fetch_charter(invite: Invite | str) -> Charter:
     Raises `FoundingInvalid` InviteInvalid, CharterUnknown or CharterInvalid, and `Unavailable` if
     no host answers.
     """
-    invite = read_invite(invite)
-    raw = await _download(invite)
+    invite = parse_invite(invite)
+    raw = await _download_charter(invite)
     try:
         return Charter.parse(raw)
     except TooNew:
         raise
     except InvalidInput as exc:
-        said = f"the invite names a file that is no charter: {exc}"
-        raise FoundingInvalid("CharterInvalid", said, hint=FALSE_INVITE) from exc
+        message = f"the invite names a file that is no charter: {exc}"
+        raise FoundingInvalid("CharterInvalid", message, hint=FALSE_INVITE) from exc
 
 
-def _file(charter: Charter, folder: Path, node_url: str, cookie: Path) -> NetworkFile:
+def _make_network_file(charter: Charter, folder: Path, node_url: str, cookie: Path) -> NetworkFile:
     """Return a network's file, without operators."""
     folder = folder.absolute()
     return NetworkFile(
@@ -201,18 +215,20 @@ def _file(charter: Charter, folder: Path, node_url: str, cookie: Path) -> Networ
         chain=charter.policy.network.chain.name,
         node_url=node_url,
         node_cookie=cookie,
-        configuration=folder / CONFIGURATION,
+        configuration=folder / CONFIGURATION_FILE,
         operators=(),
         manager=ELSEWHERE,
         token="",
-        charter=folder / CHARTER,
+        charter=folder / CHARTER_FILE,
     )
 
 
-async def bare_session(charter: Charter, node_url: str, cookie: Path, store: Store) -> Session:
+async def open_chain_only_session(
+    charter: Charter, node_url: str, cookie: Path, store: Store
+) -> Session:
     """Return a session that has read the chain and knows no operators, even before the deploy."""
     apps = shipped().with_bundles(charter.bundles)
-    file = _file(charter, Path("unsaved"), node_url, cookie)
+    file = _make_network_file(charter, Path("unsaved"), node_url, cookie)
     session = Session(file, charter.policy, Node(node_url, cookie), apps, store=store)
     try:
         await session.ledger.follow()
@@ -227,7 +243,7 @@ async def open_session(file: NetworkFile, store: Store | None = None) -> Session
     return await Session.open(file, shipped(), store=store)
 
 
-def roster_in_charge(session: Session) -> Roster:
+def get_active_roster(session: Session) -> Roster:
     """Return the newest final roster on the session's chain.
 
     Raises `FoundingInvalid` DeployMissing, DeployNotFinal or CharterDiffers.
@@ -261,39 +277,41 @@ def roster_in_charge(session: Session) -> Roster:
     )
 
 
-def _holds(folder: Path, charter: Charter) -> bool | None:
+def _contains_network(folder: Path, charter: Charter) -> bool | None:
     """Whether a folder has this network, even with one file damaged. None if it has no network."""
-    own = charter.policy.to_json().encode(), charter.serialize()
-    found = read_private(folder / CONFIGURATION), read_private(folder / CHARTER)
-    return None if found == (None, None) else own[0] == found[0] or own[1] == found[1]
+    expected = charter.policy.to_json().encode(), charter.serialize()
+    stored = read_private(folder / CONFIGURATION_FILE), read_private(folder / CHARTER_FILE)
+    return None if stored == (None, None) else expected[0] == stored[0] or expected[1] == stored[1]
 
 
-def _folder_for(charter: Charter, name: str | None) -> Path:
+def _choose_network_folder(charter: Charter, name: str | None) -> Path:
     """Return the folder of a network: the one that it has, or a new one. Raises `InvalidInput`."""
     root = network_file.joined_folder()
-    folders = (each for each in sorted(root.iterdir()) if each.is_dir())
-    if had := next((f for f in folders if _holds(f, charter)), None):
-        if name not in (None, had.name):
+    folders = (path for path in sorted(root.iterdir()) if path.is_dir())
+    if existing_folder := next(
+        (folder for folder in folders if _contains_network(folder, charter)), None
+    ):
+        if name not in (None, existing_folder.name):
             raise InvalidInput(
-                f"you have joined this network as {had.name}, and your wallets are there",
-                hint=f"leave out the name; or rename the folder {had}",
+                f"you have joined this network as {existing_folder.name}, and your wallets are there",
+                hint=f"leave out the name; or rename the folder {existing_folder}",
             )
-        return had
+        return existing_folder
     name = name or f"net-{charter.digest[:4].hex()}"
-    if name in RESERVED or (network_file.networks_folder() / name).exists():
+    if name in RESERVED_NAMES or (network_file.networks_folder() / name).exists():
         raise InvalidInput(f"the name {name} is for a devnet or a class", hint="give another name")
     return root / name
 
 
-def _check_free(folder: Path, charter: Charter) -> None:
+def _check_folder_free(folder: Path, charter: Charter) -> None:
     """Raise `InvalidInput` if a folder has the files of another network."""
-    if _holds(folder, charter) is False:
+    if _contains_network(folder, charter) is False:
         raise InvalidInput(
             f"{folder} has another network, and perhaps its wallets", hint="give another name"
         )
 
 
-def _listed_before(folder: Path) -> tuple[network_file.Operator, ...]:
+def _load_saved_operators(folder: Path) -> tuple[network_file.Operator, ...]:
     """Return the operators from an earlier join. Raises `TooNew`."""
     try:
         return network_file.load(folder).operators
@@ -303,7 +321,7 @@ def _listed_before(folder: Path) -> tuple[network_file.Operator, ...]:
         return ()
 
 
-async def enter(
+async def join_network(
     invite: Invite | Charter | str,
     node_url: str,
     cookie: Path | str | None,
@@ -311,14 +329,14 @@ async def enter(
     name: str | None = None,
     folder: Path | None = None,
     urls: Sequence[str] = (),
-    shown: bool = False,
+    show_progress: bool = False,
 ) -> Joined:
     """Check a network against the user's node and the operators' attestations, and save its file.
 
     - `name`: the network's name on this machine
     - `folder`: where to save it, instead of among the joined networks. Wallets there are kept
     - `urls`: further hosts to ask for notices
-    - `shown`: whether to show a progress bar
+    - `show_progress`: whether to show a progress bar
 
     Raises `FoundingInvalid` with the name of the failed check, `QuorumNotReached` if too many
     operators are silent, `NodeUnfit`, `Unavailable` and `InvalidInput`.
@@ -326,30 +344,36 @@ async def enter(
     if name is not None and not network_file.NAME.fullmatch(name):
         hint = "use 1 to 32 characters: a-z, 0-9, dash and underscore"
         raise InvalidInput(f"network's name: got {name[:40]!r}", hint=hint)
-    given = invite if isinstance(invite, Charter) else read_invite(invite)
-    with tempfile.TemporaryDirectory() as scratch, showing("join", 3, shown=shown) as step:
+    source = invite if isinstance(invite, Charter) else parse_invite(invite)
+    with tempfile.TemporaryDirectory() as scratch, showing("join", 3, shown=show_progress) as step:
         login = keep_login(node_url, cookie, Path(scratch) / LOGIN)
         step("charter")
-        charter = given if isinstance(given, Charter) else await fetch_charter(given)
-        folder = _folder_for(charter, name) if folder is None else folder
-        _check_free(folder, charter)
-        before = _listed_before(folder)
+        charter = source if isinstance(source, Charter) else await fetch_charter(source)
+        folder = _choose_network_folder(charter, name) if folder is None else folder
+        _check_folder_free(folder, charter)
+        saved_operators = _load_saved_operators(folder)
         step("chain")
         async with contextlib.aclosing(Node(*login)) as node:
             chain = NodeChain(charter.policy.network.chain, charter.challenge)
             await examine(node, chain, operator=False)
-        session = await bare_session(charter, *login, MemoryStore())
+        session = await open_chain_only_session(charter, *login, MemoryStore())
         await session.close()
-        roster = roster_in_charge(session)
+        roster = get_active_roster(session)
         step("operators")
-        invited = _unpinned([*urls, *(given.urls if isinstance(given, Invite) else ())])
-        found = await survey(charter, roster, [*invited, *hosts_of(before)], HttpTransport)
-    state = found.accepted()
-    check_endorsed(charter, session.ledger.record.rosters[0], found.endorsements)
+        invite_hosts = _make_unpinned_hosts(
+            [*urls, *(source.urls if isinstance(source, Invite) else ())]
+        )
+        survey_result = await survey(
+            charter, roster, [*invite_hosts, *hosts_of(saved_operators)], HttpTransport
+        )
+    state = survey_result.accepted()
+    check_endorsed(charter, session.ledger.record.rosters[0], survey_result.endorsements)
     # The network's file comes last: a folder without it is no network.
-    file = _file(charter, private_folder(folder), *keep_login(node_url, cookie, folder / LOGIN))
+    file = _make_network_file(
+        charter, private_folder(folder), *keep_login(node_url, cookie, folder / LOGIN)
+    )
     write_private(file.configuration, charter.policy.to_json().encode(), lasting=True)
-    write_private(folder / CHARTER, charter.serialize(), lasting=True)
-    file = relisted(replace(file, operators=before), found)
+    write_private(folder / CHARTER_FILE, charter.serialize(), lasting=True)
+    file = relisted(replace(file, operators=saved_operators), survey_result)
     file.save()
-    return Joined(file, charter, state, found.members)
+    return Joined(file, charter, state, survey_result.members)

@@ -23,12 +23,12 @@ SHARED: Final = "a shared network"
 REMOTE: Final = "a remote network"
 JOINED: Final = "a joined network"
 
-OPENED_BY = {
+HOW_TO_OPEN = {
     LOCAL: "grail.local(), or pytest --grail-network=local",
     DEVNET: "`grail devnet up` and grail.connect(), or pytest --grail-network=devnet",
 }
 
-_CALLS = {
+_CALLS_BY_KINDS = {
     (LOCAL, DEVNET, SHARED, REMOTE): "faucet mine mine_to travel",
     (LOCAL, DEVNET, REMOTE): "reorg",
     (LOCAL, DEVNET): "snapshot revert undo save network",
@@ -39,11 +39,11 @@ _CALLS = {
     "network.upgrade",
 }
 CALLS: dict[str, tuple[str, ...]] = {
-    call: kinds for kinds, calls in _CALLS.items() for call in calls.split()
+    call: kinds for kinds, calls in _CALLS_BY_KINDS.items() for call in calls.split()
 }
 """The kinds of network that have a call of `net`. All networks have all other calls."""
 
-INSTEAD = {
+JOINED_NETWORK_HINTS = {
     "faucet": "pay the wallet's address from another wallet",
     "mine": "wait for the chain's miners: net.wait(receipt)",
     "mine_to": "wait for the chain's miners",
@@ -59,7 +59,7 @@ class SavedState(StaysHere):
     height: int
 
 
-def kind_of(file: NetworkFile) -> str:
+def get_network_kind(file: NetworkFile) -> str:
     """The kind of a network that runs outside this process."""
     if file.charter is not None:
         return JOINED
@@ -68,20 +68,22 @@ def kind_of(file: NetworkFile) -> str:
     return SHARED if file.node_url.endswith("/node") else REMOTE
 
 
-def warned(session: Session) -> list[tuple[str, str]]:
-    """The row that a joined network shows about itself if its hardware is emulated."""
+def make_emulation_warning_rows(session: Session) -> list[tuple[str, str]]:
+    """Return a table row that warns if a joined network's hardware is emulated."""
     if session.finder is None or Root(session.finder.charter.attesting.root).is_aws:
         return []
     return [("hardware", "emulated, no isolation: for tests only")]
 
 
-def lacks(kind: str, call: str) -> NotOnThisNetwork:
+def make_unsupported_call_error(kind: str, call: str) -> NotOnThisNetwork:
     """The error for a call that this kind of network does not have."""
-    others = [each for each in CALLS[call] if each in OPENED_BY]
-    hint = "; ".join(f"for {each}: {OPENED_BY[each]}" for each in others)
+    supporting_kinds = [other_kind for other_kind in CALLS[call] if other_kind in HOW_TO_OPEN]
+    hint = "; ".join(
+        f"for {other_kind}: {HOW_TO_OPEN[other_kind]}" for other_kind in supporting_kinds
+    )
     return NotOnThisNetwork(
-        f"net.{call} works on {' or '.join(others)}, and this is {kind}",
-        hint=INSTEAD.get(call, "try it on grail.local()") if kind == JOINED else hint,
+        f"net.{call} works on {' or '.join(supporting_kinds)}, and this is {kind}",
+        hint=JOINED_NETWORK_HINTS.get(call, "try it on grail.local()") if kind == JOINED else hint,
     )
 
 
@@ -91,17 +93,17 @@ class NetworkControl(StaysHere):
     session: Session
     portal: Portal
 
-    def _lacks(self, call: str) -> NotOnThisNetwork:
-        return lacks(kind_of(self.session.file), call)
+    def _make_unsupported_error(self, call: str) -> NotOnThisNetwork:
+        return make_unsupported_call_error(get_network_kind(self.session.file), call)
 
-    def _require(self, call: str) -> None:
-        if kind_of(self.session.file) not in CALLS[call]:
-            raise self._lacks(call)
+    def _check_call_supported(self, call: str) -> None:
+        if get_network_kind(self.session.file) not in CALLS[call]:
+            raise self._make_unsupported_error(call)
 
     @property
     def network(self) -> Any:
         """The operators and the node: `kill`, `restart`, `pause`, `resume` and `logs` by name."""
-        raise self._lacks("network")
+        raise self._make_unsupported_error("network")
 
     def snapshot(self) -> SavedState:
         """Save the state of the network: chain, mempool, operators and wallets.
@@ -109,7 +111,7 @@ class NetworkControl(StaysHere):
         Example:
             before = net.snapshot()
         """
-        raise self._lacks("snapshot")
+        raise self._make_unsupported_error("snapshot")
 
     def save(self, name: str) -> None:  # noqa: ARG002
         """Save the state of the network under a name, for `net.revert(name)`.
@@ -117,7 +119,7 @@ class NetworkControl(StaysHere):
         Example:
             net.save("funded")
         """
-        raise self._lacks("save")
+        raise self._make_unsupported_error("save")
 
     def revert(self, to: SavedState | str) -> None:  # noqa: ARG002
         """Return to a snapshot, or to the state that `save` gave this name.
@@ -127,7 +129,7 @@ class NetworkControl(StaysHere):
             alice.pay(50_000, bob)
             net.revert(before)
         """
-        raise self._lacks("revert")
+        raise self._make_unsupported_error("revert")
 
     @contextlib.contextmanager
     def undo(self) -> Iterator[None]:
@@ -138,12 +140,12 @@ class NetworkControl(StaysHere):
                 alice.pay(50_000, bob)
         """
         if type(self).snapshot is NetworkControl.snapshot:
-            raise self._lacks("undo")
-        before = self.snapshot()
+            raise self._make_unsupported_error("undo")
+        snapshot = self.snapshot()
         try:
             yield
         finally:
-            self.revert(before)
+            self.revert(snapshot)
 
     def without(self, *rules: str) -> AbstractContextManager[None]:  # noqa: ARG002
         """On a local network: switch off rules of operators and wallets in a `with` block.
@@ -152,7 +154,7 @@ class NetworkControl(StaysHere):
             with net.undo(), net.without("ProofInvalid"):
                 bob.steal("POOL")
         """
-        raise self._lacks("without")
+        raise self._make_unsupported_error("without")
 
     def corrupt(self, operators: int) -> None:  # noqa: ARG002
         """On a local network: have this many operators ignore the apps' rules.
@@ -160,7 +162,7 @@ class NetworkControl(StaysHere):
         Example:
             net.corrupt(1)
         """
-        raise self._lacks("corrupt")
+        raise self._make_unsupported_error("corrupt")
 
     def trace(self, which: object = None) -> Trace:
         """Show what a call did: its lines, fields, entries of maps, payments and events.
@@ -172,6 +174,6 @@ class NetworkControl(StaysHere):
         Example:
             net.trace(alice.use(market.swap(1_000, a_to_b=True)))
         """
-        from grail.client.tracing.traces import trace_of  # loads plain Python's evaluator
+        from grail.client.tracing.traces import build_trace  # loads plain Python's evaluator
 
-        return self.portal.call(trace_of, self.session, which)
+        return self.portal.call(build_trace, self.session, which)

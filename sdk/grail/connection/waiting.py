@@ -10,45 +10,49 @@ from grail.errors import Unavailable
 from grail.payments.session import Session
 from grail.types import Txid
 
-REGTEST_SECONDS = 60.0
+REGTEST_TIMEOUT = 60.0
 """Default timeout on regtest, where a block comes only if somebody asks for it."""
 
-SPACINGS = 12
+TIMEOUT_BLOCK_INTERVALS = 12
 """Elsewhere, the default timeout for each confirmation, in times between two blocks: two hours."""
 
 POLL_SECONDS, SLOW_POLL_SECONDS = 0.05, 1.0
 """Seconds between two looks at the node: on regtest, and elsewhere."""
 
 
-async def wait(
-    session: Session, txid: Txid, confirmations: int, seconds: float | None, *, shown: bool
+async def wait_for_confirmations(
+    session: Session, txid: Txid, confirmations: int, timeout: float | None, *, show_progress: bool
 ) -> int:
     """Return the transaction's confirmations once it has enough. See `Connection.wait`."""
     chain = session.network.chain
     is_slow = chain != REGTEST
-    if seconds is None:
-        seconds = confirmations * SPACINGS * chain.target_spacing if is_slow else REGTEST_SECONDS
-    deadline, counted = anyio.current_time() + seconds, 0
-    with showing("confirmations", confirmations, shown=shown and is_slow) as step:
+    if timeout is None:
+        timeout = (
+            confirmations * TIMEOUT_BLOCK_INTERVALS * chain.target_spacing
+            if is_slow
+            else REGTEST_TIMEOUT
+        )
+    deadline, reported_depth = anyio.current_time() + timeout, 0
+    with showing("confirmations", confirmations, shown=show_progress and is_slow) as step:
         while True:
-            found = await session.fate(txid)
-            found.check()
-            if found.depth >= confirmations:
-                return found.depth
-            while counted <= found.depth:
-                step(f"{counted} of {confirmations}")
-                counted += 1
+            status = await session.fate(txid)
+            status.check()
+            if status.depth >= confirmations:
+                return status.depth
+            while reported_depth <= status.depth:
+                step(f"{reported_depth} of {confirmations}")
+                reported_depth += 1
             if anyio.current_time() >= deadline:
                 break
             await anyio.sleep(SLOW_POLL_SECONDS if is_slow else POLL_SECONDS)
     hint = "wait longer; on a devnet, call net.mine()"
     if is_slow:
-        minutes = (confirmations - found.depth) * chain.target_spacing // 60
+        minutes = (confirmations - status.depth) * chain.target_spacing // 60
         hint = f"wait longer, or leave `seconds` out: the rest takes about {minutes:,} minutes"
     elif not session.mines:
         hint = session.block_hint
     raise Unavailable(
-        f"transaction {txid} has {found.depth} of {confirmations} confirmations after "
-        f"{seconds:.0f} s",
+        f"transaction {txid} has {status.depth} of {confirmations} confirmations after "
+        f"{timeout:.0f} s",
         hint=hint,
     )

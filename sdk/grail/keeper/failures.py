@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from grail.calls.tracebacks import LIBRARIES, app_steps
+from grail.calls.tracebacks import LIBRARY_PACKAGES, get_app_traceback_entries
 from grail.contract.source import STANDARD_LIBRARY
 from grail.display import Cell, Renderable, notebook
 from grail.errors import NodeError, QuorumNotReached, Unavailable
@@ -71,12 +71,12 @@ def place_of(error: Exception) -> str:
     """The last line of the user's own code in an error's traceback, or an empty text."""
     if notebook.shell() is not None and (cell := notebook.place_of(error)):
         return cell
-    of_app = {step.tb_frame for step in app_steps(error)}
+    of_app = {step.tb_frame for step in get_app_traceback_entries(error)}
     lines = [
         (frame.f_code.co_filename, line)
         for frame, line in traceback.walk_tb(error.__traceback__)
         if frame not in of_app
-        and frame.f_globals.get("__name__", "grail").partition(".")[0] not in LIBRARIES
+        and frame.f_globals.get("__name__", "grail").partition(".")[0] not in LIBRARY_PACKAGES
     ]
     if not lines:
         return ""

@@ -59,7 +59,9 @@ class Keeper(StaysHere, Renderable):
             backend.progress.load()
             backend.progress.state.keeper = self._instance
             backend.progress.save()
-            hook = block_hooks.Hook(backend.owner, self._after_block, self._after_revert, self.stop)
+            hook = block_hooks.KeeperHook(
+                backend.owner, self._after_block, self._after_revert, self.stop
+            )
             backend.hooks[wallet.script] = hook
             stack.callback(backend.hooks.pop, wallet.script, None)
             self._resources = stack.pop_all()
@@ -243,7 +245,7 @@ class Keeper(StaysHere, Renderable):
             return True
         try:
             before, self._outage = self._outage, ""
-            with block_hooks.paused():
+            with block_hooks.pause_hooks():
                 outcome = self._attempt(self._itself, self._work)
             if self._outage and (self._log or not before):
                 self._note(f"waiting: {self._outage}", urgent=True)

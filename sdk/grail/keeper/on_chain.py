@@ -13,7 +13,7 @@ from typing import Any, ParamSpec, TypeVar, cast
 from grail.bitcoin.tx import Tx
 from grail.calls import open_payments
 from grail.calls.sync_calls import Portal
-from grail.client.app_history import AppEvent, actions_at, pool_outputs
+from grail.client.app_history import AppEvent, iter_actions_at, iter_main_outpoints
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.deployed_app import DeployedApp
 from grail.client.wallet import AsyncWallet
@@ -61,7 +61,7 @@ class ChainFeed:
     def after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
         """See `Feed.after`."""
         calls = []
-        for at in pool_outputs(self._app):
+        for at in iter_main_outpoints(self._app):
             block = self._ledger.confirmed_at(at.txid)
             if str(at) == call or (not call and block is not None and block <= height):
                 break
@@ -72,7 +72,9 @@ class ChainFeed:
     @_in_loop
     def newest(self) -> str:
         """See `Feed.newest`."""
-        confirmed = (at for at in pool_outputs(self._app) if self._ledger.confirmations(at.txid))
+        confirmed = (
+            at for at in iter_main_outpoints(self._app) if self._ledger.confirmations(at.txid)
+        )
         return str(next(confirmed, ""))
 
     def depth(self, call: str) -> int | None:
@@ -83,7 +85,7 @@ class ChainFeed:
     @_in_loop
     def action(self, call: str) -> AppEvent | None:
         """See `Feed.action`."""
-        return next(actions_at(self._app, [OutPoint.from_text(call)]), None)
+        return next(iter_actions_at(self._app, [OutPoint.from_text(call)]), None)
 
 
 class OnChain:
@@ -165,7 +167,7 @@ class OnChain:
 
         before = KEEPER.set(Observer(storing, broadcast))
         try:
-            with open_payments.detached():
+            with open_payments.detach_context():
                 yield
         finally:
             KEEPER.reset(before)

@@ -66,7 +66,7 @@ def serve(
     """Run a keeper until SIGTERM or Ctrl-C. An outage at the start is waited out too."""
     running: list[Keeper] = []
     pause = 0.0
-    with suppress(KeyboardInterrupt), _stopping_on_signals(running), open_payments.detached():
+    with suppress(KeyboardInterrupt), _stopping_on_signals(running), open_payments.detach_context():
         while not running:
             with ExitStack() as stack:
                 try:

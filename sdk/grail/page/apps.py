@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from grail.bitcoin.tx import Tx
 from grail.client.app_coins import CoinView
-from grail.client.app_results import spent_coins
+from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
 from grail.client.rosters import books
@@ -206,7 +206,7 @@ def _uses(session: Session, tx: Tx, contract: Contract) -> bool:
     if contract.nft in found.apps:
         return True
     gains = Counter[bytes]()
-    for coin in spent_coins(session, tx).values():
+    for coin in find_spent_coins(session, tx).values():
         gains[coin.output.script] -= coin.units(contract.token)
     for output, charms in zip(tx.outputs, found.outs, strict=False):
         gains[output.script] += units(charms, contract.token)

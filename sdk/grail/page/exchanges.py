@@ -10,8 +10,12 @@ from weakref import WeakKeyDictionary
 import anyio
 
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.exchanges.on_chain import budget_of, detached, market_of
-from grail.client.exchanges.prices import price_history
+from grail.client.exchanges.on_chain import (
+    build_current_market,
+    make_search_budget,
+    snapshot_market,
+)
+from grail.client.exchanges.prices import fetch_price_history
 from grail.display import Html, tag, unit
 from grail.errors import GrailError, InvalidInput
 from grail.page.chart import Point, figure
@@ -40,7 +44,7 @@ _SHOWN: WeakKeyDictionary[Session, Bounded[object, Exchange]] = WeakKeyDictionar
 async def exchange_of(app: AsyncDeployedApp) -> Exchange | None:
     """The app as an exchange at the last refresh. None if it is none, or too costly to run."""
     with suppress(GrailError):
-        market, chain = detached(app) if app.description.trades else None, app.now()
+        market, chain = snapshot_market(app) if app.description.trades else None, app.now()
         if market is None or chain.pool is None:
             return None
 
@@ -59,7 +63,7 @@ async def exchange_of(app: AsyncDeployedApp) -> Exchange | None:
             chain.height,
             *market.tokens.values(),
         )  # prices may vary by height
-        with budget_of([app]).measuring([market]):
+        with make_search_budget([app]).charge_measurement([market]):
             return known.get(key) or known.setdefault(key, await anyio.to_thread.run_sync(measure))
     return None
 
@@ -69,8 +73,11 @@ async def price_series(
 ) -> dict[str, list[Point]]:
     """The prices after the newest actions, for the chart."""
     first, second = map(short, exchange.names[:2])
-    with suppress(InvalidInput), budget_of([app]).measuring([market_of(app)]):
-        prices = await price_history(app, most)
+    with (
+        suppress(InvalidInput),
+        make_search_budget([app]).charge_measurement([build_current_market(app)]),
+    ):
+        prices = await fetch_price_history(app, most)
         points: list[Point] = [(each.height, Fraction(each.price)) for each in prices if each.price]
         return {f"price of {first} in {second}": points}
     return {}

@@ -10,9 +10,9 @@ from grail.web.site import PageRequest, PageResponse, facts, section
 
 async def trace(visit: PageRequest) -> PageResponse:
     """The result of `net.trace(txid)`."""
-    from grail.client.tracing.traces import trace_of  # loads plain Python's evaluator
+    from grail.client.tracing.traces import build_trace  # loads plain Python's evaluator
 
     txid = Txid.from_hex(visit.named["txid"])
-    found = await trace_of(visit.session, txid)
+    found = await build_trace(visit.session, txid)
     about = section("about", facts(("transaction", tx_link(txid))))
     return PageResponse("Trace", [about, section("trace", inside(found))])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 
 from grail.bitcoin.tx import Tx
-from grail.client.tracing.from_chain import actions_in
+from grail.client.tracing.from_chain import list_actions_in_tx
 from grail.display import Html, amount, html_table, tag
 from grail.errors import InvalidInput
 from grail.page.api import words
@@ -123,7 +123,7 @@ async def transaction(visit: PageRequest) -> PageResponse:
         where = "nowhere: the node has dropped it"
     fee = sum(p.sats for p in flow.spent) - sum(p.sats for p in flow.made) if flow else 0
     rate = f"{amount(fee)}, {fee / tx.vsize:.1f} for each virtual byte" if fee else ""
-    has_trace = bool(actions_in(session, tx))
+    has_trace = bool(list_actions_in_tx(session, tx))
     about = facts(
         ("txid", whole(txid)),
         ("what", ", ".join(_actions(session, tx, flow))),
@@ -148,7 +148,7 @@ async def transaction(visit: PageRequest) -> PageResponse:
 
 async def _effects(session: Session, tx: Tx) -> AsyncIterator[Html]:
     """A section for each app that acts: the changed fields, the writes to maps, and the events."""
-    for at, (contract, action) in enumerate(actions_in(session, tx)):
+    for at, (contract, action) in enumerate(list_actions_in_tx(session, tx)):
         if found := await effects_of(session, contract, tx):
             rows = words.change_rows(found.before, found.after, found.published)
             if rows := rows + words.event_rows(found.published):

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from grail.bitcoin import addresses
 from grail.bitcoin.tx import Tx
-from grail.client.exchanges.on_chain import markets
+from grail.client.exchanges.on_chain import list_markets
 from grail.client.wallet import AsyncWallet
 from grail.display import Html, amount, html_table, inside, tag, unit
 from grail.page.api.values import own_wallet
@@ -67,7 +67,7 @@ async def wallet(visit: PageRequest) -> PageResponse:
     found = own_wallet(session, name)
     held = await found.balance()
     names = {app: short(label) for app, label in held.labels.items()}
-    traded = {token for market in await markets(session) for token in market.pair}
+    traded = {token for market in await list_markets(session) for token in market.pair}
     forms = _forms(session, await described(found), traded)
     return PageResponse(
         name,

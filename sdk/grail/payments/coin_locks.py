@@ -45,7 +45,7 @@ class CoinLocks:
 
     def by_call(self) -> list[frozenset[OutPoint]]:
         """Return the coins of each lock, the newest first. Raises the same errors as `locked`."""
-        open_payments.settle()
+        open_payments.settle_ended_calls()
         held, known = self._read(), self._by_call
         # A lock never changes, so its coins are parsed only once. There can be thousands.
         found = self._by_call = {
@@ -71,7 +71,7 @@ class CoinLocks:
         except BaseException:
             self._release(call)
             raise
-        open_payments.at_end(partial(self._release, call))
+        open_payments.on_call_end(partial(self._release, call))
 
     def shrink(self, coin: OutPoint) -> None:
         """Reduce the running call's lock that has this coin to this coin alone.
@@ -89,7 +89,7 @@ class CoinLocks:
                     others = {text: by for text, by in held.items() if by != old}
                     self._write(others | {str(coin): call})
         finally:
-            open_payments.at_end(partial(self._release, call))
+            open_payments.on_call_end(partial(self._release, call))
 
     def _release(self, call: str) -> None:
         _CALLS.discard(call)

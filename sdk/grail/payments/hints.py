@@ -73,7 +73,7 @@ def if_stopped(job: Outgoing) -> str:
 
 def may_complete(jobs: Iterable[Outgoing]) -> None:
     """Record pending transactions, to list them if the user stops the running call."""
-    open_payments.begin({str(job.txid): if_stopped(job) for job in jobs})
+    open_payments.set_in_flight({str(job.txid): if_stopped(job) for job in jobs})
 
 
 def warn_of_others(session: SendContext, script: bytes, intent: bytes, built: Assembled) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
 
-from grail.calls.open_payments import CallContext, call_context, using
+from grail.calls.open_payments import CallContext, call_context, use_context
 from grail.display import amount, notebook
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Draft, Purse
@@ -64,7 +64,7 @@ async def set_apart(
         split = Operation(
             WHAT, [at.serialize()], partial(build, at), FeeLimit(most), coins=Coins.UNCONFIRMED
         )
-        with using(ended), call_context():
+        with use_context(ended), call_context():
             receipts.append(await send(split))
         most = None if most is None else max(most - receipts[-1].fee, 0)
     fees = amount(sum(receipt.fee for receipt in receipts))

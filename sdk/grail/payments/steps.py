@@ -122,7 +122,7 @@ async def store(session: SendContext, job: Outgoing) -> None:
 
     Operators may complete a transaction even if this process is killed, so none is asked earlier.
     """
-    with open_payments.beginning(str(job.txid), if_stopped(job)):
+    with open_payments.track_in_flight(str(job.txid), if_stopped(job)):
         await anyio.lowlevel.checkpoint()  # raises if the call was cancelled while it proved
     session.outbox.store(job)
 
@@ -192,7 +192,7 @@ def mark_broadcast(
     payment was made. `attempts` are the transactions that the running call itself has built.
     """
     outbox, fee = session.outbox, job.fee if fee is None else fee
-    open_payments.sent(str(tx.txid))
+    open_payments.record_broadcast(str(tx.txid))
     outbox.mark_broadcast(job, tx, fee, session.ledger)
     open_payments.on_acknowledged(str(tx.txid), partial(outbox.acknowledge, job.txid))
     receipt = receipt_of(session, job, tx, fee, signatures)

@@ -52,7 +52,7 @@ class SimulatedAction:
         self.method, self.parameters = deployed.outline.method(name), Parameters(deployed, name)
         self.may_leak = may_leak(deployed, name)
         example = f"alice.use(app.{name}({', '.join(self.method.parameters)}))"
-        vars(self).update(action_help.attributes(self.method, example))
+        vars(self).update(action_help.make_help_attributes(self.method, example))
 
     def __call__(self, /, *given: object, **named: object) -> SimulatedCall:
         """The action with these arguments, for `wallet.use` or `app.preview`. Nothing happens."""
@@ -299,7 +299,7 @@ class SimulatedApp(Renderable):
 
         method = deployed.outline.method(name)
         asked.__name__, example = name, f"app.{name}({', '.join(method.parameters)})"
-        for attribute, value in action_help.attributes(method, example).items():
+        for attribute, value in action_help.make_help_attributes(method, example).items():
             setattr(asked, attribute, value)
         return asked
 

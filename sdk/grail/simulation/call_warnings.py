@@ -100,9 +100,9 @@ def _leak(plan: Plan) -> str:
     ):
         return ""  # a deposit, which has no earlier call to hide
     if not plan.pays_own_fee:
-        return privacy.coin_leak(pays_in=pays_in, pays_others=bool(plan.tx.paid))
+        return privacy.format_coin_leak(pays_in=pays_in, pays_others=bool(plan.tx.paid))
     seen = _senders(plan.state.log)
-    return privacy.address_leak(
+    return privacy.format_address_leak(
         pays_a_payer=plan.sender in seen.named, pays_a_payee=plan.sender in seen.hidden
     )
 

@@ -10,7 +10,14 @@ from typing import Any
 
 from grail.apps.pool.quotes import PoolPort, PoolState
 from grail.apps.pool.rules import LOCKED, Pool
-from grail.client.exchanges.market import Fill, Market, Run, Siblings, not_an_exchange, pairs_of
+from grail.client.exchanges.market import (
+    Fill,
+    Market,
+    Run,
+    Siblings,
+    list_trading_pairs,
+    make_not_an_exchange_error,
+)
 from grail.client.exchanges.prices import PricePoint, Prices
 from grail.client.together.receipts import SwapReceipt
 from grail.contract.call import DEPLOY
@@ -65,7 +72,7 @@ def state_of(world: World, contract: Contract) -> AppState:
     """Return an app's state. Raises `InvalidInput` for a token, or an app of another network."""
     if (state := world.apps.get(contract.identity)) is None:
         if contract.token.fe in world.tokens:
-            raise not_an_exchange(world.shown(contract.token.fe))
+            raise make_not_an_exchange_error(world.shown(contract.token.fe))
         raise InvalidInput(f"{contract} is no app of this simulation", hint="deploy it here")
     return state
 
@@ -100,7 +107,7 @@ def _named_by(world: World, state: AppState) -> dict[bytes, AppState]:
 @lru_cache(maxsize=1024)
 def _sales(app: Deployed) -> tuple[list[tuple[Sale, Sale]], list[Sale], set[int], bool]:
     """Return an exchange's pairs, a sale of each token, the fields it mints, and `is_declared`."""
-    pairs, names = pairs_of(app.outline, app.outline.name), app.plain.kinds[0].names
+    pairs, names = list_trading_pairs(app.outline, app.outline.name), app.plain.kinds[0].names
     each = [*{way.field: way for ways in pairs for way in ways}.values()]
     minted = {OWN_TOKEN, *map(names.index, own_tokens_in(app.outline.apps))}
     return pairs, each, minted, is_declared(app.outline, app.plain.rules.app)
@@ -112,7 +119,7 @@ def market_of(world: World, state: AppState, sender: int = NO_SENDER, index: int
     `index` chooses among the pairs of its tokens.
     """
     if state.app.outline.trades is None:
-        raise not_an_exchange(world.app_name(state.app))
+        raise make_not_an_exchange_error(world.app_name(state.app))
     then = world.at(world.height)
     if named := _named_by(world, state):
         then.apps = world.apps | {key: _kept(each) for key, each in named.items()}

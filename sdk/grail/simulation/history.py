@@ -17,10 +17,10 @@ from grail.client.app_coins import beside
 from grail.client.app_history import (
     AppEvent,
     History,
-    event_cells,
-    read_counts,
-    read_since,
-    reorganised,
+    flatten_events,
+    make_reorg_error,
+    read_history_limits,
+    read_since_argument,
 )
 from grail.client.maps.views import Published, plain
 from grail.contract.abi.scalars import OWNER, U64, U128
@@ -204,9 +204,9 @@ class LoggedRows:
             wrote, events = (
                 (views.wrote(journal[0]), views.events(journal[1])) if journal else ({}, ())
             )
-            published.append(Published(wrote=wrote, events=events)._published())  # noqa: SLF001
+            published.append(Published(wrote=wrote, events=events)._journal_as_dict())  # noqa: SLF001
             counts.append(Counter(f"emits {event.name}" for event in events) if events else {})
-            cells.append(event_cells(events) if events else {})
+            cells.append(flatten_events(events) if events else {})
         return columns_of(published), columns_of(counts, 0) | columns_of(cells)
 
 
@@ -231,12 +231,12 @@ def history_of(
     world: World, state: AppState, most: int | None, since: object, confirmations: int
 ) -> History:
     """See `grail.client.app_history.history`."""
-    most, confirmations = read_counts(most, confirmations)
+    most, confirmations = read_history_limits(most, confirmations)
     log, contract = state.log, state.app.contract
-    start = read_since(since, contract)
+    start = read_since_argument(since, contract)
     old = LogBookmark(contract, start, log, 0) if isinstance(start, int) else start
     if not log.starts_with(old.log, old.end):
-        raise reorganised(world.app_name(state.app))
+        raise make_reorg_error(world.app_name(state.app))
     first = count_up_to(log, old.above, old.end)
     end = count_up_to(log, world.height + 1 - confirmations, first) if confirmations else len(log)
     first = first if most is None else max(first, end - most)

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, Self
 
 from grail.calls.block_hooks import BlockHooks
-from grail.calls.shared_help import help_from
+from grail.calls.shared_help import inherit_help_from
 from grail.connection.connection import Connection, check_history
 from grail.contract.debug.trace import Trace
 from grail.contract.interfaces.signatures import check_offers, interface_in
@@ -54,7 +54,7 @@ class SimulatedState:
     world: World = field(repr=False)
 
 
-@help_from(Connection, "In a simulation")
+@inherit_help_from(Connection, "In a simulation")
 class Simulation(MarketViews, Renderable):
     """A network whose apps run as plain Python. Its calls are those of `grail.Connection`.
 

@@ -10,12 +10,12 @@ from contextlib import suppress
 from typing import Any
 from weakref import WeakKeyDictionary, WeakSet
 
-from grail.client.apps.old_handles import Told, lost_name, tell_once
+from grail.client.apps.old_handles import LastNote, format_lost_name, notify_outdated_once
 from grail.display import notebook
 from grail.simulation.world import Deployed, World
 
 _checked: WeakSet[Any] = WeakSet()
-_told: WeakKeyDictionary[Deployed, Told] = WeakKeyDictionary()
+_told: WeakKeyDictionary[Deployed, LastNote] = WeakKeyDictionary()
 
 
 def why_old(world: World, app: Deployed) -> str:
@@ -23,7 +23,7 @@ def why_old(world: World, app: Deployed) -> str:
     token = app.directory.tokens[app.contract.token.fe]
     name = world.shown(token.fe)
     is_renamed = "/" not in name and name != token.name
-    return lost_name(token.name) if is_renamed else app.as_deployed.change()
+    return format_lost_name(token.name) if is_renamed else app.as_deployed.change()
 
 
 def tell(handle: object, world: World, app: Deployed) -> None:
@@ -33,7 +33,7 @@ def tell(handle: object, world: World, app: Deployed) -> None:
     if events is not None and check_again not in events.callbacks["pre_run_cell"]:
         events.register("pre_run_cell", check_again)
     if why := why_old(world, app):
-        _told[app] = tell_once(world.app_name(app), why, _told.get(app))
+        _told[app] = notify_outdated_once(world.app_name(app), why, _told.get(app))
 
 
 def check_again(*_: object) -> None:

@@ -38,7 +38,10 @@ def paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[]
         return _paid_once(wallet, key, identity, pay)
     check_has_once(key)
     height = world.height
-    with block_hooks.paused(), once_required(required=False):  # `pay` may call this function too
+    with (
+        block_hooks.pause_hooks(),
+        once_required(required=False),
+    ):  # `pay` may call this function too
         result = _paid_once(wallet, key, identity, pay)
     if world.height != height:
         hooks.after_block()

@@ -6,7 +6,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
-from grail.client.apps.payees import collected_fields, reject_payment_to_app, report_loss
+from grail.client.apps.payees import (
+    find_collected_fields,
+    reject_payment_to_app,
+    report_lost_payment,
+)
 from grail.contract.declarations.list_parameters import Items
 from grail.contract.held import own_tokens_of
 from grail.contract.own_tokens import identity
@@ -21,7 +25,7 @@ from grail.simulation.world import SATS_NUMBER, AppState, Deployed
 
 
 def check_collected(plan: Plan) -> None:
-    """Refuse, or warn of, a payment to an app that never collects its token. See `report_loss`."""
+    """Refuse, or warn of, a payment to an app that never collects its token. See `report_lost_payment`."""
     world = plan.world
     for each in (plan, *plan.called):
         for owner, token, units in each.payments():
@@ -31,7 +35,9 @@ def check_collected(plan: Plan) -> None:
             if units and payee is not None and not _collects(payee, token):
                 paid = amount(units, world.shown(token))
                 is_given = owner in _given(plan.arguments) and not _is_stored(owner, plan)
-                report_loss(plan.what(), world.app_name(payee.app), paid, is_given=is_given)
+                report_lost_payment(
+                    plan.what(), world.app_name(payee.app), paid, is_user_chosen=is_given
+                )
 
 
 def _check_can_receive(payee: Deployed, plan: Plan) -> None:
@@ -72,12 +78,12 @@ def _collects(state: AppState, token: int) -> bool:
 
 @lru_cache(maxsize=64)
 def _collected(app: Deployed) -> frozenset[str | None] | None:
-    """Return the app's `collected_fields`, or None if its class cannot tell them any more."""
+    """Return the app's `find_collected_fields`, or None if its class cannot tell them any more."""
     if not app.plain.layout.code.uses("collect"):
         return frozenset()
     try:
         if is_edited(app):
             return None
-        return collected_fields(describe(app.plain.rules.app).compiled.bundle)
+        return find_collected_fields(describe(app.plain.rules.app).compiled.bundle)
     except GrailError:  # `sim.check()` reports a class that does not compile
         return None

@@ -14,10 +14,10 @@ from grail.client.app_coins import CoinView, Positions, flow_rows
 from grail.client.app_results import ActionResult, AppReceipt, CalledApp
 from grail.client.apps.changes import CoinChanges
 from grail.client.async_app import Preview
-from grail.client.exchanges.sizes import large_trade
+from grail.client.exchanges.sizes import format_large_trade_warning
 from grail.client.maps.views import Event, entry_name
 from grail.client.together.receipts import flow_told
-from grail.client.trade_limits import Quoted, Written, quoted_part
+from grail.client.trade_limits import Quoted, Written, quote_app_changes
 from grail.contract.abi.scalars import OWNER
 from grail.contract.call import DEPLOY
 from grail.contract.plain.maps import reads_of, writes_of
@@ -89,7 +89,7 @@ class Simulated:
         return {"simulated": True}
 
     def _transaction_rows(self) -> list[Sequence[Cell]]:
-        paid = self._paid_rows() if isinstance(self, ActionResult) else []
+        paid = self._format_payment_rows() if isinstance(self, ActionResult) else []
         return [*flow_rows(getattr(self, "gets", {})), *paid]
 
     def _picture(self) -> Html:
@@ -265,11 +265,11 @@ class SimulatedPreview(_Result, Preview):
         vars(self).update({"called": (), "earlier": False} | state)
 
     def __getstate__(self) -> dict[str, Any]:
-        return super().__getstate__() | {"_before": self._pool_before()}
+        return super().__getstate__() | {"_before": self._get_state_before()}
 
-    def _pool_before(self) -> CoinView | None:
+    def _get_state_before(self) -> CoinView | None:
         if "plan" not in vars(self):  # a pickle
-            return super()._pool_before()
+            return super()._get_state_before()
         return self._views.coin(self.plan.tx.before[0])
 
     @property
@@ -299,7 +299,7 @@ class SimulatedPreview(_Result, Preview):
     @cached_property
     def ended(self) -> Positions:
         """The guarded coins that the action would close."""
-        return _changes(self.plan).ended
+        return _changes(self.plan).closed_coins
 
     @property
     def quoted(self) -> Quoted:
@@ -336,7 +336,7 @@ def size_warning(plan: Plan) -> str:
         return SimulatedReceipt(trial).gets
 
     numbers = {name: each for name, each in given.items() if type(each) is int}
-    return large_trade(numbers, SimulatedReceipt(plan).gets, gets)
+    return format_large_trade_warning(numbers, SimulatedReceipt(plan).gets, gets)
 
 
 def quoted(plan: Plan) -> Quoted:
@@ -374,7 +374,7 @@ def _kept(plan: Plan, sender: int) -> Quoted:
     if plan.sender != sender:  # a callee
         passed_on = [{views.shown(token): units} for _, token, units in plan.payments()]
         passed_on.append({views.name: int(tx.burned) - int(tx.minted)})
-    return quoted_part(
+    return quote_app_changes(
         _changes(plan),
         written,
         height=plan.height,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hashlib import sha256
 
-from grail.client.apps.messages import public_key
+from grail.client.apps.messages import derive_public_key
 from grail.simulation.world import World
 
 
@@ -17,7 +17,7 @@ def signers(world: World) -> dict[int, tuple[str, type]]:
     """Return the wallet's name and the app's class for each key of the deployed apps."""
     classes = {state.app.outline.name: state.app.plain.rules.app for state in world.apps.values()}
     return {
-        int(public_key(secret_of(world, wallet, name)), 16): (wallet, app)
+        int(derive_public_key(secret_of(world, wallet, name)), 16): (wallet, app)
         for wallet in world.wallets
         for name, app in classes.items()
     }

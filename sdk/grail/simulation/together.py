@@ -9,17 +9,24 @@ from typing import Any, Self
 
 from grail.calls.user_warnings import warn
 from grail.client.together.block import TogetherPreview
-from grail.client.together.checks import NAME, OWN_OUTPUT, Block, check_acting, check_apps, followed
+from grail.client.together.checks import (
+    OPERATION_NAME,
+    OWN_OUTPUT_HINT,
+    Block,
+    check_apps_fit_one_tx,
+    check_one_action_per_app,
+    evaluate_links,
+)
 from grail.client.together.linked import RESULT, Formula, Source
 from grail.client.together.receipts import (
     Gain,
     TogetherReceipt,
+    add_carrier_sats,
     flow_told,
     step_rows,
     total,
-    with_carriers,
 )
-from grail.client.together.steps import Limits, sum_of
+from grail.client.together.steps import Limits, sum_quotes
 from grail.client.trade_limits import Quoted
 from grail.contract.plain.interfaces import check_children
 from grail.contract.plain.other_apps import check_order
@@ -73,7 +80,7 @@ class SimulatedSum(SimulatedTransaction, TogetherReceipt):
 class _ReceiptFields:
     """Released programs read these fields of a simulated preview, as of its receipt."""
 
-    what: str = f"{NAME}, if it were sent now"
+    what: str = f"{OPERATION_NAME}, if it were sent now"
     earlier: bool = False
 
 
@@ -111,19 +118,19 @@ def _gains(plans: Sequence[Plan]) -> list[Gain]:
 
 def _with_carriers(steps: Sequence[Any]) -> tuple[Any, ...]:
     """Give the results of steps the sats that make their sum true."""
-    for step, gets in zip(steps, with_carriers(_gains([s.plan for s in steps])), strict=True):
+    for step, gets in zip(steps, add_carrier_sats(_gains([s.plan for s in steps])), strict=True):
         step.gets = Views(step.plan.world, step.plan.state).named(gets)
     return tuple(steps)
 
 
 def _sum(steps: Sequence[Any]) -> Gets:
     plans = [step.plan for step in steps]
-    return Gets(total(with_carriers(_gains(plans))), plans[0].world.labels)
+    return Gets(total(add_carrier_sats(_gains(plans))), plans[0].world.labels)
 
 
 def _check_acting(plans: Sequence[Plan]) -> None:
     acting = (each for plan in plans for each in (plan, *plan.called))
-    check_acting((each.state.app.contract, each.app_name) for each in acting)
+    check_one_action_per_app((each.state.app.contract, each.app_name) for each in acting)
     check_children([each.tx for plan in plans for each in plan.called])
     check_order({plan.state.tokens[0]: plan.tx for plan in plans})
 
@@ -152,7 +159,7 @@ def _checked(plans: Sequence[Plan], what: str) -> Balances:
         try:
             balances_after(world, flows + own, lambda: what)
         except InsufficientFunds as exc:
-            exc.hint = OWN_OUTPUT
+            exc.hint = OWN_OUTPUT_HINT
             raise
     return balances
 
@@ -170,7 +177,7 @@ def carry_out(plans: Sequence[Plan], what: str) -> dict[str, Any]:
 
 
 def _quoted(plans: Sequence[Plan]) -> Quoted:
-    return sum_of([(plan.app_name, quoted(plan)) for plan in plans])
+    return sum_quotes([(plan.app_name, quoted(plan)) for plan in plans])
 
 
 class SimulatedTogether(Block[SimulatedSum]):
@@ -199,7 +206,7 @@ class SimulatedTogether(Block[SimulatedSum]):
     def _check_new(self, app: Deployed) -> None:
         """Refuse a second step of one app before its action runs, as a chain's wallet does."""
         apps = *(each.plan.state.app for each in self._steps), app
-        check_apps([SimulatedApp(self._wallet.simulation, each) for each in apps])
+        check_apps_fit_one_tx([SimulatedApp(self._wallet.simulation, each) for each in apps])
 
     def use(self, action: Any, /, *given: object, **named: object) -> SimulatedPreview:
         """Add an action, given as for `wallet.use`, and return its preview."""
@@ -211,7 +218,7 @@ class SimulatedTogether(Block[SimulatedSum]):
             step = _Step(plan, shown=quoted(action.plan))
         else:
             wanted, arguments, keywords = call_of(self._wallet, action, given, named)
-            links = self._links(wanted.method, arguments, keywords)
+            links = self._collect_links(wanted.method, arguments, keywords)
             read = wanted.parameters.read(world, arguments, keywords)
             state = world.state_of(wanted.deployed)
             self._check_new(state.app)
@@ -222,7 +229,7 @@ class SimulatedTogether(Block[SimulatedSum]):
         if step.shown is None and not self._limits.wants_gain and (said := size_warning(plan)):
             warn(UserWarning(said))
         seen = SimulatedPreview(plan)
-        gets, seen.returned = self._linked(seen.gets, seen.returned, world.labels)
+        gets, seen.returned = self._link_results(seen.gets, seen.returned, world.labels)
         seen.gets = Views(world, plan.state).named(gets)
         self._steps.append(step)
         self._planned_at.add((world, world.count, world.height))
@@ -231,7 +238,7 @@ class SimulatedTogether(Block[SimulatedSum]):
 
     def _plans(self) -> list[Plan]:
         """Return the steps' plans for the present state. Linked amounts follow their steps."""
-        self._check_steps()
+        self._check_ready_to_send()
         world, plans = self._world, list[Plan]()
         if self._planned_at == {(world, world.count, world.height)}:
             return [step.plan for step in self._steps]
@@ -239,13 +246,13 @@ class SimulatedTogether(Block[SimulatedSum]):
         def read(source: Source) -> int:
             result = SimulatedReceipt(plans[source.step])
             if source.token == RESULT:
-                return source.of_result(result.returned)
+                return source.extract_from_result(result.returned)
             return int(result.gets.get(source.token, 0))
 
         for step in self._steps:
             old, arguments = step.plan, step.plan.arguments
             if step.action is not None and step.links:
-                now = followed(old.app_name, step.action.method, step.links, read)
+                now = evaluate_links(old.app_name, step.action.method, step.links, read)
                 arguments = step.action.parameters.read(world, (), {**step.values, **now})
             state = world.state_of(old.state.app)
             plans.append(Plan(world, state, old.name, arguments, old.sender, shows=False))
@@ -253,7 +260,7 @@ class SimulatedTogether(Block[SimulatedSum]):
 
     def _check_limits(self, plans: Sequence[Plan]) -> None:
         before, limits = [step.plan for step in self._steps], self._limits
-        limits.check_least(_gains(plans))
+        limits.check_minimums(_gains(plans))
         shown = [
             (f"{plan.app_name}: {plan.name}", step.shown, quoted(plan))
             for step, plan in zip(self._steps, plans, strict=True)
@@ -261,13 +268,15 @@ class SimulatedTogether(Block[SimulatedSum]):
         ]
         if shown or plans != before:
             expected = replace(_quoted(before), written={})  # released programs rely on this
-            replace(limits, expected=expected).check_shown(_quoted(plans), NAME, shown)
+            replace(limits, expected=expected).check_against_previews(
+                _quoted(plans), OPERATION_NAME, shown
+            )
 
     def preview(self) -> SimulatedPlans:
         """What the steps so far would do now. `send` then holds to this too, within `slippage`."""
         plans = self._plans()
-        _checked(plans, NAME)
-        self._limits.check_least(_gains(plans))
+        _checked(plans, OPERATION_NAME)
+        self._limits.check_minimums(_gains(plans))
         self._limits = replace(self._limits, previewed=_quoted(plans))
         steps = _with_carriers([*map(SimulatedPreview, plans)])
         return SimulatedPlans(gets=_sum(steps), steps=steps)
@@ -277,9 +286,9 @@ class SimulatedTogether(Block[SimulatedSum]):
 
         def pay() -> SimulatedSum:
             self._check_limits(plans := self._plans())
-            return SimulatedSum(**carry_out(plans, NAME))
+            return SimulatedSum(**carry_out(plans, OPERATION_NAME))
 
-        self._check_steps()
+        self._check_ready_to_send()
         identity = [step.identity() for step in self._steps]
         self._receipt = paid_once(self._wallet, self._once, identity, pay)
         return self._receipt
@@ -295,7 +304,7 @@ class SimulatedTogether(Block[SimulatedSum]):
                 self.cancel()
 
     def _title(self) -> str:
-        return f"{NAME}, simulated: {self._state()}"
+        return f"{OPERATION_NAME}, simulated: {self._state()}"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         steps = self._receipt.steps if self._receipt else self._so_far()

@@ -11,7 +11,7 @@ from typing import Any, cast
 from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, Positions, beside
 from grail.client.app_results import Renamed
-from grail.client.maps.views import Event, MapView, SetView, shown_writes
+from grail.client.maps.views import Event, MapView, SetView, decode_writes
 from grail.contract.abi.results import result_type
 from grail.contract.abi.scalars import scalar
 from grail.contract.any_token.amounts import widened
@@ -193,7 +193,7 @@ class Views:
             for each, written in zip(self._plain.maps, writes, strict=True)
             for key, numbers in written.items()
         ]
-        return shown_writes(rows, self.part)
+        return decode_writes(rows, self.part)
 
     def events(self, events: Iterable[tuple[EventShape, Numbers]]) -> tuple[Event, ...]:
         """Return the events of a call."""

@@ -11,17 +11,17 @@ from hashlib import sha256
 from typing import Any, TypeVar
 
 from grail.bitcoin.script import dust_limit
-from grail.calls.shared_help import help_from
+from grail.calls.shared_help import inherit_help_from
 from grail.calls.sync_calls import check_arguments
-from grail.calls.tracebacks import shorten
+from grail.calls.tracebacks import shorten_traceback
 from grail.client.app_coins import CoinView
-from grail.client.app_escrows import chosen_terms
+from grail.client.app_escrows import read_escrow_fields
 from grail.client.apps import messages
 from grail.client.holdings import Holdings
-from grail.client.maps.first_entries import read_lists, read_maps, report
+from grail.client.maps.first_entries import read_lists, read_maps, report_entries
 from grail.client.name_clashes import warn_of_hidden_event_values, warn_of_hidden_names
-from grail.client.together.block import limits_of
-from grail.client.trade_limits import FASTER
+from grail.client.together.block import read_total_limits
+from grail.client.trade_limits import CAUSE_OTHERS_FASTER
 from grail.connection.blocking_wallet import Wallet
 from grail.contract.call import DEPLOY
 from grail.contract.guarded import PooledApp
@@ -112,7 +112,7 @@ def _like_a_wallet(cls: type[W]) -> type[W]:
                 check_arguments(method, example, *args, **kwargs)
                 raise
             except InvalidInput as error:
-                shorten(error)
+                shorten_traceback(error)
                 raise
 
         return call
@@ -127,7 +127,7 @@ def _like_a_wallet(cls: type[W]) -> type[W]:
     return cls
 
 
-@help_from(Wallet, "In a simulation")
+@inherit_help_from(Wallet, "In a simulation")
 @_like_a_wallet
 class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     """A `grail.Wallet` in a simulation."""
@@ -198,14 +198,16 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
     def public_key(self, app: Any) -> str:
         """The key with which this wallet signs for an app, or for the apps of a class."""
-        name = messages.class_name(app) or deployed_of(self, app).outline.name
-        return messages.public_key(secret_of(self._world, self.name, name))
+        name = messages.get_app_class_name(app) or deployed_of(self, app).outline.name
+        return messages.derive_public_key(secret_of(self._world, self.name, name))
 
     def sign(self, app: Any, message: object, /, **fields: object) -> str:
         """Sign a message for an app of this simulation."""
         world, deployed = self._world, deployed_of(self, app)
         about = deployed.outline, SimulatedReader(world, deployed), deployed.scope
-        return messages.sign(lambda name: secret_of(world, self.name, name), about, message, fields)
+        return messages.sign_message(
+            lambda name: secret_of(world, self.name, name), about, message, fields
+        )
 
     # ---- tokens and sats
 
@@ -371,7 +373,10 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         arguments, fields = Parameters(deployed, DEPLOY).read_all(world, (), given)
         check_apps(world, deployed, fields)
         entries, once = read_maps(outline, given, read), options.get("once")
-        first, numbers = {e.shape.name: dict(e.pairs()) for e in entries}, sorted(fields.items())
+        first, numbers = (
+            {e.shape.name: dict(e.iter_pairs()) for e in entries},
+            sorted(fields.items()),
+        )
         if old := earlier_deploy(self, once, deployed, name, arguments=numbers, entries=first):
             return SimulatedApp(self.simulation, old)
 
@@ -391,7 +396,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             plan.world = world
             plans = [plan, *(Plan(world, each, DEPLOY, (), self.number) for each in new.values())]
             pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < -CARRIER
-            report([*lists, *entries], lambda _: None, pays_in=pays_in)
+            report_entries([*lists, *entries], lambda _: None, pays_in=pays_in)
             world.directory.apps[deployed.owner] = deployed.key
             world.directory.owners[deployed.owner] = token.name
             effects = effects_of(plans)
@@ -436,7 +441,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         world = self._world
         own = action.method.parameters if isinstance(action, SimulatedAction) else ()
         options, named = split(named, OF_USE, own)
-        slippage = limits_of(world.labels, None, options.get("slippage")).slippage or 0
+        slippage = read_total_limits(world.labels, None, options.get("slippage")).slippage or 0
         if isinstance(action, SimulatedPreview):
             app, name, arguments = action.plan.state.app, action.plan.name, action.plan.arguments
         else:
@@ -450,7 +455,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
                 warn_of_leaks(plan, *given, *keywords.values())
                 return _carry_out(plan)
             plan = action.again(world, self.number, given, named)
-            cause = FASTER if plan.sender == action.plan.sender else ANOTHERS_PREVIEW
+            cause = CAUSE_OTHERS_FASTER if plan.sender == action.plan.sender else ANOTHERS_PREVIEW
             quoted(action.plan).check_all(quoted(plan), f"{plan.app_name}: {name}", slippage, cause)
             warn_of_leaks(plan)
             return _carry_out(plan)
@@ -482,7 +487,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             hint = "call the app's actions with wallet.use()"
             raise InvalidInput(f"{app.name} has no orders", hint=hint)
         _, own = split(numbers, WITHOUT_EFFECT, dict(left.fields))
-        fields = (mark_of(self.number), *chosen_terms(left, own))
+        fields = (mark_of(self.number), *read_escrow_fields(left, own))
         check_delay(delay)
         holds = _holds(world, state, left.name, holding)
 

@@ -14,7 +14,7 @@ import anyio
 from grail.apps.pool.quotes import pool_port
 from grail.apps.zkbtc.peg_in import draft_peg_in
 from grail.client.deposits import PendingDeposit
-from grail.client.exchanges.on_chain import call_of, find_exchange, market_of
+from grail.client.exchanges.on_chain import build_current_market, build_swap_call, find_exchange
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.payments.keys import files
@@ -51,7 +51,7 @@ async def _swap(
     session: Session, account: Account, pool: Contract, give: App, amount: int
 ) -> Assembled:
     app = await find_exchange(session, pool)
-    call = call_of(app, market_of(app).side(give), give, amount)
+    call = build_swap_call(app, build_current_market(app).side(give), give, amount)
     planned = app.plan(*call, _purse(session, account))
     return await _proven(session, planned.built)
 
@@ -66,7 +66,7 @@ async def greedy_swap(
 ) -> Attack:
     """Return a swap that takes one unit too much, with the proof of an honest swap."""
     honest = await _swap(session, thief, pool, give, amount)
-    bought = market_of(await find_exchange(session, pool)).other(give)
+    bought = build_current_market(await find_exchange(session, pool)).other(give)
     forged = transactions.greedy_swap(honest, pool, bought)
     request = await session.request(forged, thief)
     return Attack.voted("a swap that takes one unit too much", "ProofInvalid", request)

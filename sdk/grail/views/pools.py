@@ -10,11 +10,11 @@ from typing import Any
 
 from grail.apps.pool.quotes import PoolPort, PoolState, Side, SwapQuote, fee_text
 from grail.apps.pool.rules import SCALE
-from grail.client.exchanges.market import Fill, Market, fee_of
-from grail.client.exchanges.on_chain import by_formula
+from grail.client.exchanges.market import Fill, Market, compute_trade_fee
+from grail.client.exchanges.on_chain import build_constant_product_market
 from grail.client.exchanges.paths import Hop, PathQuote
-from grail.client.exchanges.prices import price_text
-from grail.client.together.routes import HasRoute, Route, read_size, route_of
+from grail.client.exchanges.prices import format_price
+from grail.client.together.routes import HasRoute, Route, build_route, read_size
 from grail.display import Cell, Html, Renderable, Table, amount, unit
 from grail.display.user_input import whole
 from grail.draft.app_call import NO_COIN
@@ -62,7 +62,7 @@ class PoolView(Table):
         port, labels = self.port, self.labels
         assert port is not None  # a view has one of the two
         names = labels[port.asset_a], labels[port.asset_b]
-        return by_formula(port, labels[port.contract.token], names)
+        return build_constant_product_market(port, labels[port.contract.token], names)
 
     @property
     def contract(self) -> Contract:
@@ -115,7 +115,11 @@ class PoolView(Table):
         side = market.side(token)
         fill = market.buy(side, size) if buying else market.sell(side, size)
         (a, b), paid = fill.run.reserves, fill.paid
-        fee = fee_of(paid, self.fee) if self.port else market.fee_in(side, paid, fill.taken)
+        fee = (
+            compute_trade_fee(paid, self.fee)
+            if self.port
+            else market.fee_in(side, paid, fill.taken)
+        )
         trade = (Side.A, Side.B)[side], fill.paid, fill.taken, fee, replace(self._state, a=a, b=b)
         return Quote(*trade, pool=self, buy=size if buying else None, fill=fill)
 
@@ -168,7 +172,7 @@ class PoolView(Table):
         ]
 
     def _told(self) -> Sequence[Sequence[Cell]]:
-        return [(f"price in {self.names[1]}", price_text(self.price))]
+        return [(f"price in {self.names[1]}", format_price(self.price))]
 
     def _picture(self) -> Html:
         return pool_curve.drawing(self._market)
@@ -207,7 +211,7 @@ class Quote(Renderable, HasRoute, SwapQuote):
     @property
     def route(self) -> Route:
         """The trade as a route through one exchange."""
-        return route_of(self._path, self.buy, self.pool.tokens)
+        return build_route(self._path, self.buy, self.pool.tokens)
 
     @property
     def price_impact(self) -> float:

@@ -97,8 +97,8 @@ def _after_paying(error: Exception, paid: list[str]) -> _HttpError:
         answer.problem = problem_of(known)
     else:
         logging.getLogger(__name__).error("an endpoint failed after it paid", exc_info=error)
-    if open_payments.REPEATED not in answer.problem.hint:
-        answer.problem.hint = f"{', '.join(paid)} is paid. {open_payments.REPEATED}"
+    if open_payments.SAFE_TO_REPEAT_HINT not in answer.problem.hint:
+        answer.problem.hint = f"{', '.join(paid)} is paid. {open_payments.SAFE_TO_REPEAT_HINT}"
     answer.problem.paid = paid
     return answer
 
@@ -246,7 +246,7 @@ class Api:
             try:
                 return render(run())
             except Exception as exc:
-                if paid := open_payments.paid():
+                if paid := open_payments.get_paid_txids():
                     raise _after_paying(exc, list(paid)) from exc
                 raise
 

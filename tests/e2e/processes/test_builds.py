@@ -128,7 +128,7 @@ def cut_short(wallet: Wallet, pending: PendingDeposit, *reached: str) -> None:
 
 def finished_by_others(patch: pytest.MonkeyPatch) -> None:
     """Between two looks of a peg-in's owner, what was voted for before is finished without him."""
-    current = AsyncWallet._current
+    current = AsyncWallet._find_deposit_coin
 
     async def late(wallet: AsyncWallet, pending: PendingDeposit) -> Coin:
         patch.undo()
@@ -139,7 +139,7 @@ def finished_by_others(patch: pytest.MonkeyPatch) -> None:
             kept.save(job)  # as it lies there: nobody has told him
         return await current(wallet, pending)
 
-    patch.setattr(AsyncWallet, "_current", late)
+    patch.setattr(AsyncWallet, "_find_deposit_coin", late)
 
 
 def balanced(net: Connection) -> None:

@@ -89,9 +89,9 @@ def test_a_plain_call_inside_another_is_refused_and_does_not_wait_for_itself() -
         async def outer() -> list[str]:
             with pytest.raises(Unavailable, match="inside another"):
                 counter.add(2)
-            open_payments.sent("paid afterwards")
+            open_payments.record_broadcast("paid afterwards")
             with open_payments.call_context() as answer:
-                return answer.paid
+                return answer.paid_txids
 
         assert portal.call(outer) == ["paid afterwards"]
 

@@ -94,9 +94,9 @@ def test_a_field_called_name_gets_its_value(played) -> None:
 
 def test_the_names_that_deploy_warns_of_are_those_that_the_sdk_has() -> None:
     of_a_coin = {name for name in (*dir(CoinView), *CoinView.__annotations__) if name[0] != "_"}
-    assert of_a_coin - {"holds"} == name_clashes.OF_A_COIN
+    assert of_a_coin - {"holds"} == name_clashes.COIN_ATTRIBUTES
     of_place = inspect.signature(AsyncWallet.place).parameters.keys() - {"wallet", "numbers"}
-    assert of_place - {"fee_rate"} == name_clashes.OF_PLACE  # a field of that name wins
+    assert of_place - {"fee_rate"} == name_clashes.PLACE_PARAMETERS  # a field of that name wins
 
 
 @pytest.mark.docs

@@ -107,7 +107,7 @@ def test_a_question_that_refuses_a_coin_keeps_its_column(played) -> None:
 
 def test_a_published_action_returns_its_receipt_whatever_fails_then(played, monkeypatch) -> None:
     net, app, alice, _ = played
-    monkeypatch.setattr(async_app.AsyncDeployedApp, "_left_by", lambda *_: 1 // 0)
+    monkeypatch.setattr(async_app.AsyncDeployedApp, "_view_coins_after", lambda *_: 1 // 0)
     with pytest.warns(UserWarning, match="is sent"):
         receipt = alice.use(app.make(5))
     assert receipt.txid == net.receipts[-1].txid

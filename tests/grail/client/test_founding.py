@@ -10,7 +10,7 @@ import pytest
 from enclave_world import ALICE, World, zkbtc_app
 
 from grail.bitcoin.network import REGTEST
-from grail.client.founding import configure, publish_deploy
+from grail.client.founding import build_configuration, publish_deploy
 from grail.errors import InvalidInput
 from grail.storage.store import FAUCET, MemoryStore
 from grail.wallet import fee_rates
@@ -30,7 +30,7 @@ def test_only_the_grail_coins_owner_deploys_and_only_once():
         below = await node.getblockcount()
         coin = (await faucet.pay([(ALICE.address, GRAIL_COIN)])).outpoint(0)
         await faucet.mine(3)
-        policy = await configure(node, REGTEST, coin, app.vk, operators=4, quorum=3, k=2)
+        policy = await build_configuration(node, REGTEST, coin, app.vk, operators=4, quorum=3, k=2)
         assert (policy.pinned.height, policy.network.k, policy.single_party) == (below, 2, False)
 
         with pytest.raises(InvalidInput, match="does not belong"):
@@ -66,7 +66,9 @@ def test_faucet_and_deploy_pay_what_a_dearer_node_asks(monkeypatch, estimate, ra
         paid = await faucet.pay([(ALICE.address, GRAIL_COIN)], confirm=False)
         assert (await node.getmempoolentry(paid.txid)).fee == 7 * paid.vsize
         await faucet.mine()
-        policy = await configure(node, REGTEST, paid.outpoint(0), app.vk, operators=4, quorum=3)
+        policy = await build_configuration(
+            node, REGTEST, paid.outpoint(0), app.vk, operators=4, quorum=3
+        )
         monkeypatch.setattr(fee_rates, "estimate", estimated)
         deployed = await publish_deploy(node, policy, app, roster, ALICE)
         assert deployed.fee // deployed.tx.vsize == rate

@@ -11,7 +11,12 @@ from map_apps import elsewhere
 import grail
 from grail import SATS, U64, PooledApp, action
 from grail.client import trade_limits
-from grail.client.trade_limits import AGAIN, FASTER, NEW_PREVIEW, NEXT_BLOCK
+from grail.client.trade_limits import (
+    CALL_AGAIN_HINT,
+    CAUSE_OTHERS_FASTER,
+    NEW_PREVIEW_HINT,
+    NEXT_BLOCK_HINT,
+)
 from grail.errors import LimitMissed
 from grail.payments import send
 
@@ -66,16 +71,21 @@ def check_slippage(w, hint, wanted):
         w.bob.use(wanted, slippage=enough)
 
 
-@pytest.mark.parametrize("cause", [FASTER, trade_limits._OWN, "2 blocks", "another wallet"])
+@pytest.mark.parametrize(
+    "cause", [CAUSE_OTHERS_FASTER, trade_limits._CAUSE_OWN_CALL, "2 blocks", "another wallet"]
+)
 def test_an_outdated_preview_names_what_has_changed(w, cause):
     seen = w.app.preview(w.alice if cause == "another wallet" else w.bob, w.app.buy())
     if cause == "2 blocks":
         w.net.mine(2)
     elif cause != "another wallet":
-        (w.alice if cause == FASTER else w.bob).use(w.app.buy())
+        (w.alice if cause == CAUSE_OTHERS_FASTER else w.bob).use(w.app.buy())
     error = missed(w.bob.use, seen)
     assert cause in error.detail
-    assert (FASTER in error.detail, NEW_PREVIEW in error.hint) == (cause == FASTER, True)
+    assert (CAUSE_OTHERS_FASTER in error.detail, NEW_PREVIEW_HINT in error.hint) == (
+        cause == CAUSE_OTHERS_FASTER,
+        True,
+    )
     w.bob.use(w.app.preview(w.bob, w.app.buy()))
 
 
@@ -90,7 +100,9 @@ def test_a_strangers_unconfirmed_trade_needs_a_block_or_the_slippage_in_the_hint
         there.restore("stranger", w.alice.words()).swap(w.pool.contract, w.a, 10**6, least=800_000)
     call = w.pool.swap(1_000, a_to_b=True)
     hint, of_swap = missed(w.bob.use, call).hint, missed(w.bob.swap, "AB", "A", 1_000).hint
-    assert [(NEXT_BLOCK in each, AGAIN in each) for each in (hint, of_swap)] == [(True, False)] * 2
+    assert [(NEXT_BLOCK_HINT in each, CALL_AGAIN_HINT in each) for each in (hint, of_swap)] == [
+        (True, False)
+    ] * 2
     assert "slippage" not in of_swap, "swap has no such option"
     check_slippage(w, hint, call)
     w.net.mine()
@@ -104,4 +116,4 @@ def test_losing_only_to_new_blocks_blames_nobody(w, monkeypatch):
     monkeypatch.setattr(send, "_attempt", overtaken)
     with pytest.raises(grail.Refused) as caught:
         w.bob.use(w.app.buy())
-    assert (caught.value.rule, FASTER in caught.value.detail) == ("StaleTip", False)
+    assert (caught.value.rule, CAUSE_OTHERS_FASTER in caught.value.detail) == ("StaleTip", False)

@@ -289,7 +289,7 @@ def test_a_portal_iterates_and_knows_of_a_result_that_nobody_got(w) -> None:
     w.run(call, "heard", False)
     with pytest.raises(InvalidInput):
         w.run(call, "missed", True)
-    open_payments.settle()  # a timer would do so a moment later
+    open_payments.settle_ended_calls()  # a timer would do so a moment later
     assert unheard == ["missed"]
 
 

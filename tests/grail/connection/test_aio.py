@@ -13,7 +13,7 @@ from map_apps import PrivatePool
 import grail
 from grail.calls import open_payments
 from grail.calls.user_warnings import PrivacyWarning
-from grail.connection.aio import IMMEDIATE, READS
+from grail.connection.aio import AWAITED_PROPERTIES, NON_BLOCKING_METHODS
 from grail.errors import InsufficientFunds, WrongArguments
 from grail.payments import steps
 
@@ -100,7 +100,7 @@ def test_a_cancelled_call_and_its_repeat_pay_once(run, monkeypatch, step):
             await task
         go.set()
         is_paid = step == "broadcast"
-        assert (caught.value.__notes__ == [open_payments.IN_TIME]) != is_paid
+        assert (caught.value.__notes__ == [open_payments.NOTHING_PAID_HINT]) != is_paid
         assert (await bob.balance()).sats == before + 5_000 * is_paid
         assert (await alice.pay(5_000, bob)).earlier == is_paid
         assert (await bob.balance()).sats == before + 5_000
@@ -172,7 +172,9 @@ def test_the_listed_names_exist(started):
     from grail.client.together.block import Together
 
     kinds = type(started), grail.Wallet, DeployedApp, Together
-    assert {name for kind in kinds for name in dir(kind)} >= READS | IMMEDIATE
+    assert {
+        name for kind in kinds for name in dir(kind)
+    } >= AWAITED_PROPERTIES | NON_BLOCKING_METHODS
     with pytest.raises(WrongArguments):
         grail.aio("alice")
 

@@ -95,7 +95,10 @@ def test_a_user_joins_without_a_token_and_is_told_what_that_proves(world) -> Non
     # The charter names no emulated authority, but its root is not AWS's.
     assert (world.charter.authority, joined.emulated) == (b"", True)
     for shown in (str(joined), joined._repr_html_()):
-        assert all(part in shown for part in (invites.EMULATED[:30], invites.TRUST, "3 of 4"))
+        assert all(
+            part in shown
+            for part in (invites.EMULATED_WARNING[:30], invites.TRUST_WARNING, "3 of 4")
+        )
 
 
 def test_one_answering_url_is_enough_although_all_founders_have_moved(world) -> None:
@@ -256,7 +259,7 @@ def test_A1_A4_A5_A13_a_document_must_be_new_genuine_and_the_seats_own(world) ->
 def test_joining_again_keeps_the_wallets_and_mends_the_files(world) -> None:
     with grail.join(world.invite(), name="club", **NODE) as net:
         address, folder = net.wallet("alice").address, net.session.file.folder
-    (folder / invites.CHARTER).write_bytes(b"damaged")
+    (folder / invites.CHARTER_FILE).write_bytes(b"damaged")
     with pytest.raises(InvalidInput):
         grail.connect("club")
     (folder / network_file.FILE).write_bytes(b"damaged")
@@ -269,12 +272,12 @@ def test_joining_again_keeps_the_wallets_and_mends_the_files(world) -> None:
 def test_a_name_never_leads_to_another_networks_wallets(world) -> None:
     taken = network_file.joined_folder() / "club"
     taken.mkdir(mode=0o700)
-    (taken / invites.CONFIGURATION).write_text(configured(world, max_fee=1))
+    (taken / invites.CONFIGURATION_FILE).write_text(configured(world, max_fee=1))
     network_file.folder_of("dev").mkdir(mode=0o700)
     for name in ("club", "dev", "default", "../up", ""):
         with pytest.raises(InvalidInput):
             world.join(name=name)
-    assert [path.name for path in taken.iterdir()] == [invites.CONFIGURATION]
+    assert [path.name for path in taken.iterdir()] == [invites.CONFIGURATION_FILE]
 
 
 def test_an_invite_needs_a_node_and_a_class_takes_none(world) -> None:

@@ -29,7 +29,9 @@ def wait(monkeypatch, chain, blocks: int, seconds=None) -> int:
     clock = SimpleNamespace(current_time=lambda: 600 * looks[0], sleep=sleep)
     monkeypatch.setattr(waiting, "anyio", clock)
     session = SimpleNamespace(network=SimpleNamespace(chain=chain), fate=fate, mines=True)
-    return anyio.run(lambda: waiting.wait(session, TXID, 6, seconds, shown=False))
+    return anyio.run(
+        lambda: waiting.wait_for_confirmations(session, TXID, 6, seconds, show_progress=False)
+    )
 
 
 def test_six_slow_blocks_are_awaited(monkeypatch) -> None:

@@ -7,7 +7,7 @@ import pytest
 
 import grail
 from grail import U64, Token, action
-from grail.client.app_history import AT_EACH_END, MAX_ROWS
+from grail.client.app_history import MAX_ROWS, ROWS_AT_EACH_END
 
 
 class Till(grail.PooledApp):
@@ -51,7 +51,7 @@ def test_the_row_after_the_gap_of_a_long_history_has_the_whole_pool():
     for left in range(MAX_ROWS):
         alice.use(till.trade(left))
     whole = [at for at, row in enumerate(till.history()._rows()) if "price" in row[-1]]
-    assert whole == [0, AT_EACH_END]
+    assert whole == [0, ROWS_AT_EACH_END]
 
 
 def test_a_pickled_preview_prints_the_same():

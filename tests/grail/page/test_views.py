@@ -213,7 +213,7 @@ def test_a_page_far_past_the_end_of_a_list_is_empty() -> None:
 
 
 def test_the_page_says_what_a_signets_ledger_has_skipped(net, page, monkeypatch) -> None:
-    eve = net._opened(Account.generate("eve", REGTEST))
+    eve = net._wrap_account(Account.generate("eve", REGTEST))
     paid = net.faucet(eve.address, 50_000)
     ledger = net.session.ledger
     skipping = Ledger(ledger.node, ledger.network, net.session.zkbtc, ledger.bundles.values())

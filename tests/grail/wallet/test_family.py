@@ -4,7 +4,7 @@ import pytest
 
 import grail
 from grail import PooledApp, Token, action
-from grail.client.apps.others import stored
+from grail.client.apps.others import load_description
 from grail.protocol.charms.app import Contract
 from grail.wallet import family
 
@@ -42,7 +42,7 @@ def test_a_loop_can_fetch_each_member_before_the_walk_reads_it(tree):
     session, trunk, branch = tree
     fetched, seen = {}, []
     for member in family.members(session.ledger, trunk, fetched.get):
-        fetched[member.vk] = stored(session, Contract(bytes(32), member.vk))
+        fetched[member.vk] = load_description(session, Contract(bytes(32), member.vk))
         [of] = family.classes_at(Trunk, member)
         assert of.__name__ == fetched[member.vk].name
         seen.append(member)
@@ -58,5 +58,5 @@ def test_a_loop_can_fetch_each_member_before_the_walk_reads_it(tree):
 
 def test_a_member_without_a_description_ends_its_branch(tree):
     session, trunk, _ = tree
-    only = {trunk.vk: stored(session, trunk)}
+    only = {trunk.vk: load_description(session, trunk)}
     assert len([*family.members(session.ledger, trunk, only.get)]) == 3

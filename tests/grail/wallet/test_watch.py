@@ -58,7 +58,7 @@ def selective(net, monkeypatch) -> Connection:
 
 def stranger(net, name: str):
     """A funded wallet whose key the second program does not have."""
-    wallet = net._opened(Account.generate(name, REGTEST))
+    wallet = net._wrap_account(Account.generate(name, REGTEST))
     net.faucet(wallet.address, 5_000_000)
     return wallet
 
@@ -225,7 +225,7 @@ def test_restored_words_show_the_coins_at_their_other_addresses(net, monkeypatch
 
 def test_zkbtc_stays_usable_if_its_sender_paid_the_fee_with_an_old_coin(net, monkeypatch) -> None:
     session, alice = net.session, net.wallet("alice")
-    miner = net._opened(session.faucet())  # its first rewards are below the pinned header
+    miner = net._wrap_account(session.faucet())  # its first rewards are below the pinned header
     deposit = miner.deposit(1_000_000)
     net.mine(6)
     miner.peg_in(deposit)

@@ -1,1 +1,1 @@
-"""What a handle of a deployed app knows beyond its calls."""
+"""Support for deployed apps: callees, children, own tokens, payees and signed messages."""

@@ -12,7 +12,7 @@ from grail.wallet.named_values import Gets
 
 @dataclass(frozen=True)
 class CoinChanges:
-    """An app's guarded coins around an action, each list with the pool first.
+    """An app's guarded coins before and after an action, each list with the main UTXO first.
 
     `before` is empty if the action deploys the app.
     """
@@ -21,25 +21,29 @@ class CoinChanges:
     after: Sequence[CoinView]
 
     @classmethod
-    def of(cls, call: Planned | Called, views: CoinViews) -> CoinChanges:
+    def from_call(cls, call: Planned | Called, views: CoinViews) -> CoinChanges:
         """Return the changes of a call that is planned on a chain."""
-        taken = () if call.app.pool is None else (call.app.pool, *call.asked.coins)
-        return cls([*map(views.of, taken)], views.after(call.outcome))
+        spent = () if call.app.pool is None else (call.app.pool, *call.asked.coins)
+        return cls([*map(views.of, spent)], views.after(call.outcome))
 
     @property
     def gains(self) -> Gets:
-        """How the pool's holdings change, by token."""
-        has = self.after[0].holds
-        more = difference(self.before[0].holds if self.before else {}, has)
-        return Gets({t: n for t, n in sorted(more.items()) if n}, getattr(has, "_labels", None))
+        """How the main UTXO's holdings change, by token."""
+        holdings = self.after[0].holds
+        changes = diff_holdings(self.before[0].holds if self.before else {}, holdings)
+        return Gets(
+            {t: n for t, n in sorted(changes.items()) if n}, getattr(holdings, "_labels", None)
+        )
 
     @property
-    def ended(self) -> Positions:
+    def closed_coins(self) -> Positions:
         """The guarded coins that the action closes."""
-        staying = {*map(serial_of, self.after)}
-        return Positions(coin for coin in self.before[1:] if serial_of(coin) not in staying)
+        remaining_serials = {*map(serial_of, self.after)}
+        return Positions(
+            coin for coin in self.before[1:] if serial_of(coin) not in remaining_serials
+        )
 
 
-def difference(had: Mapping[str, int], has: Mapping[str, int]) -> dict[str, int]:
+def diff_holdings(before: Mapping[str, int], after: Mapping[str, int]) -> dict[str, int]:
     """Return by how much each token's amount has grown."""
-    return {token: has.get(token, 0) - had.get(token, 0) for token in {**had, **has}}
+    return {token: after.get(token, 0) - before.get(token, 0) for token in {**before, **after}}

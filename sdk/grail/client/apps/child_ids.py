@@ -16,7 +16,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.runtime.lru import Bounded
 
-_planned_by: WeakKeyDictionary[Session, Bounded[Contract, object]] = WeakKeyDictionary()
+_planned_children: WeakKeyDictionary[Session, Bounded[Contract, object]] = WeakKeyDictionary()
 """For each child's id that a preview or a call has had: the app called, and the child's owners."""
 
 
@@ -24,23 +24,29 @@ class ChildIdWarning(AppWarning):
     """The id of a new child may name another app than the one that the user was shown."""
 
 
-def warn_of_child_ids(session: Session, planned: Planned, what: str) -> None:
-    """Warn if a rival can take the id of a call's child, or if the call takes a preview's id."""
-    for call in (each for each in planned.called if each.app.pool is None):
+def warn_of_child_ids(session: Session, planned: Planned, label: str) -> None:
+    """Warn if a conflicting transaction can take a child's id, or a call takes a preview's id."""
+    for call in (callee for callee in planned.called if callee.app.pool is None):
         child, outcome = call.app, call.outcome
         fields = zip(child.description.coins[0].types, outcome.way.coins[0].fields, strict=True)
-        terms = planned.app.contract, [outcome.value(each) for of, each in fields if of is OWNER]
-        earlier, name = _planned_by.setdefault(session, Bounded(1_024)), child.description.name
+        terms = (
+            planned.app.contract,
+            [outcome.value(value) for type_, value in fields if type_ is OWNER],
+        )
+        planned_children, name = (
+            _planned_children.setdefault(session, Bounded(1_024)),
+            child.description.name,
+        )
         if planned.built.spends[0].guarded is not None:
             text = (
-                f"{what} spends no coin of yours, so the id of its new {name} can still go to a "
+                f"{label} spends no coin of yours, so the id of its new {name} can still go to a "
                 "rival's app. Pay into it only when the call is final, and check its fields first"
             )
             warn(ChildIdWarning(text))
-        elif earlier.get(child.contract) not in (None, terms):
+        elif planned_children.get(child.contract) not in (None, terms):
             text = (
-                f"{what} gives its new {name} the id that an unsent call had, with another app or "
+                f"{label} gives its new {name} the id that an unsent call had, with another app or "
                 "other owners. Do not pay into an id from that call's preview"
             )
             warn(ChildIdWarning(text))
-        earlier.put(child.contract, terms)
+        planned_children.put(child.contract, terms)

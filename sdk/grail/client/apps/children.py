@@ -1,4 +1,4 @@
-"""The classes that a factory deploys, at the factory's own deploy."""
+"""Compiles, links and stores a factory's child classes when the factory is deployed."""
 
 from __future__ import annotations
 
@@ -13,35 +13,40 @@ from grail.contract.interfaces.signatures import children_of
 from grail.payments.session import Session
 
 
-def of(app: type[Pooled], factory: Description) -> list[Description]:
-    """Return the descriptions of a factory's children, and of theirs. Each comes after its own."""
+def describe_descendants(app: type[Pooled], factory: Description) -> list[Description]:
+    """Return the descriptions of a factory's descendants, each child before its parent."""
     from grail.contract.pooled_compiler import describe
 
-    found: dict[bytes, Description] = {}
+    by_vk: dict[bytes, Description] = {}
     for child in children_of(app):
-        if (described := describe(child)).compiled.vk in factory.compiled.bundle.children:
-            found |= {each.compiled.vk: each for each in (*of(child, described), described)}
-    return [*found.values()]
+        if (description := describe(child)).compiled.vk in factory.compiled.bundle.children:
+            by_vk |= {
+                descendant.compiled.vk: descendant
+                for descendant in (*describe_descendants(child, description), description)
+            }
+    return [*by_vk.values()]
 
 
-def linked(apps: Sequence[Description]) -> list[Description]:
+def link_child_vks(apps: Sequence[Description]) -> list[Description]:
     """Return apps that have got a ceremony's keys, with the new vks of their children."""
-    by_rules = {each.compiled.bundle.about: each for each in apps}
+    by_rules = {app.compiled.bundle.about: app for app in apps}
 
-    def link(app: Description) -> Description:
-        vks = tuple(link(by_rules[about]).compiled.vk for _, about in app.children)
+    def link_app(app: Description) -> Description:
+        vks = tuple(
+            link_app(by_rules[description_hash]).compiled.vk for _, description_hash in app.children
+        )
         bundle = replace(app.compiled.bundle, children=vks)
         return replace(app, compiled=replace(app.compiled, bundle=bundle))
 
-    return [*map(link, apps)]
+    return [*map(link_app, apps)]
 
 
-async def keep(session: Session, children: Sequence[Description]) -> None:
+async def store_descriptions(session: Session, descriptions: Sequence[Description]) -> None:
     """Store bundles and descriptions, so that the wallet can hand them to the hosts."""
     from grail.contract.pooled_compiler import packed_description
 
-    for each in children:
-        session.ledger.learn(each.compiled.bundle)
-        if session.known_apps.description(each.compiled.vk) is None:
-            raw = await anyio.to_thread.run_sync(packed_description, each)
-            session.known_apps.keep(each.compiled.bundle, raw)
+    for description in descriptions:
+        session.ledger.learn(description.compiled.bundle)
+        if session.known_apps.description(description.compiled.vk) is None:
+            raw = await anyio.to_thread.run_sync(packed_description, description)
+            session.known_apps.keep(description.compiled.bundle, raw)

@@ -8,7 +8,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.storage.store import APPS
 
-_PLAIN, _UNDECLARED = b"deployed", b"undeclared"
+_DEPLOYED, _UNDECLARED = b"deployed", b"undeclared"
 
 
 def is_trusted(session: Session, app: Contract) -> bool:
@@ -16,18 +16,18 @@ def is_trusted(session: Session, app: Contract) -> bool:
     return app.vk in session.apps.pools or session.labels.is_named_here(app.token)
 
 
-def note_deploy(session: Session, description: Description, app: type) -> None:
+def record_deploy(session: Session, description: Description, app: type) -> None:
     """Remember that this machine has deployed a class, and whether it says that it trades."""
-    said = _PLAIN if sales.is_declared(description, app) else _UNDECLARED
-    session.store.write(_file(description.compiled.vk), said)
+    marker = _DEPLOYED if sales.is_declared(description, app) else _UNDECLARED
+    session.store.write(_make_marker_path(description.compiled.vk), marker)
 
 
 def was_deployed(session: Session, app: Contract) -> bool:
     """Whether this machine has deployed an app with the same rules and keys."""
-    return session.store.read(_file(app.vk)) is not None
+    return session.store.read(_make_marker_path(app.vk)) is not None
 
 
-def note_verified(session: Session, vk: bytes) -> None:
+def record_verified(session: Session, vk: bytes) -> None:
     """Remember that a bundle has the rules of a class, and the keys of that class's ceremony."""
     session.store.write(f"{APPS}/{vk.hex()}.verified", b"")
 
@@ -37,10 +37,12 @@ def is_verified(session: Session, app: Contract) -> bool:
     return session.store.read(f"{APPS}/{app.vk.hex()}.verified") is not None
 
 
-def is_declared(session: Session, app: Contract) -> bool:
+def has_declared_trades(session: Session, app: Contract) -> bool:
     """Return False if this machine has seen that an exchange's class has no `Trades`."""
-    return app.vk in session.apps.pools or session.store.read(_file(app.vk)) != _UNDECLARED
+    return (
+        app.vk in session.apps.pools or session.store.read(_make_marker_path(app.vk)) != _UNDECLARED
+    )
 
 
-def _file(vk: bytes) -> str:
+def _make_marker_path(vk: bytes) -> str:
     return f"{APPS}/{vk.hex()}.class"

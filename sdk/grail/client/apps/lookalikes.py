@@ -21,33 +21,33 @@ from grail.protocol.charms.app import Contract, script_fe
 from grail.protocol.charms.fact_list import LINKS, Name
 
 
-def is_of_class(other: Description, app: Description, field: str) -> bool:
-    """Whether `other` has the description, the actions and the keys that a field of `app` expects.
+def matches_field_class(candidate: Description, app: Description, field: str) -> bool:
+    """Whether `candidate` has the description, actions and keys that a field of `app` expects.
 
     A bundle only states its description's hash. Keys from a ceremony are not checked.
     """
-    bundle = other.compiled.bundle
-    at = [name for name, _ in app.coins[0].fields].index(field)
-    by_action = [
-        [fact for fact in action.facts if fact.number in LINKS and fact.args[0] == at]
+    bundle = candidate.compiled.bundle
+    field_index = [name for name, _ in app.coins[0].fields].index(field)
+    links_by_action = [
+        [fact for fact in action.facts if fact.number in LINKS and fact.args[0] == field_index]
         for action in app.compiled.bundle.actions.values()
     ]
-    is_only_read = any({link.number for link in links} == {Name.READ} for links in by_action)
+    is_only_read = any({link.number for link in links} == {Name.READ} for links in links_by_action)
     return (
-        _has_rules(other, app.app_rules[field])
-        and all(link.args[1] == bundle.class_id for links in by_action for link in links)
+        _has_description_hash(candidate, app.app_rules[field])
+        and all(link.args[1] == bundle.class_id for links in links_by_action for link in links)
         and (bundle.may_be_read or not is_only_read)
-        and _has_its_keys(other)
+        and _has_matching_keys(candidate)
     )
 
 
-def is_child(child: Description, factory: Description, index: int) -> bool:
-    """Whether an app has the rules that a factory's description names, and keys as good."""
+def is_genuine_child(child: Description, factory: Description, index: int) -> bool:
+    """Whether an app has the rules that a factory's description names, and no weaker keys."""
     has_rules = child.compiled.bundle.about == factory.children[index][1]
-    return has_rules and _has_its_keys(child) and not _has_weaker_keys(child, factory)
+    return has_rules and _has_matching_keys(child) and not _has_weaker_keys(child, factory)
 
 
-def _has_its_keys(app: Description) -> bool:
+def _has_matching_keys(app: Description) -> bool:
     bundle, circuits = app.compiled.bundle, app.compiled.circuits
     return (
         bundle.backed is None
@@ -57,40 +57,41 @@ def _has_its_keys(app: Description) -> bool:
 
 
 def _has_weaker_keys(other: Description, app: Description) -> bool:
-    ours, theirs = app.compiled.bundle, other.compiled.bundle
+    app_bundle, other_bundle = app.compiled.bundle, other.compiled.bundle
     return (
-        is_seeded(theirs) > is_seeded(ours) or theirs.setup.single_party > ours.setup.single_party
+        is_seeded(other_bundle) > is_seeded(app_bundle)
+        or other_bundle.setup.single_party > app_bundle.setup.single_party
     )
 
 
-def _has_rules(app: Description, about: bytes) -> bool:
-    """Whether a description has this hash, but for the entries with which its maps began."""
-    if app.compiled.bundle.about == about or app.journal is None:
-        return app.compiled.bundle.about == about
-    journal = replace(app.journal, maps=tuple(replace(each, first=b"") for each in app.maps))
-    return hashlib.sha256(app_bytes.serialize(replace(app, journal=journal))).digest() == about
+def _has_description_hash(app: Description, digest: bytes) -> bool:
+    """Whether a description has this hash, ignoring the initial entries of its maps."""
+    if app.compiled.bundle.about == digest or app.journal is None:
+        return app.compiled.bundle.about == digest
+    journal = replace(app.journal, maps=tuple(replace(shape, first=b"") for shape in app.maps))
+    return hashlib.sha256(app_bytes.serialize(replace(app, journal=journal))).digest() == digest
 
 
-def foreign_tokens(name: str, app: AppOnChain) -> Iterator[str]:
-    """Yield a message for each own token or address, at any depth, that is not its app's alone."""
-    yield from _false_identity(name, app)
+def find_own_token_problems(name: str, app: AppOnChain) -> Iterator[str]:
+    """Yield a message for each own token or address, at any depth, that others may control."""
+    yield from _find_false_identity_fields(name, app)
     names = [field for field, _ in app.description.coins[0].fields]
     for field, expected in app.description.apps.items():
-        other, path = app.peers.get(names.index(field)), f"{name}.{field}"
+        peer, path = app.peers.get(names.index(field)), f"{name}.{field}"
         if expected != MINTER:
-            yield from foreign_tokens(path, other) if other else ()
-        elif fault := _minter_fault(app, field, other):
-            yield f"{path} {fault}, so others than {name} could mint it"
+            yield from find_own_token_problems(path, peer) if peer else ()
+        elif problem := _find_minter_problem(app, field, peer):
+            yield f"{path} {problem}, so others than {name} could mint it"
 
 
-def _false_identity(name: str, app: AppOnChain) -> Iterator[str]:
-    for field, at in app.description.identity.items() if app.pool else ():
-        if app.pool_fields[at] != app.identity[field]:
+def _find_false_identity_fields(name: str, app: AppOnChain) -> Iterator[str]:
+    for field, index in app.description.identity.items() if app.pool else ():
+        if app.pool_fields[index] != app.identity[field]:
             yield f"{name} was deployed with a false {field}, so its deployer could rob its users"
 
 
-def _minter_fault(app: AppOnChain, field: str, minter: AppOnChain | None) -> str:
-    if minter is None or not is_of_class(minter.description, app.description, field):
+def _find_minter_problem(app: AppOnChain, field: str, minter: AppOnChain | None) -> str:
+    if minter is None or not matches_field_class(minter.description, app.description, field):
         return "lacks the rules of an own token"
     if _has_weaker_keys(minter.description, app.description):
         return "has weaker keys than its app"
@@ -99,22 +100,22 @@ def _minter_fault(app: AppOnChain, field: str, minter: AppOnChain | None) -> str
     return "" if is_owned else "has another owner"
 
 
-def doubts(session: Session | None, name: str, app: AppOnChain) -> Iterator[str]:
+def iter_lookalike_warnings(session: Session | None, name: str, app: AppOnChain) -> Iterator[str]:
     """Yield a warning for each field, at any depth, whose app may have other rules."""
     names = [field for field, _ in app.description.coins[0].fields]
-    yield from _false_identity(name, app)
+    yield from _find_false_identity_fields(name, app)
     risk = f"its author could take what {name} gives it, or show false prices"
     for field, expected in app.description.apps.items():
-        other, path = app.peers.get(names.index(field)), f"{name}.{field}"
-        if expected == MINTER and (fault := _minter_fault(app, field, other)):
-            yield f"{path} {fault}, so others than {name} could mint it"
-        elif other is None or not is_of_class(other.description, app.description, field):
-            of = f"of the class {expected} that {name} was written for"
-            yield f"{path} is not an app {of}: {risk}"
-        elif session and has_unchecked_keys(session, other.description, other.contract):
-            yield unchecked_keys(path, expected, risk)
-        if other is not None:
-            yield from doubts(session, path, other)
+        peer, path = app.peers.get(names.index(field)), f"{name}.{field}"
+        if expected == MINTER and (problem := _find_minter_problem(app, field, peer)):
+            yield f"{path} {problem}, so others than {name} could mint it"
+        elif peer is None or not matches_field_class(peer.description, app.description, field):
+            expectation = f"of the class {expected} that {name} was written for"
+            yield f"{path} is not an app {expectation}: {risk}"
+        elif session and has_unchecked_keys(session, peer.description, peer.contract):
+            yield format_unchecked_keys_warning(path, expected, risk)
+        if peer is not None:
+            yield from iter_lookalike_warnings(session, path, peer)
 
 
 def has_unchecked_keys(session: Session, app: Description, contract: Contract) -> bool:
@@ -127,8 +128,8 @@ def has_unchecked_keys(session: Session, app: Description, contract: Contract) -
     )
 
 
-def unchecked_keys(name: str, expected: str, risk: str) -> str:
-    """Return the warning that such keys may be those of other rules."""
+def format_unchecked_keys_warning(name: str, expected: str, risk: str) -> str:
+    """Return the warning that unverified ceremony keys may belong to other rules."""
     return (
         f"{name} has keys from a ceremony, which only its folder can show to be those of "
         f"{expected}; else {risk}. Check it with net.verify_app(), or `grail app verify`"

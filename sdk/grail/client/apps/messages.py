@@ -17,11 +17,11 @@ from grail.contract.values import NOBODY
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, escaped
 
-SecretOf = Callable[[str], bytes]
+SecretLookup = Callable[[str], bytes]
 """Returns a wallet's secret for the apps whose class has this name."""
 
 
-class Reading(Protocol):
+class FieldReader(Protocol):
     """The reader of an app's arguments."""
 
     def part(self, name: str, column: Column, value: object) -> int:
@@ -31,38 +31,42 @@ class Reading(Protocol):
         """Return the script of an owner."""
 
 
-def class_name(app: object) -> str | None:
+def get_app_class_name(app: object) -> str | None:
     """Return the name of an app's class, or None for anything else, such as a deployed app."""
     return app.__name__ if isinstance(app, type) and issubclass(app, Pooled) else None
 
 
-def public_key(secret: bytes) -> str:
-    """Return the key of a secret in the form in which an app's state shows it."""
+def derive_public_key(secret: bytes) -> str:
+    """Return a secret's public key, formatted as in an app's state."""
     return f"{key_number(storable_key(secret).public):064x}"
 
 
-def shape_of(description: Description, name: str, fields: Mapping[str, object]) -> MessageShape:
+def find_message_shape(
+    description: Description, name: str, fields: Mapping[str, object]
+) -> MessageShape:
     """Return the app's message with this name and these fields. Raises `InvalidInput`."""
-    types = (each for method in description.methods.values() for each in method.types.values())
-    known = dict.fromkeys(each.shape for each in types if isinstance(each, Message))
-    found = [shape for shape in known if shape.name == name and {*shape.names} == fields.keys()]
-    if len(found) == 1:
-        return found[0]
-    got = as_given(f"{name}({', '.join(fields)})", 200)
-    if found:
+    types = (type_ for method in description.methods.values() for type_ in method.types.values())
+    shapes = dict.fromkeys(type_.shape for type_ in types if isinstance(type_, Message))
+    matches = [shape for shape in shapes if shape.name == name and {*shape.names} == fields.keys()]
+    if len(matches) == 1:
+        return matches[0]
+    requested = as_given(f"{name}({', '.join(fields)})", 200)
+    if matches:
         raise InvalidInput(
-            f"{description.name} takes several messages that look like {got}",
+            f"{description.name} takes several messages that look like {requested}",
             hint="give each NamedTuple of the app its own name",
         )
     raise InvalidInput(
-        f"{description.name} takes no message {got}",
-        hint=f"sign {' or '.join(map(str, known))}" if known else "it has no parameter Signed[..]",
+        f"{description.name} takes no message {requested}",
+        hint=f"sign {' or '.join(map(str, shapes))}"
+        if shapes
+        else "it has no parameter Signed[..]",
     )
 
 
-def sign(
-    secret_of: SecretOf,
-    app: tuple[Description, Reading, tuple[int, int]],
+def sign_message(
+    get_secret: SecretLookup,
+    app: tuple[Description, FieldReader, tuple[int, int]],
     message: Any,
     fields: Mapping[str, object],
 ) -> text.SignedMessage:
@@ -75,31 +79,35 @@ def sign(
             f"sign: got {as_given(message, 60)}, expected a NamedTuple, or its name and its fields",
             hint='write sign(app, Voucher(total=5)), or sign(app, "Voucher", total=5)',
         )
-    shape, values = shape_of(description, message, fields), list[int | bytes]()
+    shape, values = find_message_shape(description, message, fields), list[int | bytes]()
     for name, type_ in shape.types.items():
         number = reader.part(shape.name, Column(name, type_.name, ""), fields[name])
         values.append(reader.script(fields[name]) if type_ is OWNER and number else number)
-    names = {f: _name(fields[f]) for f, type_ in shape.types.items() if type_ in (OWNER, TOKEN)}
-    return text.sign(storable_key(secret_of(description.name)), shape, scope, values, names)
+    names = {
+        f: _get_display_name(fields[f])
+        for f, type_ in shape.types.items()
+        if type_ in (OWNER, TOKEN)
+    }
+    return text.sign(storable_key(get_secret(description.name)), shape, scope, values, names)
 
 
-def _name(given: object) -> str:
+def _get_display_name(value: object) -> str:
     """Return the name or the address by which a user has given an owner or a token."""
-    given = getattr(given, "token", given) if not hasattr(given, "name") else given
-    return "nobody" if given is NOBODY else escaped(str(getattr(given, "name", given)))
+    value = getattr(value, "token", value) if not hasattr(value, "name") else value
+    return "nobody" if value is NOBODY else escaped(str(getattr(value, "name", value)))
 
 
-def read_message(shape: MessageShape, given: object) -> text.Content:
+def read_signed_message(shape: MessageShape, value: object) -> text.Content:
     """Read an argument that is a message of this shape. Raises `InvalidInput`."""
-    if not isinstance(given, str):
+    if not isinstance(value, str):
         raise InvalidInput(
-            f"got {as_given(given, 60)}, expected a signed {shape.name}",
+            f"got {as_given(value, 60)}, expected a signed {shape.name}",
             hint="give the result of wallet.sign(app, message), or its text",
         )
-    found = text.parse(given)
-    if found.shape != shape:
+    content = text.parse(value)
+    if content.shape != shape:
         raise InvalidInput(
-            f"got a {found.shape.described:.200}, expected a {shape.described}",
+            f"got a {content.shape.described:.200}, expected a {shape.described}",
             hint="a signature is valid for one type of message",
         )
-    return found
+    return content

@@ -1,4 +1,4 @@
-"""Says that the handle of an app is old: its class was edited, or its name went to a newer app.
+"""Reports an outdated app handle: its class was edited, or its name went to a newer app.
 
 Both happen when a cell of a notebook runs again. The handle still works, and may be meant, as when
 two versions are compared. So it gives a note and no warning, which a test could turn into an error.
@@ -16,7 +16,7 @@ from grail.display import notebook
 from grail.protocol.charms.app import App, Contract
 from grail.wallet.names import Labels
 
-Told = tuple[int, str]
+LastNote = tuple[int, str]
 """The last note about an app: the execution count of its cell, and why the app is old."""
 
 
@@ -24,19 +24,19 @@ class DeployedClass:
     """A class as it was when it was deployed."""
 
     def __init__(self, app: type) -> None:
-        self._app, self._attributes = app, _attributes(app)
-        self._was_named = self._named() is app
+        self._app, self._attributes = app, _snapshot_attributes(app)
+        self._was_named = self._look_up_by_name() is app
 
-    def _named(self) -> object:
+    def _look_up_by_name(self) -> object:
         module = sys.modules.get(self._app.__module__)
         return getattr(module, "__dict__", {}).get(self._app.__name__)
 
     def change(self) -> str:
-        """What has happened to the class since, as a sentence; or an empty text."""
-        named = self._named()
-        if self._was_named and isinstance(named, type) and named is not self._app:
+        """Describe how the class has changed since its deploy, or return an empty string."""
+        current_class = self._look_up_by_name()
+        if self._was_named and isinstance(current_class, type) and current_class is not self._app:
             change = "defined again"
-        elif _attributes(self._app) != self._attributes:
+        elif _snapshot_attributes(self._app) != self._attributes:
             change = "edited"
         else:
             return ""
@@ -46,68 +46,70 @@ class DeployedClass:
         )
 
 
-def _attributes(app: type) -> dict[tuple[type, str], object]:
+def _snapshot_attributes(app: type) -> dict[tuple[type, str], object]:
     """The methods and plain values of a class and its bases. `%autoreload` replaces their code."""
-    found: dict[tuple[type, str], object] = {}
+    attributes: dict[tuple[type, str], object] = {}
     for base in app.__mro__[:-1]:
         for name, value in vars(base).items():
             if hasattr(value, "__code__"):
-                found[base, name] = value.__code__
+                attributes[base, name] = value.__code__
             elif not name.startswith("__") and (isinstance(value, int | str) or is_data(value)):
-                found[base, name] = content(value)
-    return found
+                attributes[base, name] = content(value)
+    return attributes
 
 
 @dataclass
-class _Known:
+class _AppRegistry:
     """What this process knows about the apps of one network."""
 
     classes: dict[Contract, DeployedClass] = field(default_factory=dict)
     lost_names: dict[Contract, str] = field(default_factory=dict)
-    told: dict[Contract, Told] = field(default_factory=dict)
+    last_notes: dict[Contract, LastNote] = field(default_factory=dict)
 
 
-_known: WeakKeyDictionary[Labels, _Known] = WeakKeyDictionary()
+_registries: WeakKeyDictionary[Labels, _AppRegistry] = WeakKeyDictionary()
 
 
-def deployed(app: AppReader, of: DeployedClass) -> None:
+def record_deployed_class(app: AppReader, deployed_class: DeployedClass) -> None:
     """Remember the class of a new app."""
-    known = _known.setdefault(app.labels, _Known())
-    known.classes[app.contract] = of
-    known.lost_names.pop(app.contract, None)  # an app that was undone may have had this id
+    registry = _registries.setdefault(app.labels, _AppRegistry())
+    registry.classes[app.contract] = deployed_class
+    registry.lost_names.pop(app.contract, None)  # an app that was undone may have had this id
 
 
-def pass_name_on(labels: Labels, name: str, token: App) -> None:
+def release_name(labels: Labels, name: str, token: App) -> None:
     """Free a name for a newer app, and remember that the app of this token had it."""
     labels.pass_on(name)
-    _known.setdefault(labels, _Known()).lost_names[token.contract] = name
+    _registries.setdefault(labels, _AppRegistry()).lost_names[token.contract] = name
 
 
-def lost_name(name: str) -> str:
+def format_lost_name(name: str) -> str:
     """The sentence for an app whose name a newer app has taken."""
     return f"its name {name} has gone to a newer app: net.app({name!r}) gives that one"
 
 
-def why_old(app: AppReader) -> str:
-    """Why a handle is old, as a sentence; or an empty text."""
-    known = _known.get(app.labels, _Known())
-    name = known.lost_names.get(app.contract)
+def explain_outdated(app: AppReader) -> str:
+    """Return why a handle is outdated, as a sentence; or an empty string."""
+    registry = _registries.get(app.labels, _AppRegistry())
+    name = registry.lost_names.get(app.contract)
     if name is not None and app.name != name:
-        return lost_name(name)
-    of = known.classes.get(app.contract)
-    return "" if of is None else of.change()
+        return format_lost_name(name)
+    deployed_class = registry.classes.get(app.contract)
+    return "" if deployed_class is None else deployed_class.change()
 
 
-def tell(app: AppReader) -> None:
+def notify_if_outdated(app: AppReader) -> None:
     """Say that a handle is old, once in each run of a cell; in a terminal, once."""
-    if why := why_old(app):
-        told = _known[app.labels].told
-        told[app.contract] = tell_once(app.name, why, told.get(app.contract))
+    if reason := explain_outdated(app):
+        last_notes = _registries[app.labels].last_notes
+        last_notes[app.contract] = notify_outdated_once(
+            app.name, reason, last_notes.get(app.contract)
+        )
 
 
-def tell_once(name: str, why: str, last: Told | None) -> Told:
-    """Give the note unless it repeats the `last` one, and return it."""
-    now = getattr(notebook.shell(), "execution_count", 0), why
-    if now != last:
-        notebook.note(f"{name} is old: {why}")
-    return now
+def notify_outdated_once(name: str, reason: str, last_note: LastNote | None) -> LastNote:
+    """Show the note unless it repeats `last_note`, and return it."""
+    note = getattr(notebook.shell(), "execution_count", 0), reason
+    if note != last_note:
+        notebook.note(f"{name} is old: {reason}")
+    return note

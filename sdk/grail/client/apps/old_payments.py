@@ -1,4 +1,4 @@
-"""Finds the external actions in which the compiler of 0.6.0 left a payment's amount open.
+"""Finds the external actions in which 0.6.0's compiler left a payment's amount unconstrained.
 
 The operators count such an amount against the action's caller, so the builder of a transaction can
 divert what the caller should get (threat G24). A description shows this without the app's class.
@@ -26,11 +26,11 @@ class OpenPaymentWarning(AppWarning):
     """An app of 0.6.0 lets a transaction's builder take tokens from the apps that call it."""
 
 
-def warn_of_open_payments(
-    ledger: Ledger, name: str, app: Contract, described: family.Described
+def warn_of_unconstrained_payments(
+    ledger: Ledger, name: str, app: Contract, get_description: family.Described
 ) -> None:
     """Warn if the callers of an app can be robbed."""
-    if actions := open_actions(ledger, app, described):
+    if actions := find_unconstrained_actions(ledger, app, get_description):
         warn(
             OpenPaymentWarning(
                 f"{name} was compiled by 0.6.0. When an app calls its {' or '.join(actions)} "
@@ -40,41 +40,54 @@ def warn_of_open_payments(
         )
 
 
-def open_actions(ledger: Ledger, app: Contract, described: family.Described) -> list[str]:
-    """Return an app's external actions that leave an amount open, in themselves or in a callee."""
-    if (description := described(app.vk)) is None or not description.offers:
+def find_unconstrained_actions(
+    ledger: Ledger, app: Contract, get_description: family.Described
+) -> list[str]:
+    """Return an app's external actions that leave an amount unconstrained, even in a callee."""
+    if (description := get_description(app.vk)) is None or not description.offers:
         return []
-    itself, *others = family.members(ledger, app, described)
-    below = {(m.parent.key, m.role is family.Role.CHILD, m.index): m for m in others if m.parent}
+    root, *relatives = family.members(ledger, app, get_description)
+    members_by_link = {
+        (m.parent.key, m.role is family.Role.CHILD, m.index): m for m in relatives if m.parent
+    }
 
-    def reached(action: str) -> Iterator[tuple[Description, str]]:
-        queue = [(itself, description, action)]
-        for member, of, name in queue:
-            yield of, name
-            for fact in of.compiled.bundle.action(name).facts:
+    def iter_reached_actions(action: str) -> Iterator[tuple[Description, str]]:
+        queue = [(root, description, action)]
+        for member, member_description, name in queue:
+            yield member_description, name
+            for fact in member_description.compiled.bundle.action(name).facts:
                 if fact.number in {Name.CALL, Name.CREATED}:
-                    at, *_, number = cast("tuple[int, ...]", fact.args)
-                    callee = below[member.key, fact.number == Name.CREATED, at]
-                    if callee.vk and (other := described(callee.vk)):
-                        queue.append((callee, other, other.compiled.bundle.actions[number].name))
+                    index, *_, number = cast("tuple[int, ...]", fact.args)
+                    callee = members_by_link[member.key, fact.number == Name.CREATED, index]
+                    if callee.vk and (callee_description := get_description(callee.vk)):
+                        queue.append(
+                            (
+                                callee,
+                                callee_description,
+                                callee_description.compiled.bundle.actions[number].name,
+                            )
+                        )
 
     names = set[str]()
-    for path in _paths(description):
+    for path in _iter_action_paths(description):
         if path.links.offers and all(claim.message != ADDED_TO_PAYMENT for claim in path.claims):
             with suppress(LookupError):  # a stranger's description may contradict itself
-                if any(_is_open(*each) for each in islice(reached(path.action), MAX_CONTRACTS)):
+                if any(
+                    _has_unconstrained_payment(*call)
+                    for call in islice(iter_reached_actions(path.action), MAX_CONTRACTS)
+                ):
                     names.add(path.action.partition(".")[0])
     return sorted(names)
 
 
-def _paths(app: Description) -> Iterable[ExecutionPath]:
+def _iter_action_paths(app: Description) -> Iterable[ExecutionPath]:
     paths = (path for method in app.methods.values() for path in method.ways)
     return (path for path in paths if isinstance(path, ExecutionPath) and path.action)
 
 
-def _is_open(app: Description, action: str) -> bool:
+def _has_unconstrained_payment(app: Description, action: str) -> bool:
     """Whether a `pay` fact of an action names a token that `AnyTokens.counted` leaves out."""
-    payments = {path.action: path.payments for path in _paths(app)}[action]
+    payments = {path.action: path.payments for path in _iter_action_paths(app)}[action]
     for fact in app.compiled.bundle.action(action).facts:
         if fact.number == Name.PAY:
             units = payments[cast(int, fact.args[0])].units

@@ -1,7 +1,7 @@
 """Opens the apps that a call reaches through an interface, and the children that it deploys.
 
 Only a run of the caller shows which apps these are. A run cannot wait for the network, so it
-raises `NotFetched` for a description that this machine lacks, and `fetching` runs it again.
+raises `NotFetched` for a description that this machine lacks, and `fetch_missing_descriptions` runs it again.
 """
 
 from __future__ import annotations
@@ -28,24 +28,24 @@ class NotFetched(Unavailable):
     contract: Contract
 
 
-def opener(session: Session, reader_of: Callable[[Description, Contract], Any]) -> Opener:
-    """Return the opener of a session. `reader_of` makes an `AppReader`."""
+def make_opener(session: Session, make_reader: Callable[[Description, Contract], Any]) -> Opener:
+    """Return the opener of a session. `make_reader` makes an `AppReader`."""
 
-    def app(number: int) -> AppOnChain | None:
+    def open_app(number: int) -> AppOnChain | None:
         token = session.ledger.token(number)
         if token is None or not session.ledger.holders(token.contract.nft, 0):
             return None
-        if (description := _stored(session, token.contract)) is None:
+        if (description := _require_description(session, token.contract)) is None:
             return None
-        reader = reader_of(description, token.contract)
+        reader = make_reader(description, token.contract)
         chain: AppOnChain = reader.now()
-        _check_usable(session, reader.name, chain)
-        own_tokens.check(reader.name, chain)
+        _check_app_usable(session, reader.name, chain)
+        own_tokens.check_minters(reader.name, chain)
         return chain
 
-    def child(factory: Description, index: int, contract: Contract) -> AppOnChain:
-        description = _stored(session, contract)
-        if description is None or not lookalikes.is_child(description, factory, index):
+    def open_child(factory: Description, index: int, contract: Contract) -> AppOnChain:
+        description = _require_description(session, contract)
+        if description is None or not lookalikes.is_genuine_child(description, factory, index):
             name, _ = factory.children[index]
             raise InvalidInput(
                 f"{factory.name} would deploy an app that has not the rules of its {name}, or has "
@@ -53,10 +53,10 @@ def opener(session: Session, reader_of: Callable[[Description, Contract], Any]) 
                 hint="do not use this app: no honest wallet has deployed it",
             )
         check_app(session, description.compiled)
-        found: AppOnChain = reader_of(description, contract).before_deploy()
-        return found
+        chain: AppOnChain = make_reader(description, contract).before_deploy()
+        return chain
 
-    return Opener(app, child)
+    return Opener(open_app, open_child)
 
 
 def is_only_token(session: Session, token: App) -> bool:
@@ -65,11 +65,11 @@ def is_only_token(session: Session, token: App) -> bool:
     return bundle is not None and bundle.about is None
 
 
-def _stored(session: Session, contract: Contract) -> Description | None:
+def _require_description(session: Session, contract: Contract) -> Description | None:
     """Return an app's description, or None if it can have none. Raises `NotFetched`."""
     if is_only_token(session, contract.token):
         return None
-    if (found := others.stored(session, contract)) is None:
+    if (description := others.load_description(session, contract)) is None:
         error = NotFetched(
             f"the call needs the app {session.labels.show(contract.token)}, whose description this "
             "machine lacks: nothing was paid",
@@ -77,10 +77,10 @@ def _stored(session: Session, contract: Contract) -> Description | None:
         )
         error.contract = contract
         raise error
-    return found
+    return description
 
 
-def _check_usable(session: Session, name: str, app: AppOnChain) -> None:
+def _check_app_usable(session: Session, name: str, app: AppOnChain) -> None:
     """Raise unless the operators would sign for an app, and for those that its fields fix."""
     assert app.pool is not None
     check_app(session, app.description.compiled)
@@ -88,20 +88,25 @@ def _check_usable(session: Session, name: str, app: AppOnChain) -> None:
         raise ChainFull(
             f"{name} was deployed a moment ago, and no block has it yet", hint=ROOM_HINT
         )
-    for at, other in others.named_apps(session, app.description, app.pool_fields).items():
-        if at in app.peers:
-            _check_usable(session, session.labels.show(other.token), app.peers[at])
+    for field_index, peer in others.find_peer_contracts(
+        session, app.description, app.pool_fields
+    ).items():
+        if field_index in app.peers:
+            _check_app_usable(session, session.labels.show(peer.token), app.peers[field_index])
         else:
-            _stored(session, other)
+            _require_description(session, peer)
 
 
-async def fetching(session: Session, run: Callable[[], object]) -> None:
+async def fetch_missing_descriptions(session: Session, dry_run: Callable[[], object]) -> None:
     """Fetch each description that a run lacks. The real run reports all errors."""
     with suppress(GrailError):
         for _ in range(MAX_CONTRACTS):
             try:
-                run()
-            except NotFetched as lacking:
-                if await others.fetch(session, lacking.contract, or_bundle=True) is not None:
+                dry_run()
+            except NotFetched as exc:
+                if (
+                    await others.fetch_description(session, exc.contract, with_bundle=True)
+                    is not None
+                ):
                     continue
             return

@@ -7,24 +7,24 @@ from grail.protocol.charms.app import Contract, script_fe
 from grail.wallet.payee import scripts
 
 
-def by_number(session: Session) -> dict[int, tuple[str, bytes | None]]:
+def index_app_owners(session: Session) -> dict[int, tuple[str, bytes | None]]:
     """Return the name and the script of each named app that can own, by its number as an owner."""
-    found: dict[int, tuple[str, bytes | None]] = {}
+    owners: dict[int, tuple[str, bytes | None]] = {}
     for name in session.labels.names:
         token = session.labels.known(name)
         bundle = None if token is None else session.ledger.bundles.get(token.vk)
         if token is not None and bundle is not None and bundle.receives:
             for script in session.ledger.record.guarded(token.contract, session.network):
-                found[script_fe(script)] = name, script
-    return found
+                owners[script_fe(script)] = name, script
+    return owners
 
 
-def app_named(session: Session, given: object) -> Contract | None:
-    """Return the app that a text names, as in a shell or a form, unless a wallet has that name."""
-    if not isinstance(given, str) or (token := session.labels.known(given.strip())) is None:
+def find_app_by_name(session: Session, name: object) -> Contract | None:
+    """Return the app that a string from the CLI or web UI names, unless a wallet has the name."""
+    if not isinstance(name, str) or (token := session.labels.known(name.strip())) is None:
         return None
     bundle = session.ledger.bundles.get(token.vk)
     if bundle is None or not bundle.receives:
         return None
     wallets = scripts(session.store, session.network.chain).values()
-    return None if given.strip() in wallets else token.contract
+    return None if name.strip() in wallets else token.contract

@@ -14,52 +14,62 @@ from grail.protocol.charms.spell import Spell
 from grail.protocol.charms.state import kind_of
 
 
-def callers(session: Session, tx: Tx, acted: Spell) -> dict[Contract, Contract]:
+def find_callers(session: Session, tx: Tx, tx_spell: Spell) -> dict[Contract, Contract]:
     """Return the caller of each app that another app called."""
-    found: dict[Contract, Contract] = {}
-    for proof in acted.proofs:
-        caller = acted.contracts[proof.contract]
+    caller_of: dict[Contract, Contract] = {}
+    for proof in tx_spell.proofs:
+        caller = tx_spell.contracts[proof.contract]
         bundle = session.ledger.bundles.get(caller.vk)
         facts = () if bundle is None else bundle.actions[proof.action].facts
         for fact in facts:
             if fact.number == Name.INVOKE:
-                pool = tx.inputs[acted.inputs(caller).args[cast(int, fact.args[0])]]
-                held = charms_at(session, pool.outpoint)
-                found |= {c: caller for c in acted.contracts if c.nft in held}
+                main_input = tx.inputs[tx_spell.inputs(caller).args[cast(int, fact.args[0])]]
+                charms = charms_at(session, main_input.outpoint)
+                caller_of |= {c: caller for c in tx_spell.contracts if c.nft in charms}
             elif fact.number == Name.CREATED and bundle is not None:
                 vk = bundle.children[cast(int, fact.args[0])]
-                old = {app for txin in tx.inputs for app in charms_at(session, txin.outpoint)}
-                acting = (acted.contracts[each.contract] for each in acted.proofs)
-                found |= {c: caller for c in acting if c.vk == vk and c.nft not in old}
-        for fact in (each for each in facts if each.number == Name.CALL):
+                spent_apps = {
+                    app for txin in tx.inputs for app in charms_at(session, txin.outpoint)
+                }
+                acting_contracts = (
+                    tx_spell.contracts[other_proof.contract] for other_proof in tx_spell.proofs
+                )
+                caller_of |= {
+                    c: caller for c in acting_contracts if c.vk == vk and c.nft not in spent_apps
+                }
+        for fact in (fact for fact in facts if fact.number == Name.CALL):
             states = (charms_at(session, txin.outpoint).get(caller.nft) for txin in tx.inputs)
-            named = [s[1 + cast(int, fact.args[0])] for s in states if s and kind_of(s) == 0]
-            found |= {c: caller for c in acted.contracts if c.token.fe.to_bytes(32) in named}
-    return found
+            callee_ids = [s[1 + cast(int, fact.args[0])] for s in states if s and kind_of(s) == 0]
+            caller_of |= {
+                c: caller for c in tx_spell.contracts if c.token.fe.to_bytes(32) in callee_ids
+            }
+    return caller_of
 
 
 @dataclass(frozen=True)
-class Part:
+class CallFootprint:
     """What an action and its callees, at all depths, did in a transaction.
 
-    `scripts` are their guarded addresses, `tokens` their own tokens, and `pays` their payments.
+    `scripts` are their guarded addresses, `tokens` their own tokens, and `payment_indices` their payments.
     """
 
     nfts: frozenset[App]
     tokens: frozenset[App]
     scripts: frozenset[bytes]
-    pays: frozenset[int]
+    payment_indices: frozenset[int]
 
     @classmethod
-    def of(cls, session: Session, tx: Tx, acted: Spell, contract: Contract) -> Part:
-        """Return the part of one contract's action."""
-        apps, called = [contract], callers(session, tx, acted)
-        for each in apps:
-            apps += [callee for callee, caller in called.items() if caller == each]
+    def from_tx(
+        cls, session: Session, tx: Tx, tx_spell: Spell, contract: Contract
+    ) -> CallFootprint:
+        """Return the footprint of one contract's action."""
+        apps, caller_of = [contract], find_callers(session, tx, tx_spell)
+        for app in apps:
+            apps += [callee for callee, caller in caller_of.items() if caller == app]
         record, network = session.ledger.record, session.network
         return cls(
-            frozenset(each.nft for each in apps),
-            frozenset(each.token for each in apps),
-            frozenset(script for each in apps for script in record.guarded(each, network)),
-            frozenset(at for each in apps for at in acted.inputs(each).pays),
+            frozenset(app.nft for app in apps),
+            frozenset(app.token for app in apps),
+            frozenset(script for app in apps for script in record.guarded(app, network)),
+            frozenset(vout for app in apps for vout in tx_spell.inputs(app).pays),
         )

@@ -29,18 +29,20 @@ from grail.wallet import family
 
 
 @dataclass(frozen=True)
-class Sources:
+class DeploySources:
     """What a deploy has added to a class: a ceremony's folder, and first entries by map."""
 
     keys: str | PathLike[str] | None = None
     entries: Mapping[str, object] = field(default_factory=dict)
 
 
-async def rebuild(session: Session, contract: Contract, app: type[Pooled], given: Sources) -> None:
-    """Store the app that a class gives with these sources. Raises `InvalidInput` for another."""
-    for description in _editions(app):
-        maps = {each.name for each in first_entries.given_maps(description)}
-        keys, entries = given.keys, dict(given.entries)
+async def rebuild_app(
+    session: Session, contract: Contract, app: type[Pooled], sources: DeploySources
+) -> None:
+    """Rebuild and store an app from its class. Raises `InvalidInput` if its vk differs."""
+    for description in _compile_editions(app):
+        maps = {shape.name for shape in first_entries.find_deploy_maps(description)}
+        keys, entries = sources.keys, dict(sources.entries)
         if "keys" in maps and keys is not None:  # as in a deploy, the app's own name wins
             keys, entries["keys"] = None, keys
         if entries and entries.keys() != maps:
@@ -49,15 +51,15 @@ async def rebuild(session: Session, contract: Contract, app: type[Pooled], given
                 f"{', '.join(sorted(maps)) or 'none'}",
                 hint="give only the maps and sets that the deploy gave. Fields are on the chain",
             )
-        rebuilt = [await _with_entries(session, contract, description, entries)]
+        rebuilt = [await _add_first_entries(session, contract, description, entries)]
         if keys is not None:
-            rebuilt = await _with_ceremony(app, rebuilt[0], folder.path_of(keys))
+            rebuilt = await _apply_ceremony_keys(app, rebuilt[0], folder.read_folder_path(keys))
         elif bundle := session.ledger.bundles.get(contract.vk):
             rebuilt = [replace(rebuilt[0], compiled=rekeyed(rebuilt[0].compiled, bundle))]
         if rebuilt[0].compiled.vk == contract.vk:
-            await children.keep(session, rebuilt)
-            for each in rebuilt if keys is not None else ():
-                known_here.note_verified(session, each.compiled.vk)
+            await children.store_descriptions(session, rebuilt)
+            for member in rebuilt if keys is not None else ():
+                known_here.record_verified(session, member.compiled.vk)
             return
     raise InvalidInput(
         f"{app.__name__} with these keys and first entries is not the app "
@@ -66,72 +68,95 @@ async def rebuild(session: Session, contract: Contract, app: type[Pooled], given
     )
 
 
-async def _with_entries(
+async def _add_first_entries(
     session: Session, contract: Contract, description: Description, entries: Mapping[str, object]
 ) -> Description:
     if entries:
-        read = AppReader(session, description, contract).reader.part
-        maps = await anyio.to_thread.run_sync(first_entries.read_maps, description, entries, read)
-        first_entries.keep_owners(session, contract.vk, maps, ())
-        return (await anyio.to_thread.run_sync(first_entries.with_given, description, maps))[0]
-    if first_entries.given_maps(description) and (stored := await others.fetch(session, contract)):
-        return first_entries.with_first(description, {m.name: m.first for m in stored.maps})[0]
+        read_value = AppReader(session, description, contract).reader.part
+        maps = await anyio.to_thread.run_sync(
+            first_entries.read_maps, description, entries, read_value
+        )
+        first_entries.store_owner_scripts(session, contract.vk, maps, ())
+        return (await anyio.to_thread.run_sync(first_entries.pack_with_entries, description, maps))[
+            0
+        ]
+    if first_entries.find_deploy_maps(description) and (
+        stored := await others.fetch_description(session, contract)
+    ):
+        return first_entries.replace_first_entries(
+            description, {m.name: m.first for m in stored.maps}
+        )[0]
     return description
 
 
-async def _with_ceremony(app: type[Pooled], own: Description, path: Path) -> list[Description]:
+async def _apply_ceremony_keys(
+    app: type[Pooled], description: Description, path: Path
+) -> list[Description]:
     """Return an app, its minters and its children with a folder's keys, as its deploy did."""
     from grail.contract.pooled_compiler import describe
 
-    minters = [describe(of) for of in {each.minter for each in own_tokens_of(app).values()}]
-    apps = [own, *minters, *children.of(app, own)]
-    return children.linked(await folder.with_keys(apps, path, shown=False))
+    minters = [
+        describe(minter_class)
+        for minter_class in {own_token.minter for own_token in own_tokens_of(app).values()}
+    ]
+    apps = [description, *minters, *children.describe_descendants(app, description)]
+    return children.link_child_vks(
+        await folder.attach_ceremony_keys(apps, path, show_progress=False)
+    )
 
 
-async def complete(session: Session, opened: AppReader, app: type[Pooled]) -> None:
+async def rebuild_missing_family(session: Session, reader: AppReader, app: type[Pooled]) -> None:
     """Store an app that was opened by its class, and rebuild what no host has of its family."""
-    await _keep(session, opened.description)
-    editions = [_editions(each) for each in family.classes(app)[1:]]
-    while (missing := await _missing(session, opened.contract)) and editions:
-        candidates = [*filter(None, (next(each, None) for each in editions))]
+    await _store_description(session, reader.description)
+    editions = [_compile_editions(member_class) for member_class in family.classes(app)[1:]]
+    while (missing := await _find_missing_vks(session, reader.contract)) and editions:
+        candidates = [*filter(None, (next(versions, None) for versions in editions))]
         if not candidates:
             return
         # Each member that is rebuilt may show further ones.
-        while rebuilt := [*filter(None, map(partial(_matching, session, candidates), missing))]:
-            await children.keep(session, rebuilt)
-            missing = await _missing(session, opened.contract) - {e.compiled.vk for e in rebuilt}
+        while rebuilt := [
+            *filter(None, map(partial(_find_candidate_by_vk, session, candidates), missing))
+        ]:
+            await children.store_descriptions(session, rebuilt)
+            missing = await _find_missing_vks(session, reader.contract) - {
+                e.compiled.vk for e in rebuilt
+            }
 
 
-def _matching(session: Session, candidates: list[Description], vk: bytes) -> Description | None:
+def _find_candidate_by_vk(
+    session: Session, candidates: list[Description], vk: bytes
+) -> Description | None:
     bundle = session.ledger.bundles.get(vk)
-    for each in candidates:
-        compiled = each.compiled if bundle is None else rekeyed(each.compiled, bundle)
+    for candidate in candidates:
+        compiled = candidate.compiled if bundle is None else rekeyed(candidate.compiled, bundle)
         if compiled.vk == vk:
-            return replace(each, compiled=compiled)
+            return replace(candidate, compiled=compiled)
     return None
 
 
-async def _missing(session: Session, contract: Contract) -> set[bytes]:
+async def _find_missing_vks(session: Session, contract: Contract) -> set[bytes]:
     """Fetch an app's family. Returns the vks that no host has, and that may belong to it."""
     await session.refresh()
-    ledger, known = session.ledger, session.known_apps
+    ledger, known_apps = session.ledger, session.known_apps
     missing = ledger.missing_at(ledger.record.guarded(contract, session.network))
-    described = dict[bytes, Description | None]()
-    for member in family.members(ledger, contract, described.get):
+    descriptions = dict[bytes, Description | None]()
+    for member in family.members(ledger, contract, descriptions.get):
         if member.vk is None:
             missing |= ledger.missing_bundles()
         elif member.parent is None:
-            described[member.vk] = known.opened.get(member.vk)
+            descriptions[member.vk] = known_apps.opened.get(member.vk)
         else:
             with suppress(GrailError):
-                at = member.contract or Contract(bytes(32), member.vk)
-                described[member.vk] = await others.fetch(session, at, or_bundle=True)
-            if known.description(member.vk) is None:
+                member_contract = member.contract or Contract(bytes(32), member.vk)
+                descriptions[member.vk] = await others.fetch_description(
+                    session, member_contract, with_bundle=True
+                )
+            if known_apps.description(member.vk) is None:
                 missing.add(member.vk)
     return missing
 
 
-async def _keep(session: Session, app: Description) -> None:
+async def _store_description(session: Session, app: Description) -> None:
     from grail.contract.pooled_compiler import packed_description
 
     if session.known_apps.description(app.compiled.vk) is None:
@@ -141,7 +166,7 @@ async def _keep(session: Session, app: Description) -> None:
         session.known_apps.keep(app.compiled.bundle, packed if is_same else None)
 
 
-def _editions(app: type[Pooled]) -> Iterator[Description]:
+def _compile_editions(app: type[Pooled]) -> Iterator[Description]:
     """Yield what a class compiles to today, and then in earlier releases."""
     from grail.contract.earlier_compilers import list_compilers
     from grail.contract.pooled_compiler import describe, describe_as_released

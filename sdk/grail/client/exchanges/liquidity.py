@@ -15,7 +15,7 @@ from grail.errors import InsufficientFunds
 
 
 @dataclass(frozen=True)
-class Adding:
+class AddLiquidityRequest:
     """A request to pay in at most `sizes` of both tokens, for at least `least` shares."""
 
     action: ClassVar = "add"
@@ -24,26 +24,26 @@ class Adding:
     least: int | None
 
     @classmethod
-    def of(cls, a: int, b: int, least: int | None) -> Adding:
+    def from_arguments(cls, a: int, b: int, min_out: int | None) -> AddLiquidityRequest:
         """Read the arguments of `add_liquidity`. Raises `InvalidInput`."""
-        return cls((whole(a, "units"), whole(b, "units")), at_least(least, "shares"))
+        return cls((whole(a, "units"), whole(b, "units")), at_least(min_out, "shares"))
 
     @property
     def has_limit(self) -> bool:
         """Whether the user's own limit replaces the default slippage."""
         return self.least is not None
 
-    def shares(self, state: PoolState, names: Names, *, is_new: bool = True) -> int:
+    def compute_shares(self, state: PoolState, names: Names, *, is_new: bool = True) -> int:
         """The shares to buy. Raises `Refused`; warns only of a state that `is_new` to the call."""
         quote = quote_add(state, *self.sizes)
-        _check_least(quote.shares, self.least, "shares", warns=is_new)
+        _check_min_out(quote.shares, self.least, "shares", should_warn=is_new)
         if is_new and is_vague(self.least, quote.shares):
             check_deposit(state, *self.sizes, quote, names, refuse=self.least is None)
         return quote.shares
 
 
 @dataclass(frozen=True)
-class Removing:
+class RemoveLiquidityRequest:
     """A request to give back the shares in `sizes`, for at least `least` of both tokens."""
 
     action: ClassVar = "remove"
@@ -52,41 +52,41 @@ class Removing:
     least: tuple[int | None, int | None] | None
 
     @classmethod
-    def of(cls, shares: int, least: tuple[int, int] | None) -> Removing:
+    def from_arguments(cls, shares: int, min_out: tuple[int, int] | None) -> RemoveLiquidityRequest:
         """Read the arguments of `remove_liquidity`. Raises `InvalidInput`."""
-        shares, both = whole(shares, "shares"), both_at_least(least, "units")
-        return cls((shares,), None if least is None else both)
+        shares, minimums = whole(shares, "shares"), both_at_least(min_out, "units")
+        return cls((shares,), None if min_out is None else minimums)
 
     @property
     def has_limit(self) -> bool:
         """Whether the user's own limits replace the default slippage."""
         return self.least is not None and None not in self.least
 
-    def shares(self, state: PoolState, names: Names, *, is_new: bool = True) -> int:
-        """As `Adding.shares`. Also raises `InsufficientFunds`."""
+    def compute_shares(self, state: PoolState, names: Names, *, is_new: bool = True) -> int:
+        """As `AddLiquidityRequest.compute_shares`. Also raises `InsufficientFunds`."""
         [shares] = self.sizes
-        if shares > (there := state.lp - LOCKED):
+        if shares > (circulating := state.lp - LOCKED):
             raise InsufficientFunds(
-                f"got {shares:,} shares to give back, but all wallets together have {there:,}",
+                f"got {shares:,} shares to give back, but all wallets together have {circulating:,}",
                 hint="look up your shares with wallet.balance()",
             )
         quote = quote_remove(state, shares)
-        both = [*zip((quote.a, quote.b), self.least or (None, None), names, strict=True)]
-        for each in both:
-            _check_least(*each, warns=is_new)
-        if is_new and any(is_vague(least, units) for units, least, _ in both if units):
+        payouts = [*zip((quote.a, quote.b), self.least or (None, None), names, strict=True)]
+        for payout in payouts:
+            _check_min_out(*payout, should_warn=is_new)
+        if is_new and any(is_vague(min_out, units) for units, min_out, _ in payouts if units):
             check_removal(state, quote, names, refuse=self.least is None)
         return shares
 
 
-def _check_least(got: int, least: int | None, token: str, *, warns: bool) -> None:
-    """Raise `Refused` if `got < least`, and warn if `least` is far too low."""
-    if least is not None and got < least:
+def _check_min_out(amount_out: int, min_out: int | None, token: str, *, should_warn: bool) -> None:
+    """Raise `Refused` if `amount_out` is below `min_out`. Warn if the limit is far too low."""
+    if min_out is not None and amount_out < min_out:
         raise stale(
-            f"not done: you would get {amount(got, token)}, but you accept no less than {least:,}",
-            got,
-            least,
+            f"not done: you would get {amount(amount_out, token)}, but you accept no less than {min_out:,}",
+            amount_out,
+            min_out,
             "give a smaller `least`, or wait for a better price",
         )
-    if warns and least is not None:
-        check_limit(least, got, token)
+    if should_warn and min_out is not None:
+        check_limit(min_out, amount_out, token)

@@ -1,4 +1,4 @@
-"""Finds the exchanges of a network. Anybody can deploy one, so none may spoil the list."""
+"""Finds a network's exchanges. Anybody can deploy one, so a bad one must not break the list."""
 
 from __future__ import annotations
 
@@ -20,117 +20,143 @@ from grail.protocol.charms.app import TOKEN, Contract
 from grail.protocol.charms.spell import MAX_CONTRACTS
 from grail.runtime.lru import Bounded
 
-MAX_KEPT = 256_000_000
+MAX_CACHED_BYTES = 256_000_000
 """Maximum number of bytes in the circuits of the exchanges that a session keeps parsed."""
 
-MAX_PARSED = 256_000_000
+MAX_PARSED_BYTES = 256_000_000
 """After so many bytes of strangers' circuits, a listing leaves further ones to the next listing."""
 
-_parsed: WeakKeyDictionary[Session, Bounded[bytes, tuple[Description | None]]] = WeakKeyDictionary()
+_description_caches: WeakKeyDictionary[Session, Bounded[bytes, tuple[Description | None]]] = (
+    WeakKeyDictionary()
+)
 
 
-async def exchanges(session: Session) -> list[AsyncDeployedApp]:
+async def list_exchanges(session: Session) -> list[AsyncDeployedApp]:
     """The exchanges whose descriptions are available, and whose keys the network accepts."""
     await session.refresh()
     contracts = sorted(session.ledger.contracts(), key=bytes)
-    likely = [each for each in contracts if _names_two_tokens(session, each)]
-    known = _parsed.setdefault(session, Bounded(MAX_KEPT))
+    candidates = [contract for contract in contracts if _has_two_tokens(session, contract)]
+    cache = _description_caches.setdefault(session, Bounded(MAX_CACHED_BYTES))
     # A large exchange pushes others out of the cache. They must stay in this list.
-    listed = {each.vk: entry[0] for each in likely if (entry := known.get(each.vk))}
-    room, new = MAX_PARSED, [each for each in likely if each.vk not in listed]
-    await _look_for(session, new)
+    descriptions = {
+        contract.vk: entry[0] for contract in candidates if (entry := cache.get(contract.vk))
+    }
+    bytes_left, uncached = (
+        MAX_PARSED_BYTES,
+        [contract for contract in candidates if contract.vk not in descriptions],
+    )
+    await _fetch_descriptions(session, uncached)
     for contract in sorted(
-        new, key=lambda each: len(session.known_apps.description(each.vk) or "")
+        uncached, key=lambda contract: len(session.known_apps.description(contract.vk) or "")
     ):
-        is_free = is_trusted(session, contract)
-        if contract.vk not in listed and (is_free or room > 0):
-            size = await _parse(session, contract, known)
-            room -= 0 if is_free else size
-            (listed[contract.vk],) = known.get(contract.vk) or (None,)
-    found = []
-    for contract in likely:
-        if (description := listed.get(contract.vk)) is not None:
+        is_exempt = is_trusted(session, contract)
+        if contract.vk not in descriptions and (is_exempt or bytes_left > 0):
+            size = await _parse_and_cache(session, contract, cache)
+            bytes_left -= 0 if is_exempt else size
+            (descriptions[contract.vk],) = cache.get(contract.vk) or (None,)
+    apps = []
+    for contract in candidates:
+        if (description := descriptions.get(contract.vk)) is not None:
             with suppress(GrailError):
                 check_app(session, description.compiled)
-                found.append(AsyncDeployedApp(session, description, contract))
-    return await _with_named_apps(session, found)
+                apps.append(AsyncDeployedApp(session, description, contract))
+    return await _fetch_related_apps(session, apps)
 
 
-def _names_two_tokens(session: Session, contract: Contract) -> bool:
+def _has_two_tokens(session: Session, contract: Contract) -> bool:
     """Whether an app could be an exchange. This saves fetching the descriptions of most others."""
     ledger = session.ledger
     states = (coin.charms[contract.nft] for coin in ledger.holders(contract.nft, 0))
-    ids = {int.from_bytes(each) for state in states for each in state if isinstance(each, bytes)}
+    ids = {int.from_bytes(value) for state in states for value in state if isinstance(value, bytes)}
     bundle = ledger.bundles.get(contract.vk)
-    mints = bundle is not None and any(TOKEN in each.changes for each in bundle.actions.values())
-    return sum(ledger.token(each) is not None for each in ids) + mints >= 2
+    mints = bundle is not None and any(
+        TOKEN in action.changes for action in bundle.actions.values()
+    )
+    return sum(ledger.token(token_id) is not None for token_id in ids) + mints >= 2
 
 
-async def _look_for(session: Session, contracts: Iterable[Contract]) -> None:
+async def _fetch_descriptions(session: Session, contracts: Iterable[Contract]) -> None:
     ledger = session.ledger
-    if bundles := [ledger.bundles[each.vk] for each in contracts if each.vk in ledger.bundles]:
+    if bundles := [
+        ledger.bundles[contract.vk] for contract in contracts if contract.vk in ledger.bundles
+    ]:
         hosts = session.ranked(session.context().roster.keys)
         await session.known_apps.look_for(bundles, hosts, ledger.height)
 
 
-async def _parse(
-    session: Session, contract: Contract, known: Bounded[bytes, tuple[Description | None]]
+async def _parse_and_cache(
+    session: Session, contract: Contract, cache: Bounded[bytes, tuple[Description | None]]
 ) -> int:
-    """Remember a stored description if it is of an exchange, and else that it is not.
+    """Parse a stored description. Cache it if the app is an exchange, and else cache None.
 
     Returns the bytes of its circuits and first entries. A malformed one may have had any size.
     """
     try:
-        found = await anyio.to_thread.run_sync(others.stored, session, contract)
-        if found and found.trades and not accepts_single_party(session.configuration):
-            await anyio.to_thread.run_sync(hides_public_seed, found.compiled)  # for `check_app`
+        description = await anyio.to_thread.run_sync(others.load_description, session, contract)
+        if description and description.trades and not accepts_single_party(session.configuration):
+            await anyio.to_thread.run_sync(
+                hides_public_seed, description.compiled
+            )  # for `check_app`
     except GrailError:
-        known.put(contract.vk, (None,))
-        return MAX_PARSED // 16
-    if found is None:
+        cache.put(contract.vk, (None,))
+        return MAX_PARSED_BYTES // 16
+    if description is None:
         return 0
-    ways = (way for method in found.methods.values() for way in method.ways)
-    size = sum(sum(way.raw.sizes) for way in ways if isinstance(way, ExecutionPath))
-    size += sum(len(shape.first) for shape in found.maps)
-    if found.trades is None:
-        known.put(contract.vk, (None,))
+    paths = (path for method in description.methods.values() for path in method.ways)
+    size = sum(sum(path.raw.sizes) for path in paths if isinstance(path, ExecutionPath))
+    size += sum(len(shape.first) for shape in description.maps)
+    if description.trades is None:
+        cache.put(contract.vk, (None,))
     else:
-        known.put(contract.vk, (found,), min(size, MAX_KEPT))  # a larger one is an exchange too
+        cache.put(
+            contract.vk, (description,), min(size, MAX_CACHED_BYTES)
+        )  # a larger one is an exchange too
     return size
 
 
-async def _with_named_apps(
+async def _fetch_related_apps(
     session: Session, apps: list[AsyncDeployedApp]
 ) -> list[AsyncDeployedApp]:
     """Fetch the descriptions of the apps that these name, level by level.
 
     Leaves out an exchange that names more apps than fit into a transaction, as in a circle.
     """
-    level = {app.contract: _named(session, app.contract, app.description) for app in apps}
-    room = dict.fromkeys(level, MAX_CONTRACTS)
-    while level := {root: named for root, named in level.items() if named}:
-        await _look_for(session, {each for named in level.values() for each in named})
-        for root, named in level.items():
-            room[root] -= len(named)
+    level = {
+        app.contract: _list_related_apps(session, app.contract, app.description) for app in apps
+    }
+    slots_left = dict.fromkeys(level, MAX_CONTRACTS)
+    while level := {root: contracts for root, contracts in level.items() if contracts}:
+        await _fetch_descriptions(
+            session, {contract for contracts in level.values() for contract in contracts}
+        )
+        for root, contracts in level.items():
+            slots_left[root] -= len(contracts)
             level[root] = []
             try:
-                for each in named if room[root] >= 0 else ():
-                    description = await anyio.to_thread.run_sync(others.stored, session, each)
-                    level[root] += _named(session, each, description)
+                for contract in contracts if slots_left[root] >= 0 else ():
+                    description = await anyio.to_thread.run_sync(
+                        others.load_description, session, contract
+                    )
+                    level[root] += _list_related_apps(session, contract, description)
             except GrailError:
-                room[root], level[root] = -1, []
-    return [app for app in apps if room[app.contract] >= 0]
+                slots_left[root], level[root] = -1, []
+    return [app for app in apps if slots_left[app.contract] >= 0]
 
 
-def _named(session: Session, contract: Contract, description: Description | None) -> list[Contract]:
+def _list_related_apps(
+    session: Session, contract: Contract, description: Description | None
+) -> list[Contract]:
     """The apps that an app's fields name."""
     if description is None or not (description.apps or description.amounts.app_fields):
         return []
     scripts = session.ledger.record.guarded(contract, session.network)
-    pools = (c for c in session.ledger.holders(contract.nft, 0) if c.output.script in scripts)
-    chains = (AppOnChain(description, contract, session.context(), pool, {}) for pool in pools)
-    found: list[Contract] = []
+    main_utxos = (c for c in session.ledger.holders(contract.nft, 0) if c.output.script in scripts)
+    chains = (
+        AppOnChain(description, contract, session.context(), main_utxo, {})
+        for main_utxo in main_utxos
+    )
+    contracts: list[Contract] = []
     for fields in (chain.pool_fields for chain in chains):
-        found += others.named_apps(session, description, fields).values()
-        found += others.app_values(session, description, fields)
-    return found
+        contracts += others.find_peer_contracts(session, description, fields).values()
+        contracts += others.find_app_values(session, description, fields)
+    return contracts

@@ -23,22 +23,22 @@ from grail.display import amount
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App, Contract
 
-PRECISE = 1 << 19
+PRECISE_UNITS = 1 << 19
 """A trial trade of so many units of both tokens is large enough to show a price."""
 
-FEW = 100
+COARSE_UNITS = 100
 """A trade of fewer units of both tokens shows a price only to within a percent or more."""
 
-STEEP = 0.002
+STEEP_IMPACT = 0.002
 """A trial trade with a larger price impact has twice that of a constant product."""
 
-NOISE = 4
+ROUNDING_UNITS = 4
 """The units by which an app's roundings may change what a trade gives."""
 
-MAX_SATS = 2 * CARRIER
+MAX_CARRIER_SATS = 2 * CARRIER
 """A trade may cost its sender the sats that carry two new outputs, such as a fee for an owner."""
 
-KEPT = 256
+MAX_CACHED_FILLS = 256
 """Maximum number of trades that a market remembers."""
 
 
@@ -78,15 +78,15 @@ class Rate(NamedTuple):
     is_coarse: bool = False
 
 
-def sales_of(description: Description, name: str, index: int = 0) -> tuple[Sale, Sale]:
-    """Return how to sell each token of one pair of the app `name`. Raises as `pairs_of` does."""
-    return pairs_of(description, name)[index]
+def get_pair_sales(description: Description, name: str, index: int = 0) -> tuple[Sale, Sale]:
+    """Return how to sell each token of one pair. Raises as `list_trading_pairs` does."""
+    return list_trading_pairs(description, name)[index]
 
 
-def pairs_of(description: Description, name: str) -> list[tuple[Sale, Sale]]:
-    """Return the sales of each pair of an app's tokens. Raises `InvalidInput` for no exchange."""
+def list_trading_pairs(description: Description, name: str) -> list[tuple[Sale, Sale]]:
+    """Return how to trade each of an app's pairs. Raises `InvalidInput` unless an exchange."""
     if description.trades is None:
-        raise not_an_exchange(name)
+        raise make_not_an_exchange_error(name)
     return pairs(description, description.trades)
 
 
@@ -97,8 +97,8 @@ class Siblings(NamedTuple):
     market: Callable[[int], Market]
 
 
-def not_an_exchange(name: str) -> InvalidInput:
-    """Return the error for a token, or an app without a declaration."""
+def make_not_an_exchange_error(name: str) -> InvalidInput:
+    """Return the error for a token, or for an app that does not declare `Trades`."""
     return InvalidInput(
         f"{name} is not an exchange",
         hint=f"give a pool, or an app whose class has a line such as {EXAMPLE}",
@@ -107,7 +107,7 @@ def not_an_exchange(name: str) -> InvalidInput:
 
 @dataclass(frozen=True)
 class Market:
-    """An exchange in one state. A *side* is the place in `pair` of the token that is paid.
+    """An exchange in one state. A *side* is the index in `pair` of the token that is paid.
 
     `run` runs the action for a side and an amount, and raises a `GrailError` if the app refuses.
     An exchange of more than two tokens has a market for each pair. `index` numbers these.
@@ -135,7 +135,7 @@ class Market:
 
     def __getstate__(self) -> dict[str, Any]:
         """A pickle keeps the prices. It lacks the app, and so gives no quotes."""
-        rates = {side: self._measured(side) for side in (0, 1)}
+        rates = {side: self._get_cached_rate(side) for side in (0, 1)}
         return {**vars(self), "run": _unpickled, "siblings": None, "_fills": {}, "_rates": rates}
 
     def __deepcopy__(self, _memo: object) -> Market:
@@ -152,15 +152,15 @@ class Market:
         """The markets of all pairs of the exchange."""
         if self.siblings is None:
             return [self]
-        return [self.siblings.market(at) for at, _ in enumerate(combinations(self.tokens, 2))]
+        return [self.siblings.market(index) for index, _ in enumerate(combinations(self.tokens, 2))]
 
     def between(self, one: App, other: App) -> Market:
         """The exchange's market for two tokens. Raises `InvalidInput` if it has none."""
         if {one, other} == {*self.pair}:
             return self
-        for at, pair in enumerate(combinations(self.tokens, 2)):
+        for index, pair in enumerate(combinations(self.tokens, 2)):
             if self.siblings and {one, other} == {*pair}:
-                return self.siblings.market(at)
+                return self.siblings.market(index)
         raise InvalidInput(
             f"{self.name} does not trade {one.name or one} for {other.name or other}: its tokens "
             f"are {', '.join(self.tokens.values())}"
@@ -192,32 +192,32 @@ class Market:
         Raises `InvalidInput` if the app refuses or gives nothing, or if the call would cost the
         sender anything but at most these units.
         """
-        if (known := self._fills.get((side, units))) is not None:
-            return known
+        if (cached := self._fills.get((side, units))) is not None:
+            return cached
         if not 1 <= units <= MAX_AMOUNT:
             raise InvalidInput(f"{self.name}: got {units:,} units, expected 1 to {MAX_AMOUNT:,}")
         try:
             run = self.run(side, units)
         except GrailError as exc:
-            said = f"{self.name} refuses {amount(units, self.names[side])}: {exc.args[0]}"
-            raise InvalidInput(said, hint=exc.hint or "try another amount") from exc
-        paid, taken = -run.gets[side], run.gets[1 - side]
-        is_costly = run.takes_more or run.sats > min(run.carriers, MAX_SATS)
-        if paid > units or taken < 0 or is_costly:
+            message = f"{self.name} refuses {amount(units, self.names[side])}: {exc.args[0]}"
+            raise InvalidInput(message, hint=exc.hint or "try another amount") from exc
+        amount_in, amount_out = -run.gets[side], run.gets[1 - side]
+        is_costly = run.takes_more or run.sats > min(run.carriers, MAX_CARRIER_SATS)
+        if amount_in > units or amount_out < 0 or is_costly:
             raise InvalidInput(
                 f"{self.name} would take more than the {amount(units, self.names[side])} offered",
                 hint="its action is no plain trade: app.preview(..) shows what it does",
             )
-        if paid < 1 or taken < 1:
-            said = f"{amount(units, self.names[side])} buys nothing at {self.name}"
-            idle = (
+        if amount_in < 1 or amount_out < 1:
+            message = f"{amount(units, self.names[side])} buys nothing at {self.name}"
+            idle_hint = (
                 "its action takes nothing now. If it only moves the price, as across a gap between "
                 "ranges, send it once with wallet.use(..); else try another exchange"
             )
-            raise InvalidInput(said, hint="pay in more" if paid > 0 else idle)
-        if len(self._fills) >= KEPT:
+            raise InvalidInput(message, hint="pay in more" if amount_in > 0 else idle_hint)
+        if len(self._fills) >= MAX_CACHED_FILLS:
             self._fills.clear()
-        fill = self._fills[side, units] = Fill(units, paid, taken, run)
+        fill = self._fills[side, units] = Fill(units, amount_in, amount_out, run)
         return fill
 
     def tried(self, side: int, units: int) -> Fill | None:
@@ -228,44 +228,46 @@ class Market:
             return None
 
     def buy(self, side: int, wanted: int) -> Fill:
-        """The trade with the smallest offer that gives at least `wanted`. Raises `InvalidInput`."""
-        rate, accepted, _ = self._measured(side)
+        """The smallest trade that gives at least `wanted`. Raises `InvalidInput`."""
+        rate, accepted_offer, _ = self._get_cached_rate(side)
         if rate and 1 <= wanted <= MAX_AMOUNT:
             guess = min(ceil(wanted / rate), MAX_AMOUNT)
             for _ in range(4):  # each step leaves only the price impact's part of the error
-                if (near := self.tried(side, guess)) is not None:
-                    guess = min(max(near.paid * wanted // near.taken, 1), MAX_AMOUNT)
-            if (found := self._smallest(side, wanted, guess, accepted)) is not None:
-                return found
+                if (estimate := self.tried(side, guess)) is not None:
+                    guess = min(max(estimate.paid * wanted // estimate.taken, 1), MAX_AMOUNT)
+            if (fill := self._find_smallest_offer(side, wanted, guess, accepted_offer)) is not None:
+                return fill
         raise InvalidInput(
             f"no payment buys {amount(wanted, self.names[1 - side])} at {self.name}, which holds "
             f"{self.reserves[1 - side]:,}",
             hint="buy less",
         )
 
-    def _smallest(self, side: int, wanted: int, guess: int, accepted: int) -> Fill | None:
-        """Search around a guess. A refused offer is too large if it is above an `accepted` one."""
+    def _find_smallest_offer(
+        self, side: int, amount_out: int, guess: int, accepted_offer: int
+    ) -> Fill | None:
+        """Search around a guess. A rejected offer above `accepted_offer` counts as too large."""
 
-        def is_high(units: int) -> bool:
+        def is_upper_bound(units: int) -> bool:
             fill = self.tried(side, units)
-            return units > accepted if fill is None else fill.taken >= wanted
+            return units > accepted_offer if fill is None else fill.taken >= amount_out
 
-        low, high, step = guess, guess, max(guess // wanted, 1)
-        while low and is_high(low):
+        low, high, step = guess, guess, max(guess // amount_out, 1)
+        while low and is_upper_bound(low):
             low, high, step = max(low - step, 0), low, 4 * step
-        while not is_high(high):
+        while not is_upper_bound(high):
             low, high, step = high, high + step, 4 * step
         while high - low > 1:
             middle = (low + high) // 2
-            low, high = (low, middle) if is_high(middle) else (middle, high)
-        found = self.tried(side, high)
-        return found if found is not None and found.taken >= wanted else None
+            low, high = (low, middle) if is_upper_bound(middle) else (middle, high)
+        best_fill = self.tried(side, high)
+        return best_fill if best_fill is not None and best_fill.taken >= amount_out else None
 
     # ---- prices
 
     def rate(self, side: int) -> Fraction:
         """The units that one unit buys in a tiny trade, after the fee. 0 if nothing is bought."""
-        return self._measured(side).units
+        return self._get_cached_rate(side).units
 
     @property
     def price(self) -> float | None:
@@ -273,185 +275,225 @@ class Market:
 
         If only one direction trades, or trades enough units to show a price, it is that one's.
         """
-        there, back = self._measured(0), self._measured(1)
-        if there.units and back.units and there.is_coarse == back.is_coarse:
-            return sqrt(there.units / back.units)
-        if there.units and not (back.units and there.is_coarse):
-            return float(there.units)
-        return float(1 / back.units) if back.units else None
+        forward, reverse = self._get_cached_rate(0), self._get_cached_rate(1)
+        if forward.units and reverse.units and forward.is_coarse == reverse.is_coarse:
+            return sqrt(forward.units / reverse.units)
+        if forward.units and not (reverse.units and forward.is_coarse):
+            return float(forward.units)
+        return float(1 / reverse.units) if reverse.units else None
 
     @property
     def fee(self) -> float | None:
-        """The part that a tiny trade loses against `price`; None unless both directions show it."""
-        there, back = self._measured(0), self._measured(1)
-        both = 0 if there.is_coarse or back.is_coarse else there.units * back.units
-        return round(1 - sqrt(both), 5) + 0.0 if both else None
+        """The fraction that a tiny trade loses against `price`; None unless both sides show it."""
+        forward, reverse = self._get_cached_rate(0), self._get_cached_rate(1)
+        round_trip = 0 if forward.is_coarse or reverse.is_coarse else forward.units * reverse.units
+        return round(1 - sqrt(round_trip), 5) + 0.0 if round_trip else None
 
     @property
     def is_constant_product(self) -> bool:
         """Whether trial trades fit a constant product with one fee, to the unit."""
-        return bool(self._as_constant_product())
+        return bool(self._fit_constant_product())
 
     @property
     def refusal(self) -> str:
-        """Why an exchange with reserves has no price: the app's refusal, with its line. Else ""."""
+        """Why an exchange with reserves has no price: the failed rule and its line, if any."""
         if self.price is not None:
             return ""
         for side in (0, 1):
             try:
                 if self.reserves[1 - side]:
-                    self.sell(side, max(self.reserves[side] >> 10, FEW))
+                    self.sell(side, max(self.reserves[side] >> 10, COARSE_UNITS))
             except InvalidInput as exc:
                 if isinstance(exc.__cause__, Unsatisfied):
                     return str(exc.args[0])
         return ""
 
     def cost(self, side: int, paid: int, taken: int) -> float:
-        """The part that a trade loses against `price`, by its fee and its price impact."""
-        fair = float(paid * self.rate(side))
-        return max(1 - taken / fair * (1 - (self.fee or 0)), 0.0) if fair else 0.0
+        """The fraction that a trade loses against `price`, by its fee and its price impact."""
+        fair_out = float(paid * self.rate(side))
+        return max(1 - taken / fair_out * (1 - (self.fee or 0)), 0.0) if fair_out else 0.0
 
     def fee_in(self, side: int, paid: int, taken: int) -> int:
         """The units of a payment that the fee takes, rounded up; at most what the trade loses."""
-        return fee_of(paid, min(self.fee or 0, self.cost(side, paid, taken)))
+        return compute_trade_fee(paid, min(self.fee or 0, self.cost(side, paid, taken)))
 
-    def _measured(self, side: int) -> Rate:
+    def _get_cached_rate(self, side: int) -> Rate:
         if not self._rates:
-            self._rates.update(self._as_constant_product())
+            self._rates.update(self._fit_constant_product())
         if side not in self._rates:
-            self._rates[side] = self._measure(side)
+            self._rates[side] = self._measure_rate(side)
         return self._rates[side]
 
-    def _as_constant_product(self) -> dict[int, Rate]:
+    def _fit_constant_product(self) -> dict[int, Rate]:
         """Both rates, if trades fit a constant product with a fee to the unit; else none.
 
         This takes three runs. If both reserves have few units, it takes more to find the fee.
         """
         side = int(self.reserves[0] > self.reserves[1])  # its output is the more precise one
-        few, many = self.reserves[side], self.reserves[1 - side]
+        small_reserve, large_reserve = self.reserves[side], self.reserves[1 - side]
 
-        def narrowed(kept: range, side: int, units: int) -> range:
-            """Those of the parts that a fee may leave which explain a trade."""
-            fill, held_in, held_out = self.tried(side, units), *self.reserves[:: 1 - 2 * side]
-            paid, taken = (units, 0) if fill is None else (fill.paid, fill.taken)
+        def narrow_fee_factors(fee_factors: range, side: int, units: int) -> range:
+            """Return those fee factors (`SCALE` less the fee) that explain a trade."""
+            fill, reserve_in, reserve_out = self.tried(side, units), *self.reserves[:: 1 - 2 * side]
+            amount_in, amount_out = (units, 0) if fill is None else (fill.paid, fill.taken)
 
-            def gives(part: int) -> int:
-                return held_out * part * paid // (held_in * SCALE + part * paid)
+            def compute_output(factor: int) -> int:
+                return reserve_out * factor * amount_in // (reserve_in * SCALE + factor * amount_in)
 
-            return kept[bisect_left(kept, taken, key=gives) : bisect_right(kept, taken, key=gives)]
+            return fee_factors[
+                bisect_left(fee_factors, amount_out, key=compute_output) : bisect_right(
+                    fee_factors, amount_out, key=compute_output
+                )
+            ]
 
-        large, other, back = few // 2, max(few >> 10, 1), many // 2
-        if few <= 10:  # halves would buy next to nothing
-            large, other, back = 2 * few, 100 * few, 2 * many
-        elif 1_000 <= few < 10**6:  # `other` is too coarse to show a fee on the output
-            back = many // 4
-        if not few or self.tried(side, large) is None:
+        large_offer, second_offer, reverse_offer = (
+            small_reserve // 2,
+            max(small_reserve >> 10, 1),
+            large_reserve // 2,
+        )
+        if small_reserve <= 10:  # halves would buy next to nothing
+            large_offer, second_offer, reverse_offer = (
+                2 * small_reserve,
+                100 * small_reserve,
+                2 * large_reserve,
+            )
+        elif 1_000 <= small_reserve < 10**6:  # `other` is too coarse to show a fee on the output
+            reverse_offer = large_reserve // 4
+        if not small_reserve or self.tried(side, large_offer) is None:
             return {}
-        kept = range(1, SCALE + 1)
-        for trade in ((side, large), (side, other), (1 - side, back)):
-            kept = kept and narrowed(kept, *trade)
-        while len(kept) > 1:  # the payment that buys all but one unit shows the fee best
-            edge = -(-(many - 1) * few * SCALE // kept[len(kept) // 2])
-            before, kept = kept, narrowed(kept, side, edge)
-            if kept == before:
+        fee_factors = range(1, SCALE + 1)
+        for trade in ((side, large_offer), (side, second_offer), (1 - side, reverse_offer)):
+            fee_factors = fee_factors and narrow_fee_factors(fee_factors, *trade)
+        while len(fee_factors) > 1:  # the payment that buys all but one unit shows the fee best
+            draining_offer = -(
+                -(large_reserve - 1) * small_reserve * SCALE // fee_factors[len(fee_factors) // 2]
+            )
+            previous_factors, fee_factors = (
+                fee_factors,
+                narrow_fee_factors(fee_factors, side, draining_offer),
+            )
+            if fee_factors == previous_factors:
                 break
-        if not kept or (few > 1 and self.tried(1 - side, back) is None):
+        if not fee_factors or (small_reserve > 1 and self.tried(1 - side, reverse_offer) is None):
             return {}
-        part = Fraction(max(kept, key=lambda part: (gcd(part, 100), part)), SCALE)  # the roundest
+        factor = Fraction(
+            max(fee_factors, key=lambda factor: (gcd(factor, 100), factor)), SCALE
+        )  # the roundest
         return {
-            side: Rate(part * many / few, large),
-            1 - side: Rate(part * few / many, back) if few > 1 else Rate(Fraction(0), 0),
+            side: Rate(factor * large_reserve / small_reserve, large_offer),
+            1 - side: Rate(factor * small_reserve / large_reserve, reverse_offer)
+            if small_reserve > 1
+            else Rate(Fraction(0), 0),
         }
 
-    def _measure(self, side: int) -> Rate:
+    def _measure_rate(self, side: int) -> Rate:
         """Extrapolate the prices of two trial trades to a trade of size 0.
 
         Small trades suffer from rounding, and large ones from the curve's bend. So the trials grow
         until they are precise, or until they contradict the smaller ones.
         """
         trials, low, high = list[Fill](), 0.0, inf
-        for fill in self._trials(side):
-            if trials and _is_cheaper(fill, trials[-1]):  # by a fixed fee, or by a discount
-                if (beyond := self._beyond_fixed_fee(side, trials[-1])) is not None:
-                    return beyond
+        for fill in self._iter_trial_trades(side):
+            if trials and _has_better_price(fill, trials[-1]):  # by a fixed fee, or by a discount
+                if (
+                    marginal_rate := self._measure_rate_after_fixed_fee(side, trials[-1])
+                ) is not None:
+                    return marginal_rate
                 trials, low, high = [], 0.0, inf
             if trials:
-                cost, error = _cost_at_zero(trials[-1], fill), _error(trials[-1])
+                cost, error = (
+                    _extrapolate_cost_to_zero(trials[-1], fill),
+                    _estimate_rounding_error(trials[-1]),
+                )
                 low, high = max(low, cost * (1 - error)), min(high, cost * (1 + error))
                 if low > high:
                     break
             trials.append(fill)
-            if len(trials) > 1 and _error(trials[-2]) <= NOISE / PRECISE:
+            if (
+                len(trials) > 1
+                and _estimate_rounding_error(trials[-2]) <= ROUNDING_UNITS / PRECISE_UNITS
+            ):
                 break
         if not trials:
             return Rate(Fraction(0), 0)
         small, large = (self.unrounded(side, fill) for fill in (trials[-2:][0], trials[-1]))
-        held_in, held_out = self.reserves[side], self.reserves[1 - side]
-        if small.paid < large.paid and max(small.paid, small.taken) >= FEW:
-            rate = Fraction(1 / self._extrapolated(side, small, large))
+        reserve_in, reserve_out = self.reserves[side], self.reserves[1 - side]
+        if small.paid < large.paid and max(small.paid, small.taken) >= COARSE_UNITS:
+            rate = Fraction(1 / self._estimate_spot_cost(side, small, large))
         else:  # too few units to show a bend
             rate = max(Fraction(fill.taken, fill.paid) for fill in (small, large))
         # Many exchanges have the price of their reserves, and a round fee. Then this is exact.
-        if held_in and held_out:
-            exact = Fraction(round(rate * held_in / held_out * SCALE) * held_out, held_in * SCALE)
-            if exact and abs(exact / rate - 1) <= min(_error(small), 0.001):
+        if reserve_in and reserve_out:
+            exact = Fraction(
+                round(rate * reserve_in / reserve_out * SCALE) * reserve_out, reserve_in * SCALE
+            )
+            if exact and abs(exact / rate - 1) <= min(_estimate_rounding_error(small), 0.001):
                 rate = exact
-        return Rate(rate, small.offered, max(small.paid, small.taken) < FEW)
+        return Rate(rate, small.offered, max(small.paid, small.taken) < COARSE_UNITS)
 
-    def _extrapolated(self, side: int, small: Fill, large: Fill) -> float:
+    def _estimate_spot_cost(self, side: int, small: Fill, large: Fill) -> float:
         """The cost at size 0. A smaller trade checks a steep rise, which may be a fee's step."""
-        cost = _cost_at_zero(small, large)
-        is_steep = cost < (1 - STEEP) * small.paid / small.taken
+        cost = _extrapolate_cost_to_zero(small, large)
+        is_steep = cost < (1 - STEEP_IMPACT) * small.paid / small.taken
         if is_steep and (half := self.tried(side, small.offered // 2)) and half.paid < small.paid:
-            below = _cost_at_zero(half, small)
-            if below > cost * (1 + _error(half)) and not _is_cheaper(small, half):
-                return below
+            smaller_trade_cost = _extrapolate_cost_to_zero(half, small)
+            if smaller_trade_cost > cost * (
+                1 + _estimate_rounding_error(half)
+            ) and not _has_better_price(small, half):
+                return smaller_trade_cost
         return cost
 
-    def _beyond_fixed_fee(self, side: int, small: Fill) -> Rate | None:
+    def _measure_rate_after_fixed_fee(self, side: int, small: Fill) -> Rate | None:
         """The rate of the first units after a fee for each trade, if the trades show such a fee."""
         fills = [self.tried(side, n * small.offered) for n in (2, 3, 4)]
-        more = [
+        increments = [
             fill._replace(paid=fill.paid - small.paid, taken=fill.taken - small.taken)
             for fill in fills
-            if fill is not None and fill.taken - small.taken >= 10 * FEW
+            if fill is not None and fill.taken - small.taken >= 10 * COARSE_UNITS
         ]
-        if len(more) < 3 or not 0 < more[0].paid < more[1].paid < more[2].paid:
+        if (
+            len(increments) < 3
+            or not 0 < increments[0].paid < increments[1].paid < increments[2].paid
+        ):
             return None
-        cost, again = (_cost_at_zero(more[0], each) for each in more[1:])
-        if abs(cost / again - 1) > _error(more[0]) + 10**-4:  # a discount begins between them
+        cost, second_cost = (
+            _extrapolate_cost_to_zero(increments[0], increment) for increment in increments[1:]
+        )
+        if (
+            abs(cost / second_cost - 1) > _estimate_rounding_error(increments[0]) + 10**-4
+        ):  # a discount begins between them
             return None
-        bend = (more[0].paid / more[0].taken - again) / more[0].paid
-        return Rate(Fraction((1 + bend * small.taken) ** 2 / again), small.offered)
+        slope = (increments[0].paid / increments[0].taken - second_cost) / increments[0].paid
+        return Rate(Fraction((1 + slope * small.taken) ** 2 / second_cost), small.offered)
 
-    def _trials(self, side: int) -> Iterator[Fill]:
+    def _iter_trial_trades(self, side: int) -> Iterator[Fill]:
         """Yield growing trades, from about a thousandth of the reserve or less."""
-        held, stock = self.reserves[side], self.reserves[1 - side]
+        reserve_in, reserve_out = self.reserves[side], self.reserves[1 - side]
 
-        def drawn(fill: Fill) -> int:
+        def compute_reserve_drop(fill: Fill) -> int:
             """What a trade takes from the reserve. An app may buy its output from another."""
-            return stock - fill.run.reserves[1 - side]
+            return reserve_out - fill.run.reserves[1 - side]
 
-        first = max(held >> 20, min(held >> 10, 2 * PRECISE), 1)
-        upwards = (first << shift for shift in range(0, 65 - first.bit_length(), 2))
-        downwards = (first >> shift for shift in range(4, first.bit_length(), 4))
-        offers = (units for each in (upwards, downwards, [held // 2]) for units in each)
+        first_offer = max(reserve_in >> 20, min(reserve_in >> 10, 2 * PRECISE_UNITS), 1)
+        upwards = (first_offer << shift for shift in range(0, 65 - first_offer.bit_length(), 2))
+        downwards = (first_offer >> shift for shift in range(4, first_offer.bit_length(), 4))
+        offers = (units for series in (upwards, downwards, [reserve_in // 2]) for units in series)
         fill = next(filter(None, (self.tried(side, units) for units in offers)), None)
-        while fill is not None and 64 * drawn(fill) > stock:  # nearly sold out
+        while fill is not None and 64 * compute_reserve_drop(fill) > reserve_out:  # nearly sold out
             if (smaller := self.tried(side, min(fill.offered, 4 * fill.paid) // 16)) is None:
                 break
             fill = smaller
         while fill is not None:
             yield fill
             last, fill = fill, self.tried(side, 4 * fill.offered)
-            if 2 * drawn(last) > stock or (fill and fill.paid <= last.paid):
+            if 2 * compute_reserve_drop(last) > reserve_out or (fill and fill.paid <= last.paid):
                 return
 
     def unrounded(self, side: int, fill: Fill) -> Fill:
         """The smallest trade that gives as much, if the output's rounding hides the price."""
-        if fill.taken >= min(PRECISE, fill.paid):
+        if fill.taken >= min(PRECISE_UNITS, fill.paid):
             return fill
-        return self._smallest(side, fill.taken, fill.offered, fill.offered) or fill
+        return self._find_smallest_offer(side, fill.taken, fill.offered, fill.offered) or fill
 
     # ---- the curve
 
@@ -461,45 +503,49 @@ class Market:
         The largest trades pay `spread - 1` times a reserve. Where the app refuses a trade, or takes
         only a part, the curve goes on from the trade before.
         """
-        left, right = (self._branch(side, max(points // 2, 1), spread) for side in (1, 0))
+        left, right = (
+            self._sample_curve_side(side, max(points // 2, 1), spread) for side in (1, 0)
+        )
         return [*reversed(left), self.reserves, *right]
 
-    def _branch(self, side: int, count: int, spread: float) -> list[tuple[int, int]]:
+    def _sample_curve_side(self, side: int, count: int, spread: float) -> list[tuple[int, int]]:
         if not (rate := self.rate(side)):
             return []
         size = max(self.reserves[side], float(self.reserves[1 - side] / rate))
-        market, before, found = self, 0, list[tuple[int, int]]()
+        market, already_paid, points = self, 0, list[tuple[int, int]]()
         last: Fill | None = None
         for step in range(1, count + 1):
             units = int(min(size * (spread ** (step / count) - 1), MAX_AMOUNT))
-            fill = market.tried(side, units - before)
+            fill = market.tried(side, units - already_paid)
             if last is not None and (fill is None or fill.paid <= last.paid < last.offered):
-                market, before = last.run.then(), before + last.paid
-                fill = market.tried(side, units - before)
+                market, already_paid = last.run.then(), already_paid + last.paid
+                fill = market.tried(side, units - already_paid)
             if (last := fill) is not None:
-                found.append(last.run.reserves)
-        return found
+                points.append(last.run.reserves)
+        return points
 
 
-def fee_of(paid: int, fee: float | None) -> int:
+def compute_trade_fee(amount_in: int, fee: float | None) -> int:
     """The units of a payment that a fee takes, rounded up."""
-    return max(-(-paid * round((fee or 0) * 10**5) // 10**5), 0)
+    return max(-(-amount_in * round((fee or 0) * 10**5) // 10**5), 0)
 
 
-def _error(fill: Fill) -> float:
-    return NOISE / min(fill.paid, fill.taken)
+def _estimate_rounding_error(fill: Fill) -> float:
+    return ROUNDING_UNITS / min(fill.paid, fill.taken)
 
 
-def _is_cheaper(large: Fill, small: Fill) -> bool:
+def _has_better_price(large: Fill, small: Fill) -> bool:
     """Whether a trade has a better price than a smaller one, and not just by rounding."""
-    return large.taken * small.paid > (small.taken + NOISE) * large.paid * (1 + _error(small))
+    return large.taken * small.paid > (small.taken + ROUNDING_UNITS) * large.paid * (
+        1 + _estimate_rounding_error(small)
+    )
 
 
-def _cost_at_zero(small: Fill, large: Fill) -> float:
-    """The units paid for each unit got, extended in a line. A constant product is such a line."""
-    near, far = small.paid / small.taken, large.paid / large.taken
-    cost = near - (far - near) * small.paid / (large.paid - small.paid)
-    return min(max(cost, near / 2), near, far)
+def _extrapolate_cost_to_zero(small: Fill, large: Fill) -> float:
+    """Extrapolate the cost per unit linearly to size 0. That is exact for a constant product."""
+    small_cost, large_cost = small.paid / small.taken, large.paid / large.taken
+    cost = small_cost - (large_cost - small_cost) * small.paid / (large.paid - small.paid)
+    return min(max(cost, small_cost / 2), small_cost, large_cost)
 
 
 def _unpickled(_side: int, _units: int) -> NoReturn:

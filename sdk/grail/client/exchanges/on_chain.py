@@ -10,12 +10,19 @@ from functools import partial
 
 from grail.apps.pool.quotes import PoolPort, Side, quote_swap
 from grail.client.app_arguments import Arguments
-from grail.client.apps.known_here import is_declared, is_trusted
-from grail.client.apps.lookalikes import foreign_tokens
+from grail.client.apps.known_here import has_declared_trades, is_trusted
+from grail.client.apps.lookalikes import find_own_token_problems
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.exchanges.budget import Budget
-from grail.client.exchanges.listing import exchanges as exchanges  # noqa: PLC0414 -- exports it
-from grail.client.exchanges.market import Market, Run, Siblings, not_an_exchange, pairs_of, sales_of
+from grail.client.exchanges.budget import SearchBudget
+from grail.client.exchanges.listing import list_exchanges as list_exchanges  # noqa: PLC0414 -- exports it
+from grail.client.exchanges.market import (
+    Market,
+    Run,
+    Siblings,
+    get_pair_sales,
+    list_trading_pairs,
+    make_not_an_exchange_error,
+)
 from grail.client.find_app import find_app
 from grail.contract.circuits.work import OverBudget
 from grail.contract.description import Method, Outcome
@@ -36,91 +43,103 @@ async def find_exchange(session: Session, contract: Contract) -> AsyncDeployedAp
     await session.refresh()
     bundle = session.ledger.bundles.get(contract.vk)
     if bundle is not None and bundle.about is None and contract.vk not in session.apps.pools:
-        raise not_an_exchange(session.labels.show(contract.token))
+        raise make_not_an_exchange_error(session.labels.show(contract.token))
     app = await find_app(session, contract)
-    sales_of(app.description, app.name)
+    get_pair_sales(app.description, app.name)
     return app
 
 
-async def markets(session: Session) -> list[Market]:
-    """The present state of each pair of each of `exchanges`. Together they have one budget."""
-    apps, found = await exchanges(session), list[Market]()
-    budget = budget_of(apps)
+async def list_markets(session: Session) -> list[Market]:
+    """Return the current market of each pair of each exchange. They share one budget."""
+    apps, markets = await list_exchanges(session), list[Market]()
+    budget = make_search_budget(apps)
     for app in apps:
         with suppress(GrailError):
-            found += map(budget.limited, market_of(app).each_pair())
-    return found
+            markets += map(budget.limit_market, build_current_market(app).each_pair())
+    return markets
 
 
-def budget_of(apps: Iterable[AsyncDeployedApp]) -> Budget:
+def make_search_budget(apps: Iterable[AsyncDeployedApp]) -> SearchBudget:
     """A budget for those of these exchanges that the user has no reason to trust."""
-    return Budget(app.contract for app in apps if not is_trusted(app.session, app.contract))
+    return SearchBudget(app.contract for app in apps if not is_trusted(app.session, app.contract))
 
 
-def market_of(app: AsyncDeployedApp, sender: bytes = b"") -> Market:
+def build_current_market(app: AsyncDeployedApp, sender: bytes = b"") -> Market:
     """An exchange at the last refresh, as it treats this sender. Raises `InvalidInput`."""
-    return market_at(app, app.now(), sender)
+    return build_market_at(app, app.now(), sender)
 
 
-def detached(app: AsyncDeployedApp) -> Market:
-    """As `market_of`, with its own copy of the app's maps: another thread may use it, and later."""
+def snapshot_market(app: AsyncDeployedApp) -> Market:
+    """As `build_current_market`, with a copy of the app's maps for later use in any thread."""
     chain = app.now()
     trees = [Tree(tree.shape, tree.save()) for tree in chain.trees_at(chain.pool)]
 
-    def trees_at(_: object) -> Sequence[Tree]:
+    def rewind_trees(_: object) -> Sequence[Tree]:
         for tree in trees:
             tree.rewind(0)
         return trees
 
-    return market_at(app, replace(chain, trees_at=trees_at))
+    return build_market_at(app, replace(chain, trees_at=rewind_trees))
 
 
-def market_at(app: AsyncDeployedApp, chain: AppOnChain, sender: bytes = b"") -> Market:
+def build_market_at(app: AsyncDeployedApp, chain: AppOnChain, sender: bytes = b"") -> Market:
     """An exchange in the state `chain`, for its first two tokens. Raises `InvalidInput`."""
-    pairs, pool = pairs_of(app.description, app.name), chain.pool
-    assert pool is not None
+    pairs, main_utxo = list_trading_pairs(app.description, app.name), chain.pool
+    assert main_utxo is not None
     tokens = {
-        at: app.contract.token if at == OWN_TOKEN else chain.tokens.get(chain.pool_fields[at])
-        for at in dict.fromkeys(way.field for ways in pairs for way in ways)
+        field_index: app.contract.token
+        if field_index == OWN_TOKEN
+        else chain.tokens.get(chain.pool_fields[field_index])
+        for field_index in dict.fromkeys(sale.field for sales in pairs for sale in sales)
     }
-    known = {at: token for at, token in tokens.items() if token is not None}
-    names = {token: chain.shown(token) for token in known.values()}
+    known_tokens = {
+        field_index: token for field_index, token in tokens.items() if token is not None
+    }
+    names = {token: chain.shown(token) for token in known_tokens.values()}
     if len(names) < len(tokens):
         raise InvalidInput(f"{app.name} does not name two different tokens of this network")
-    if foreign := next(foreign_tokens(app.name, chain), None):
-        raise InvalidInput(foreign, hint="do not use this app")
+    if problem := next(find_own_token_problems(app.name, chain), None):
+        raise InvalidInput(problem, hint="do not use this app")
     fields = [name for name, _ in app.description.coins[0].fields]
     shares = chain.pool_fields[fields.index("shares")] if "shares" in fields else 0
-    minted = {OWN_TOKEN, *map(fields.index, own_tokens_in(app.description.apps))}
-    name, uses, declared = app.name, _named(chain), is_declared(app.session, app.contract)
+    minted_fields = {OWN_TOKEN, *map(fields.index, own_tokens_in(app.description.apps))}
+    name, uses, declares_trades = (
+        app.name,
+        _collect_peer_contracts(chain),
+        has_declared_trades(app.session, app.contract),
+    )
 
-    def market(index: int) -> Market:
-        ways = pairs[index]
-        pair = first, second = known[ways[0].field], known[ways[1].field]
+    def build_pair_market(index: int) -> Market:
+        sales = pairs[index]
+        pair = first, second = known_tokens[sales[0].field], known_tokens[sales[1].field]
         return Market(
             app.contract,
             name,
             pair,
             (names[first], names[second]),
-            (pool.units(first), pool.units(second)),
+            (main_utxo.units(first), main_utxo.units(second)),
             shares,
-            partial(_contained, partial(_run, app, chain, sender, ways, pair)),
+            partial(_run_untrusted, partial(_simulate_trade, app, chain, sender, sales, pair)),
             uses=uses,
-            is_declared=declared,
+            is_declared=declares_trades,
             index=index,
-            siblings=Siblings(names, market) if len(pairs) > 1 else None,
-            mints=any(way.field in minted for way in ways),
+            siblings=Siblings(names, build_pair_market) if len(pairs) > 1 else None,
+            mints=any(sale.field in minted_fields for sale in sales),
         )
 
-    return market(0)
+    return build_pair_market(0)
 
 
-def _named(app: AppOnChain) -> frozenset[Contract]:
-    return frozenset(each for peer in app.peers.values() for each in (peer.contract, *_named(peer)))
+def _collect_peer_contracts(app: AppOnChain) -> frozenset[Contract]:
+    return frozenset(
+        contract
+        for peer in app.peers.values()
+        for contract in (peer.contract, *_collect_peer_contracts(peer))
+    )
 
 
-def _contained(run: Callable[[int, int], Run], side: int, units: int) -> Run:
-    """Turn any error into a refusal: the exchange's author has written what `run` follows."""
+def _run_untrusted(run: Callable[[int, int], Run], side: int, units: int) -> Run:
+    """Call `run`, which follows untrusted rules. Unexpected errors become `InvalidInput`."""
     try:
         return run(side, units)
     except (GrailError, OverBudget):
@@ -129,88 +148,99 @@ def _contained(run: Callable[[int, int], Run], side: int, units: int) -> Run:
         raise InvalidInput(f"its description contradicts itself ({type(exc).__name__})") from exc
 
 
-def call_of(
+def build_swap_call(
     app: AsyncDeployedApp, side: int, give: App, units: int, market: Market | None = None
 ) -> tuple[Method, Arguments]:
     """The action and the arguments that offer units of a token to an exchange.
 
     An exchange of more than two tokens needs the `market` of the pair.
     """
-    way = sales_of(app.description, app.name)[side]  # all pairs have the same parameters
-    other = 0 if market is None else market.other(give).fe
-    return way.method, Arguments((), way.arguments(give.fe, units, other))
+    sale = get_pair_sales(app.description, app.name)[side]  # all pairs have the same parameters
+    token_out = 0 if market is None else market.other(give).fe
+    return sale.method, Arguments((), sale.arguments(give.fe, units, token_out))
 
 
-def _run(  # noqa: PLR0917 -- all but the last two are bound
+def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
     app: AsyncDeployedApp,
     chain: AppOnChain,
     sender: bytes,
-    ways: tuple[Sale, Sale],
+    sales: tuple[Sale, Sale],
     pair: tuple[App, App],
     side: int,
     units: int,
 ) -> Run:
-    way, pool = ways[side], chain.pool
-    assert pool is not None
-    asked = Asked(way.method, private=way.arguments(pair[side].fe, units, pair[1 - side].fe))
-    outcome = chain.ask(asked, sender)
-    coins, own = outcome.way.coins, script_fe(sender)
-    others = [each for each in outcome.way.payments if outcome.value(each.to) != own]
-    held = [chain.units(outcome, each.units, chain.pool_fields) for each in coins]
-    paid = [chain.units(outcome, each.units, chain.pool_fields) for each in others]
-    gets = Counter(
-        {token: pool.units(token) for token in (*chain.known_tokens(), app.contract.token)}
+    sale, main_utxo = sales[side], chain.pool
+    assert main_utxo is not None
+    request = Asked(sale.method, private=sale.arguments(pair[side].fe, units, pair[1 - side].fe))
+    outcome = chain.ask(request, sender)
+    coins, sender_id = outcome.way.coins, script_fe(sender)
+    payments = [
+        payment for payment in outcome.way.payments if outcome.value(payment.to) != sender_id
+    ]
+    coin_units = [chain.units(outcome, coin.units, chain.pool_fields) for coin in coins]
+    payment_units = [chain.units(outcome, payment.units, chain.pool_fields) for payment in payments]
+    flows = Counter(
+        {token: main_utxo.units(token) for token in (*chain.known_tokens(), app.contract.token)}
     )
-    gets[app.contract.token] += outcome.minted
-    for each in (*held, *paid):
-        gets.subtract(each)
-    sats = sum(outcome.value(terms) for terms in [c.sats for c in coins] + [p.sats for p in others])
-    sats, outputs = sats - pool.sats, len(coins) - 1 + len(others)
-    links, reached = outcome.way.links, list[Contract]()
+    flows[app.contract.token] += outcome.minted
+    for amounts in (*coin_units, *payment_units):
+        flows.subtract(amounts)
+    sats = sum(
+        outcome.value(terms) for terms in [c.sats for c in coins] + [p.sats for p in payments]
+    )
+    sats, new_outputs = sats - main_utxo.sats, len(coins) - 1 + len(payments)
+    links, callees = outcome.way.links, list[Contract]()
     if links.calls or links.requests or Name.RECEIVED in outcome.way.reads:  # it has other sources
-        planned = _drafted(chain, asked, sender)
-        gets, sats = Counter(planned.flows), -planned.sats - planned.carrier
-        called = (each.outcome.way for each in planned.called)
-        reached = [each.app.contract for each in planned.called]
-        outputs += sum(len(each.coins) - 1 + len(each.payments) for each in called)
+        planned = _draft_on_credit(chain, request, sender)
+        flows, sats = Counter(planned.flows), -planned.sats - planned.carrier
+        callee_paths = (callee.outcome.way for callee in planned.called)
+        callees = [callee.app.contract for callee in planned.called]
+        new_outputs += sum(len(path.coins) - 1 + len(path.payments) for path in callee_paths)
     uses = [(at_route(chain, use.route).contract, use.method) for use in links.uses]
     return Run(
-        (gets[pair[0]], gets[pair[1]]),
-        (held[0].get(pair[0], 0), held[0].get(pair[1], 0)),
-        lambda: market_at(app, _after(chain, outcome, held[0]), sender).between(*pair),
+        (flows[pair[0]], flows[pair[1]]),
+        (coin_units[0].get(pair[0], 0), coin_units[0].get(pair[1], 0)),
+        lambda: build_market_at(app, _apply_outcome(chain, outcome, coin_units[0]), sender).between(
+            *pair
+        ),
         sats=max(sats, 0),
-        carriers=CARRIER * outputs,
-        takes_more=any(n < 0 for token, n in gets.items() if token not in pair),
-        called=frozenset(reached),
-        read=frozenset(other for other, method in uses if not method),
+        carriers=CARRIER * new_outputs,
+        takes_more=any(n < 0 for token, n in flows.items() if token not in pair),
+        called=frozenset(callees),
+        read=frozenset(contract for contract, method in uses if not method),
     )
 
 
-def _drafted(chain: AppOnChain, asked: Asked, sender: bytes) -> Planned:
+def _draft_on_credit(chain: AppOnChain, request: Asked, sender: bytes) -> Planned:
     """The call's transaction on credit, with made-up addresses for all but the sender."""
 
-    def script_of(owner: int) -> bytes:
+    def make_placeholder_script(owner: int) -> bytes:
         return sender if owner == script_fe(sender) else b"\x51\x20" + owner.to_bytes(32)
 
-    call = AppCall(chain, asked, script_of)
+    call = AppCall(chain, request, make_placeholder_script)
     return draft_app_calls([call], Purse((), sender, 1), on_credit=True)[0]
 
 
-def _after(chain: AppOnChain, outcome: Outcome, held: dict[App, int]) -> AppOnChain:
-    pool, left = chain.pool, outcome.way.coins[0]
-    assert pool is not None
-    charms: dict[App, Data] = {chain.contract.nft: chain.state(outcome, 0, left.fields), **held}
-    output = replace(pool.output, sats=outcome.value(left.sats))
-    return chain.after(outcome, replace(pool, outpoint=NO_COIN, output=output, charms=charms))
+def _apply_outcome(chain: AppOnChain, outcome: Outcome, holdings: dict[App, int]) -> AppOnChain:
+    main_utxo, main_output = chain.pool, outcome.way.coins[0]
+    assert main_utxo is not None
+    charms: dict[App, Data] = {
+        chain.contract.nft: chain.state(outcome, 0, main_output.fields),
+        **holdings,
+    }
+    output = replace(main_utxo.output, sats=outcome.value(main_output.sats))
+    return chain.after(outcome, replace(main_utxo, outpoint=NO_COIN, output=output, charms=charms))
 
 
-def by_formula(port: PoolPort, name: str, names: tuple[str, str]) -> Market:
+def build_constant_product_market(pool: PoolPort, name: str, names: tuple[str, str]) -> Market:
     """A constant-product pool without a description to run, such as one of the first release."""
-    state, pair = port.state, (port.asset_a, port.asset_b)
+    state, pair = pool.state, (pool.asset_a, pool.asset_b)
 
-    def run(side: int, units: int) -> Run:
+    def simulate_trade(side: int, units: int) -> Run:
         after = quote_swap(state, units, (Side.A, Side.B)[side]).after
-        then = partial(by_formula, replace(port, state=after), name, names)
-        return Run((state.a - after.a, state.b - after.b), (after.a, after.b), then)
+        next_market = partial(
+            build_constant_product_market, replace(pool, state=after), name, names
+        )
+        return Run((state.a - after.a, state.b - after.b), (after.a, after.b), next_market)
 
-    return Market(port.contract, name, pair, names, (state.a, state.b), state.lp, run)
+    return Market(pool.contract, name, pair, names, (state.a, state.b), state.lp, simulate_trade)

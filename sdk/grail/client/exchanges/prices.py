@@ -10,9 +10,9 @@ from weakref import WeakKeyDictionary
 
 from anyio.lowlevel import checkpoint
 
-from grail.client.app_history import AT_EACH_END, MAX_ROWS, AppEvent, history
+from grail.client.app_history import MAX_ROWS, ROWS_AT_EACH_END, AppEvent, history
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.exchanges.on_chain import market_at, market_of
+from grail.client.exchanges.on_chain import build_current_market, build_market_at
 from grail.display import Cell, Html, Table, picture, tag
 from grail.display.frames import frame_of_columns, plot
 from grail.display.user_input import whole
@@ -36,8 +36,8 @@ class PricePoint(NamedTuple):
     price: float | None
 
 
-def price_text(price: float | None) -> str:
-    """A price with six significant digits, or all its whole units."""
+def format_price(price: float | None) -> str:
+    """Format a price with six significant digits, or as an integer if it is larger."""
     if price is None:
         return "none"
     return f"{price:,.0f}" if price >= 10**5 else f"{price:,.6g}"
@@ -52,11 +52,13 @@ class Prices(Table, list[PricePoint]):
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
-        return {"tokens": [*self.names], "prices": [each._asdict() for each in self]}
+        return {"tokens": [*self.names], "prices": [point._asdict() for point in self]}
 
     def to_frame(self) -> Any:
         """A pandas DataFrame with `height`, `action` and `price`. Raises `Unavailable`."""
-        columns = {name: [each[at] for each in self] for at, name in enumerate(PricePoint._fields)}
+        columns = {
+            name: [point[index] for point in self] for index, name in enumerate(PricePoint._fields)
+        }
         return frame_of_columns(columns, labels=["height"])
 
     def plot(self, **style: Any) -> Any:
@@ -64,40 +66,42 @@ class Prices(Table, list[PricePoint]):
         return plot(self.to_frame().rename_axis("action"), ["price"], **style)
 
     def _title(self) -> str:
-        ends = (
-            f"\nthe first and the last {AT_EACH_END} of {len(self):,} actions; to_frame() has all"
+        truncation_note = f"\nthe first and the last {ROWS_AT_EACH_END} of {len(self):,} actions; to_frame() has all"
+        return f"the price of {self.names[0]} in {self.names[1]}" + truncation_note * (
+            len(self) > MAX_ROWS
         )
-        return f"the price of {self.names[0]} in {self.names[1]}" + ends * (len(self) > MAX_ROWS)
 
     def _head(self) -> Sequence[str]:
         return PricePoint._fields
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        shown = self if len(self) <= MAX_ROWS else [*self[:AT_EACH_END], *self[-AT_EACH_END:]]
-        return [(each.height, each.action, price_text(each.price)) for each in shown]
+        points = (
+            self if len(self) <= MAX_ROWS else [*self[:ROWS_AT_EACH_END], *self[-ROWS_AT_EACH_END:]]
+        )
+        return [(point.height, point.action, format_price(point.price)) for point in points]
 
     def _picture(self) -> Html:
-        prices = [each.price for each in self if each.price is not None]
+        prices = [point.price for point in self if point.price is not None]
         if len(set(prices)) < 2:
             return Html("")
-        low, high, every = min(prices), max(prices), -(-len(prices) // WIDTH)
-        prices = [*prices[:-1:every], prices[-1]]
+        low, high, stride = min(prices), max(prices), -(-len(prices) // WIDTH)
+        prices = [*prices[:-1:stride], prices[-1]]
         line = " ".join(
-            f"{WIDTH * at / (len(prices) - 1):.1f},"
+            f"{WIDTH * index / (len(prices) - 1):.1f},"
             f"{MARGIN + (HEIGHT - 2 * MARGIN) * (high - price) / (high - low):.1f}"
-            for at, price in enumerate(prices)
+            for index, price in enumerate(prices)
         )
         return picture(
             WIDTH,
             HEIGHT,
             "the price after each action",
             tag("path", d=f"M{line}", fill="none", stroke="var(--blue)", stroke_width=2),
-            tag("text", price_text(high), x=0, y=MARGIN - 6, fill="currentColor"),
-            tag("text", price_text(low), x=0, y=HEIGHT - 4, fill="currentColor"),
+            tag("text", format_price(high), x=0, y=MARGIN - 6, fill="currentColor"),
+            tag("text", format_price(low), x=0, y=HEIGHT - 4, fill="currentColor"),
         )
 
 
-def read_last(last: object) -> int | None:
+def read_last_count(last: object) -> int | None:
     """The number of actions that a user asks for. Raises `InvalidInput`."""
     count = None if last is None else whole(last, "actions")
     if count is not None and count < 1:
@@ -105,33 +109,40 @@ def read_last(last: object) -> int | None:
     return count
 
 
-_known: WeakKeyDictionary[Session, Bounded[object, tuple[float | None]]] = WeakKeyDictionary()
+_price_caches: WeakKeyDictionary[Session, Bounded[object, tuple[float | None]]] = (
+    WeakKeyDictionary()
+)
 
 
-async def price_history(app: AsyncDeployedApp, most: int | None = None) -> Prices:
-    """A point for each row of `history(app, most)`. Raises `InvalidInput` for no exchange."""
-    past, found = await history(app, most), []
-    names, known = market_of(app).names, _known.setdefault(app.session, Bounded(10_000))
-    for event in past:
+async def fetch_price_history(app: AsyncDeployedApp, max_rows: int | None = None) -> Prices:
+    """A price for each row of the app's history. Raises `InvalidInput` unless an exchange."""
+    events, points = await history(app, max_rows), []
+    names, cache = (
+        build_current_market(app).names,
+        _price_caches.setdefault(app.session, Bounded(10_000)),
+    )
+    for event in events:
         key = app.contract, event.txid, event.height or -app.session.ledger.height
-        if (price := known.get(key)) is None:
-            known.put(key, price := (_price_after(app, event),))
+        if (price := cache.get(key)) is None:
+            cache.put(key, price := (_compute_price_after(app, event),))
             await checkpoint()
-        found.append(PricePoint(event.height, event.action, *price))
-    return Prices(found, names)
+        points.append(PricePoint(event.height, event.action, *price))
+    return Prices(points, names)
 
 
-def _price_after(app: AsyncDeployedApp, event: AppEvent) -> float | None:
+def _compute_price_after(app: AsyncDeployedApp, event: AppEvent) -> float | None:
     session, chain, nft = app.session, app.now(), app.contract.nft
     assert chain.pool is not None
     if event.height is not None:
         chain = replace(chain, context=replace(chain.context, height=event.height + 1))
     tx = session.ledger.ever_seen(event.txid)
-    for at, output in enumerate(tx.outputs if tx else ()):
+    for vout, output in enumerate(tx.outputs if tx else ()):
         assert tx is not None
-        if kind_of((charms := charms_at(session, tx.outpoint(at))).get(nft)) == 0:
+        if kind_of((charms := charms_at(session, tx.outpoint(vout))).get(nft)) == 0:
             assert chain.pool is not None
-            pool = replace(chain.pool, outpoint=tx.outpoint(at), output=output, charms=charms)
+            main_utxo = replace(
+                chain.pool, outpoint=tx.outpoint(vout), output=output, charms=charms
+            )
             with suppress(GrailError):
-                return market_at(app, replace(chain, pool=pool)).price
+                return build_market_at(app, replace(chain, pool=main_utxo)).price
     return None

@@ -1,4 +1,4 @@
-"""Finds out whether a call of any app, or an order, is a trade that is large for that app."""
+"""Warns of a call or an order whose price impact is large for its app."""
 
 from __future__ import annotations
 
@@ -13,92 +13,116 @@ from grail.errors import GrailError, InvalidInput, Unsatisfied
 MUCH = 50_000
 """Sats in an order above which the user is warned, since whoever fills the order keeps them."""
 
-LOPSIDED = 4
+MAX_PRICE_RATIO = 4
 """The factor between a deposit's price and the app's above which the user is warned.
 
 At this factor, a provider to a constant product loses a fifth of what he pays in.
 """
 
-Gets = Callable[[dict[str, int]], Mapping[str, int]]
+QuoteFunction = Callable[[dict[str, int]], Mapping[str, int]]
 """Plans the call with other arguments, and returns what its sender gets."""
 
 
-def large_trade(given: Mapping[str, int], own: Mapping[str, int], *plans: Gets) -> str:
+def format_large_trade_warning(
+    arguments: Mapping[str, int], flows: Mapping[str, int], *planners: QuoteFunction
+) -> str:
     """Return a warning if a trade gets a far worse price than a hundredth of it would; else "".
 
-    `given` has the call's arguments by name, and `own` what its sender gets by token.
+    `arguments` has the call's arguments by name, and `flows` what its sender gets by token.
 
     The trade's size is the argument that equals what the sender pays or gets, or else the one whose
     name has "amount". A quick plan may come first: if it shows a fair price, no other is made.
-    A deposit of two tokens gets the warning of `_lopsided_deposit`.
+    A deposit of two tokens gets the warning of `_format_lopsided_deposit_warning`.
     """
-    trade = sorted((units, token) for token, units in own.items())
+    trade = sorted((units, token) for token, units in flows.items())
     if [units > 0 for units, _ in trade] == [False, False, True]:
-        return _lopsided_deposit(given, [(-units, token) for units, token in trade[:2]])
+        return _format_lopsided_deposit_warning(
+            arguments, [(-units, token) for units, token in trade[:2]]
+        )
     if [units > 0 for units, _ in trade] != [False, True]:
         return ""
-    (paid, gives), (got, wanted) = trade
-    sizes = [name for size in (-paid, got) for name, units in given.items() if units == size]
-    sizes += [name for name in given if "amount" in name]
-    if not sizes or given[sizes[0]] < 100:
+    (flow_in, token_in), (amount_out, token_out) = trade
+    size_parameters = [
+        name
+        for size in (-flow_in, amount_out)
+        for name, units in arguments.items()
+        if units == size
+    ]
+    size_parameters += [name for name in arguments if "amount" in name]
+    if not size_parameters or arguments[size_parameters[0]] < 100:
         return ""
-    few, said = {**given, sizes[0]: given[sizes[0]] // 100}, ""
-    for plan in plans:
-        said = ""
+    reduced_arguments, warning = (
+        {**arguments, size_parameters[0]: arguments[size_parameters[0]] // 100},
+        "",
+    )
+    for plan in planners:
+        warning = ""
         with suppress(GrailError):  # the app may refuse such a small amount
-            gets = plan(few)
-            small = -gets.get(gives, 0), gets.get(wanted, 0)
-            if not (said := size_warning(-paid, got, small, (gives, wanted))):
+            small_flows = plan(reduced_arguments)
+            small_trade = -small_flows.get(token_in, 0), small_flows.get(token_out, 0)
+            if not (
+                warning := size_warning(-flow_in, amount_out, small_trade, (token_in, token_out))
+            ):
                 break
-            if small[1] == got == plan({**given, sizes[0]: 1}).get(wanted):
+            if (
+                small_trade[1]
+                == amount_out
+                == plan({**arguments, size_parameters[0]: 1}).get(token_out)
+            ):
                 return ""  # a fixed reward has no price
-    return said
+    return warning
 
 
-def _lopsided_deposit(given: Mapping[str, int], paid: list[tuple[int, str]]) -> str:
+def _format_lopsided_deposit_warning(
+    arguments: Mapping[str, int], payments: list[tuple[int, str]]
+) -> str:
     """Return a warning if a deposit takes a far smaller part of one offer than of the other."""
-    offers = sorted(units for name, units in given.items() if "amount" in name)
+    offers = sorted(units for name, units in arguments.items() if "amount" in name)
     if len(offers) != 2:
         return ""
     # The names do not say which token an offer is for. This pairing is the least lopsided one.
-    pairs = zip(sorted(paid), offers, strict=True)
-    least, most = sorted(units / max(offer, 1) for (units, _), offer in pairs)
-    if not 0 < least * LOPSIDED < most <= 1:
+    pairs = zip(sorted(payments), offers, strict=True)
+    low_ratio, high_ratio = sorted(units / max(offer, 1) for (units, _), offer in pairs)
+    if not 0 < low_ratio * MAX_PRICE_RATIO < high_ratio <= 1:
         return ""
     return (
         f"of the amounts {offers[0]:,} and {offers[1]:,}, this takes "
-        f"{' and '.join(amount(*each) for each in sorted(paid))}: the app's price is far from "
+        f"{' and '.join(amount(*payment) for payment in sorted(payments))}: the app's price is far from "
         "yours. Anybody can set the price of an almost empty pool, so trade it to yours first"
     )
 
 
-def check_order(what: str, least: int, holds: dict[str, int], sats: int, gets: Gets) -> None:
+def check_order(
+    label: str, min_out: int, holdings: dict[str, int], sats: int, quote_payout: QuoteFunction
+) -> None:
     """Warn if an order would move the price a lot, has a minimum far from the quote, or many sats.
 
-    `gets` returns what an order with these units and no minimum would get now, or raises
+    `quote_payout` returns what an order with these units and no minimum would get now, or raises
     `Unsatisfied`. Raises `InvalidInput` for an order of several tokens that nobody can fill.
     """
     try:
-        got = gets(holds)
+        payout = quote_payout(holdings)
     except Unsatisfied:
-        got = {}
-        if len(holds) != 1:  # else the order may become fillable when the price changes
+        payout = {}
+        if len(holdings) != 1:  # else the order may become fillable when the price changes
             raise InvalidInput(
-                f"{what}: nobody can fill an order that sells {len(holds)} tokens",
+                f"{label}: nobody can fill an order that sells {len(holdings)} tokens",
                 hint="place a separate order for each token",
             ) from None
-    if len(holds) == len(got) == 1:
-        [(sold, paid)], [(bought, units)] = holds.items(), got.items()
-        check_limit(least, units, bought, waits=True)
-        less = 0
+    if len(holdings) == len(payout) == 1:
+        [(token_in, amount_in)], [(token_out, amount_out)] = holdings.items(), payout.items()
+        check_limit(min_out, amount_out, token_out, waits=True)
+        small_out = 0
         with suppress(Unsatisfied):
-            less = gets({sold: paid // 100}).get(bought, 0)
-        check_size(paid, units, (paid // 100, less), (sold, bought))
-        if least > 2 * units:
-            said = f"{what}: least={least:,}, and this would get {amount(units, bought)} now"
+            small_out = quote_payout({token_in: amount_in // 100}).get(token_out, 0)
+        check_size(amount_in, amount_out, (amount_in // 100, small_out), (token_in, token_out))
+        if min_out > 2 * amount_out:
+            message = f"{label}: least={min_out:,}, and this would get {amount(amount_out, token_out)} now"
             warn(
-                UserWarning(f"{said}: nobody fills it before the price is more than twice as good")
+                UserWarning(
+                    f"{message}: nobody fills it before the price is more than twice as good"
+                )
             )
     if sats > MUCH:
-        said = f"{what}: whoever fills it keeps the {amount(sats)} in it"
-        warn(UserWarning(f"{said}; about 1,500 sats are enough to pay the filler's fee"))
+        message = f"{label}: whoever fills it keeps the {amount(sats)} in it"
+        warn(UserWarning(f"{message}; about 1,500 sats are enough to pay the filler's fee"))

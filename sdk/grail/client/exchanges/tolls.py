@@ -1,36 +1,38 @@
-"""What a further pool's fee counts for in the choice of a path."""
+"""Converts the transaction fee of one more pool into tokens, for the choice of a path."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from grail.client.exchanges.budget import Budget
+from grail.client.exchanges.budget import SearchBudget
 from grail.client.exchanges.market import Market
-from grail.client.exchanges.paths import best_path, quote_path, worth
+from grail.client.exchanges.paths import find_best_path, quote_best_output, quote_path
 from grail.protocol.charms.app import App
 
 
-def toll_of(
+def estimate_hop_cost(
     markets: Sequence[Market],
     zkbtc: App,
-    ends: tuple[App, App],
+    token_pair: tuple[App, App],
     size: tuple[int, bool],
     sats: int,
     *,
-    budget: Budget | None = None,
+    budget: SearchBudget | None = None,
 ) -> int:
-    """The `toll` of `best_path` for a fee of `sats`: the units that they buy as zkBTC.
+    """Return what a hop's fee of `sats` costs in tokens: the units that they buy as zkBTC.
 
     A stranger's exchange can set this price, to make the short path through his other exchange win
     at any loss. So the toll is at most the fee's part of the swap's own zkBTC, or else a hundredth.
     """
     units, buying = size
-    token = ends[not buying]
-    toll = worth(markets, zkbtc, token, sats, budget)
-    if token == zkbtc or not toll:
-        return toll
-    if (hops := best_path(markets, *ends, units, buying=buying, budget=budget)) is None:
+    token = token_pair[not buying]
+    hop_cost = quote_best_output(markets, zkbtc, token, sats, budget)
+    if token == zkbtc or not hop_cost:
+        return hop_cost
+    if (hops := find_best_path(markets, *token_pair, units, buying=buying, budget=budget)) is None:
         return 0
-    best = quote_path(hops, units, buying=buying)
-    whole = best.paid if buying else best.taken
-    return min(toll, whole * sats // units if ends[buying] == zkbtc else whole // 100)
+    quote = quote_path(hops, units, buying=buying)
+    swap_amount = quote.paid if buying else quote.taken
+    return min(
+        hop_cost, swap_amount * sats // units if token_pair[buying] == zkbtc else swap_amount // 100
+    )

@@ -22,10 +22,12 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.wallet import family
 
-_SEED = "They come from the public seed, so anybody can forge proofs."
-_HIDDEN = "The app claims a ceremony, but has the public seed's keys, so anybody can forge proofs."
-_ONE = "One party made them, and can forge proofs."
-_CLAIMS = (
+_PUBLIC_SEED_WARNING = "They come from the public seed, so anybody can forge proofs."
+_HIDDEN_SEED_WARNING = (
+    "The app claims a ceremony, but has the public seed's keys, so anybody can forge proofs."
+)
+_SINGLE_PARTY_WARNING = "One party made them, and can forge proofs."
+_UNVERIFIED_CEREMONY_WARNING = (
     "The contributors are as the files list them. Together they can forge proofs, and so can an "
     "author who made up the list.\nTo check it, get the author's class and folder, and "
     "run net.verify_app(), or `grail app verify`."
@@ -62,21 +64,26 @@ class ProvingKeys(Table):
         return [(action, Id(digest.hex()), ", ".join(names)) for action, digest, names in self.keys]
 
 
-async def proving_keys(app: AsyncDeployedApp, *, shown: bool = True) -> ProvingKeys:
+async def inspect_proving_keys(app: AsyncDeployedApp, *, shown: bool = True) -> ProvingKeys:
     """Return where the keys of an app, its children and its minters come from. This fetches them.
 
     Raises `Unavailable`, and `Incorrect` for a file that is not the key of its action.
     """
-    own = app.description.compiled
-    apps = [("", own)] if is_seeded(own.bundle) else await _of_one_ceremony(app)
-    alone = any(each.bundle.setup.single_party for _, each in apps)
-    if any(is_seeded(each.bundle) or hides_public_seed(each) for _, each in apps):
-        trust = _SEED if is_seeded(own.bundle) else _HIDDEN
-        return ProvingKeys(app.name, alone, public_seed=True, trust=trust, keys=())
+    root_app = app.description.compiled
+    apps = [("", root_app)] if is_seeded(root_app.bundle) else await _fetch_ceremony_members(app)
+    is_single_party = any(member.bundle.setup.single_party for _, member in apps)
+    if any(is_seeded(member.bundle) or hides_public_seed(member) for _, member in apps):
+        trust = _PUBLIC_SEED_WARNING if is_seeded(root_app.bundle) else _HIDDEN_SEED_WARNING
+        return ProvingKeys(app.name, is_single_party, public_seed=True, trust=trust, keys=())
     keys = []
     for prefix, compiled in apps:
-        if hidden := {a.name for a in compiled.bundle.actions.values()} - compiled.circuits.keys():
-            raise Incorrect(f"{app.name}: the description hides the action {prefix}{min(hidden)}")
+        if (
+            hidden_actions := {a.name for a in compiled.bundle.actions.values()}
+            - compiled.circuits.keys()
+        ):
+            raise Incorrect(
+                f"{app.name}: the description hides the action {prefix}{min(hidden_actions)}"
+            )
         for action, circuit in compiled.circuits.items():
             raw = await files.read(app.session, compiled, action, shown=shown)
             assert circuit.key_file is not None  # `read` has used it
@@ -84,25 +91,25 @@ async def proving_keys(app: AsyncDeployedApp, *, shown: bool = True) -> ProvingK
             await anyio.to_thread.run_sync(check, raw, circuit.r1cs, circuit.program)
             names = await anyio.to_thread.run_sync(files.contributors, raw)
             keys.append((prefix + action, zkey_hashes(compiled.bundle)[action], names))
-    trust = _ONE if alone else _CLAIMS
-    return ProvingKeys(app.name, alone, public_seed=False, trust=trust, keys=tuple(keys))
+    trust = _SINGLE_PARTY_WARNING if is_single_party else _UNVERIFIED_CEREMONY_WARNING
+    return ProvingKeys(app.name, is_single_party, public_seed=False, trust=trust, keys=tuple(keys))
 
 
-async def _of_one_ceremony(app: AsyncDeployedApp) -> list[tuple[str, CompiledApp]]:
+async def _fetch_ceremony_members(app: AsyncDeployedApp) -> list[tuple[str, CompiledApp]]:
     """Return an app, its children and its minters, each with a prefix for its actions."""
     await app.session.refresh()
-    described = {app.contract.vk: app.description}
+    descriptions = {app.contract.vk: app.description}
     apps = {app.contract.vk: ("", app.description.compiled)}
-    for member in family.members(app.session.ledger, app.contract, described.get):
+    for member in family.members(app.session.ledger, app.contract, descriptions.get):
         if member.role is family.Role.CALLEE or member.vk in apps:
             continue
         path, description = ".".join(member.path), None
         if member.vk is not None:
             contract = Contract(bytes(32), member.vk)
-            description = await others.fetch(app.session, contract, or_bundle=True)
+            description = await others.fetch_description(app.session, contract, with_bundle=True)
         if description is None:
             raise Unavailable(f"no host has {app.name}.{path}", hint="try again later")
-        described[description.compiled.vk] = description
+        descriptions[description.compiled.vk] = description
         apps[description.compiled.vk] = f"{path}.", description.compiled
     return [*apps.values()]
 
@@ -120,38 +127,45 @@ async def send_keys(
     if not zkey_hashes(compiled.bundle):
         raise InvalidInput(f"{app.name} has no keys from a ceremony, so there is nothing to send")
     await session.refresh()
-    pool, described = app.now().pool, {compiled.vk: app.description}
-    assert pool is not None
-    results, done = dict[str, str](), set[bytes | None]()
-    for member in family.members(session.ledger, app.contract, described.get):
-        if member.role is family.Role.CALLEE or member.vk in done:
+    main_utxo, descriptions = app.now().pool, {compiled.vk: app.description}
+    assert main_utxo is not None
+    results, seen_vks = dict[str, str](), set[bytes | None]()
+    for member in family.members(session.ledger, app.contract, descriptions.get):
+        if member.role is family.Role.CALLEE or member.vk in seen_vks:
             continue
-        done.add(member.vk)
+        seen_vks.add(member.vk)
         name = ".".join((app.name, *member.path))
-        at = member.contract or Contract(bytes(32), member.vk or bytes(32))
-        description = described.get(at.vk) or await others.fetch(session, at, or_bundle=True)
+        contract = member.contract or Contract(bytes(32), member.vk or bytes(32))
+        description = descriptions.get(contract.vk) or await others.fetch_description(
+            session, contract, with_bundle=True
+        )
         if description is None:
             raise Unavailable(f"no host has the bundle of {name}", hint=stored_apps.RESTORE)
-        described[at.vk], own = description, description.compiled
-        txid = [*session.ledger.holders(at.nft, 0), pool][0].outpoint.txid
-        zkeys = await _zkeys(session, own, keys, shown=shown)
-        sent = await sending.send(session, name, own.bundle, txid, zkeys, shown=shown)
-        results = {**sent.hosts, **{h: r for h, r in results.items() if r != sending.HAS_THEM}}
-    sent = sending.SentKeys(app.name, results)
-    if not sent.kept:
-        raise Unavailable(
-            f"no host takes the keys of {app.name}: {sent.faults}", hint="try again later"
+        descriptions[contract.vk], member_app = description, description.compiled
+        txid = [*session.ledger.holders(contract.nft, 0), main_utxo][0].outpoint.txid
+        zkeys = await _load_zkeys(session, member_app, keys, show_progress=shown)
+        upload = await sending.upload_keys(
+            session, name, member_app.bundle, txid, zkeys, show_progress=shown
         )
-    return sent
+        results = {**upload.hosts, **{h: r for h, r in results.items() if r != sending.HAS_KEYS}}
+    upload = sending.SentKeys(app.name, results)
+    if not upload.kept:
+        raise Unavailable(
+            f"no host takes the keys of {app.name}: {upload.faults}", hint="try again later"
+        )
+    return upload
 
 
-async def _zkeys(
-    session: Session, app: CompiledApp, keys: str | PathLike[str] | None, *, shown: bool
+async def _load_zkeys(
+    session: Session, app: CompiledApp, keys: str | PathLike[str] | None, *, show_progress: bool
 ) -> dict[str, bytes]:
     if keys is not None:
-        return await anyio.to_thread.run_sync(folder.find_keys, app, folder.path_of(keys))
+        return await anyio.to_thread.run_sync(folder.find_keys, app, folder.read_folder_path(keys))
     try:
-        return {n: await files.read(session, app, n, shown=shown) for n in zkey_hashes(app.bundle)}
+        return {
+            n: await files.read(session, app, n, shown=show_progress)
+            for n in zkey_hashes(app.bundle)
+        }
     except Unavailable as exc:
         exc.hint = 'name the ceremony\'s folder: app.send_keys("keys/"), or --keys keys/'
         raise

@@ -23,7 +23,7 @@ from grail.protocol.requests.files import MAX_FILE
 from grail.storage.hashed_files import HashedFiles, user_files
 
 
-def path_of(keys: object) -> Path:
+def read_folder_path(keys: object) -> Path:
     """Return the path of a folder as the user gave it. Raises `WrongArguments`."""
     if not isinstance(keys, str | PathLike) or not str(keys).strip():
         raise WrongArguments(
@@ -33,31 +33,37 @@ def path_of(keys: object) -> Path:
     return Path(keys).expanduser()
 
 
-def with_folder(app: CompiledApp, folder: Path, *, shown: bool) -> CompiledApp:
+def load_app_keys(app: CompiledApp, folder: Path, *, show_progress: bool) -> CompiledApp:
     """Verify a folder, and return the app with its keys.
 
     The bundle is marked `single_party` unless each key has two private contributions. Raises
     `CeremonyInvalid`, `InvalidInput`, and `TooLarge` for a key that no host would take.
     """
-    return all_with_folder([app], folder, shown=shown)[0]
+    return load_keys_for_apps([app], folder, show_progress=show_progress)[0]
 
 
-def all_with_folder(apps: Sequence[CompiledApp], folder: Path, *, shown: bool) -> list[CompiledApp]:
-    """Like `with_folder`, for a folder of several apps."""
-    verified = verify(folder, apps, progress=shown)
-    made = [with_verified(app, verified) for app in apps]
-    if shown:
-        notebook.note(str(verified))
-    return made
+def load_keys_for_apps(
+    apps: Sequence[CompiledApp], folder: Path, *, show_progress: bool
+) -> list[CompiledApp]:
+    """Like `load_app_keys`, for a folder of several apps."""
+    ceremony = verify(folder, apps, progress=show_progress)
+    keyed_apps = [attach_verified_keys(app, ceremony) for app in apps]
+    if show_progress:
+        notebook.note(str(ceremony))
+    return keyed_apps
 
 
-async def with_keys(apps: Sequence[Description], folder: Path, *, shown: bool) -> list[Description]:
+async def attach_ceremony_keys(
+    apps: Sequence[Description], folder: Path, *, show_progress: bool
+) -> list[Description]:
     """Verify the folder of a ceremony for these apps, and return them with its keys."""
-    verified = partial(all_with_folder, [app.compiled for app in apps], folder, shown=shown)
-    keyed = await anyio.to_thread.run_sync(verified)
-    for each in keyed:
-        await anyio.to_thread.run_sync(_cache_keys, each)
-    return [replace(app, compiled=each) for app, each in zip(apps, keyed, strict=True)]
+    load_keys = partial(
+        load_keys_for_apps, [app.compiled for app in apps], folder, show_progress=show_progress
+    )
+    keyed_apps = await anyio.to_thread.run_sync(load_keys)
+    for compiled in keyed_apps:
+        await anyio.to_thread.run_sync(_cache_keys, compiled)
+    return [replace(app, compiled=compiled) for app, compiled in zip(apps, keyed_apps, strict=True)]
 
 
 def _cache_keys(app: CompiledApp) -> None:
@@ -67,9 +73,9 @@ def _cache_keys(app: CompiledApp) -> None:
             user_files().put(circuit.pk)
 
 
-def with_verified(app: CompiledApp, verified: Keys) -> CompiledApp:
-    """Like `with_folder`, for one of the apps of a folder that is verified already."""
-    keys = verified.of(app.name)
+def attach_verified_keys(app: CompiledApp, ceremony: Keys) -> CompiledApp:
+    """Like `load_app_keys`, for one of the apps of a folder that is verified already."""
+    keys = ceremony.of(app.name)
     zkeys = {action: key.read() for action, key in keys.items()}
     for action, raw in zkeys.items():
         if len(raw) > MAX_FILE:
@@ -77,8 +83,11 @@ def with_verified(app: CompiledApp, verified: Keys) -> CompiledApp:
                 f"{keys[action].path}: got {len(raw):,} bytes, expected at most {MAX_FILE:,}",
                 hint="hosts do not serve larger keys: split the action into smaller ones",
             )
-    parties = min(sum(each.beacon is None for each in key.contributions) for key in keys.values())
-    return with_zkeys(app, zkeys, verified.ptau_sha256, single_party=parties < 2)
+    parties = min(
+        sum(contribution.beacon is None for contribution in key.contributions)
+        for key in keys.values()
+    )
+    return with_zkeys(app, zkeys, ceremony.ptau_sha256, single_party=parties < 2)
 
 
 def find_keys(app: CompiledApp, folder: Path) -> dict[str, bytes]:
@@ -86,16 +95,16 @@ def find_keys(app: CompiledApp, folder: Path) -> dict[str, bytes]:
 
     Their hashes show that they are the right ones. Raises `InvalidInput` if one is missing.
     """
-    hashes, found = zkey_hashes(app.bundle), HashedFiles()
+    hashes, files = zkey_hashes(app.bundle), HashedFiles()
     for path in (*folder.glob("*.zkey"), *folder.glob("*/*.zkey")):
         try:
             if path.is_file() and path.stat().st_size <= MAX_FILE:
-                digest = found.put(path.read_bytes())
+                digest = files.put(path.read_bytes())
                 if digest not in hashes.values():
-                    found.remove(digest)
+                    files.remove(digest)
         except OSError as exc:
             raise InvalidInput(f"{path}: cannot be read: {exc.strerror}") from exc
-    zkeys = {action: raw for action, digest in hashes.items() if (raw := found.get(digest))}
+    zkeys = {action: raw for action, digest in hashes.items() if (raw := files.get(digest))}
     if missing := sorted(hashes.keys() - zkeys.keys()):
         raise InvalidInput(
             f"{folder}: it lacks the keys of {', '.join(missing)} that {app.name} has on chain",

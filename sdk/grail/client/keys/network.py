@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Self
 
 from grail.apps.shipped import network_apps
-from grail.client.keys.folder import with_verified
+from grail.client.keys.folder import attach_verified_keys
 from grail.contract.ceremony.folder import verify
 from grail.contract.ceremony.keys import Keys
 from grail.errors import InvalidInput
@@ -21,17 +21,17 @@ class NetworkKeys:
     ceremony: Keys
 
     @classmethod
-    def verified(cls, folder: Path, *, shown: bool) -> Self:
-        """Verify a folder. With `shown`, a bar shows the progress.
+    def from_folder(cls, folder: Path, *, show_progress: bool) -> Self:
+        """Verify a folder and read its keys. With `show_progress`, show a progress bar.
 
         Raises `CeremonyInvalid`, and `InvalidInput` for keys that operators would not sign for.
         """
         apps = network_apps()
-        keys = verify(folder, apps, progress=shown)
-        made = [with_verified(app, keys).bundle for app in apps]
-        if any(bundle.setup.single_party for bundle in made):
+        keys = verify(folder, apps, progress=show_progress)
+        bundles = [attach_verified_keys(app, keys).bundle for app in apps]
+        if any(bundle.setup.single_party for bundle in bundles):
             raise InvalidInput(
                 f"{folder}: a key has only one contribution, whose maker can forge proofs",
                 hint="each party runs `grail keys contribute` on the folder, in turn",
             )
-        return cls(tuple(bundle.serialize() for bundle in made), keys)
+        return cls(tuple(bundle.serialize() for bundle in bundles), keys)

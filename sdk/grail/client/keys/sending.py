@@ -19,12 +19,12 @@ from grail.quorum.app_uploads import give_app
 from grail.quorum.transport import HostTransport
 from grail.types import Txid
 
-HAS_THEM = "has the keys"
+HAS_KEYS = "has the keys"
 
 
 @dataclass(frozen=True, repr=False)
 class SentKeys(Table):
-    """What each operator's host did with an app's keys. `hosts` has "has the keys" or the fault."""
+    """What each operator's host did with an app's keys. `hosts` has each result or error."""
 
     app: str
     hosts: Mapping[str, str]
@@ -32,12 +32,14 @@ class SentKeys(Table):
     @property
     def kept(self) -> int:
         """The number of hosts that have all keys."""
-        return sum(said == HAS_THEM for said in self.hosts.values())
+        return sum(result == HAS_KEYS for result in self.hosts.values())
 
     @property
     def faults(self) -> str:
         """The hosts that lack a key, each with the reason, as one line."""
-        return "; ".join(f"{name}: {said}" for name, said in self.hosts.items() if said != HAS_THEM)
+        return "; ".join(
+            f"{name}: {result}" for name, result in self.hosts.items() if result != HAS_KEYS
+        )
 
     def as_dict(self) -> dict[str, object]:
         """Plain values, ready for JSON."""
@@ -53,53 +55,57 @@ class SentKeys(Table):
         return list(self.hosts.items())
 
 
-async def send(
+async def upload_keys(
     session: Session,
     name: str,
     bundle: Bundle,
     txid: Txid,
     zkeys: Mapping[str, bytes],
     *,
-    shown: bool,
+    show_progress: bool,
 ) -> SentKeys:
-    """Upload the keys that each host lacks. `txid` names the app. A host's fault raises nothing."""
+    """Upload the keys that each host lacks. `txid` names the app. Hosts' errors are returned."""
     keys = session.context().roster.keys
     hosts, results = session.ranked(keys), dict[int, str]()
     by_hash = {digest: zkeys[action] for action, digest in zkey_hashes(bundle).items()}
-    app = apps.keep(txid, bundle.serialize(), session.known_apps.description(bundle.vk) or b"")
-    done, total = 0, len(keys) * sum(map(len, by_hash.values()))
+    app_request = apps.keep(
+        txid, bundle.serialize(), session.known_apps.description(bundle.vk) or b""
+    )
+    bytes_sent, total = 0, len(keys) * sum(map(len, by_hash.values()))
 
-    def sent(size: int) -> None:
-        nonlocal done
-        done += size
-        progress(done, total)
+    def report_progress(size: int) -> None:
+        nonlocal bytes_sent
+        bytes_sent += size
+        progress(bytes_sent, total)
 
-    async def give(host: int) -> None:
+    async def upload_to_host(host: int) -> None:
         try:
-            await give_app(hosts, host, app)
-            await _give_keys(hosts, host, bundle.vk, by_hash, sent)
-            results[host] = HAS_THEM
+            await give_app(hosts, host, app_request)
+            await _upload_missing_keys(hosts, host, bundle.vk, by_hash, report_progress)
+            results[host] = HAS_KEYS
         except GrailError as exc:
             results[host] = str(exc)
         except TimeoutError:
             results[host] = "no answer in time"
 
-    with transferring(f"sending the keys of {name}", shown=shown) as progress:
+    with transferring(f"sending the keys of {name}", shown=show_progress) as progress:
         async with anyio.create_task_group() as group:
             for host in range(len(keys)):
-                group.start_soon(give, host)
-    return SentKeys(name, {session.file.name_of(key): results[at] for at, key in enumerate(keys)})
+                group.start_soon(upload_to_host, host)
+    return SentKeys(
+        name, {session.file.name_of(key): results[index] for index, key in enumerate(keys)}
+    )
 
 
-async def _give_keys(
+async def _upload_missing_keys(
     hosts: HostTransport,
     host: int,
     vk: bytes,
     by_hash: Mapping[bytes, bytes],
-    sent: Callable[[int], None],
+    on_progress: Callable[[int], None],
 ) -> None:
     for digest, raw in by_hash.items():
         if await files.has(digest, hosts, host):
-            sent(len(raw))
+            on_progress(len(raw))
         else:
-            await files.send(vk, raw, hosts, host, sent)
+            await files.send(vk, raw, hosts, host, on_progress)

@@ -17,7 +17,7 @@ from grail.apps.shipped import network_apps
 from grail.client.app_reader import AppReader
 from grail.client.apps import children, known_here, lookalikes, others
 from grail.client.keys import folder
-from grail.client.maps.first_entries import given_maps, with_first
+from grail.client.maps.first_entries import find_deploy_maps, replace_first_entries
 from grail.contract.ceremony import layout
 from grail.contract.ceremony.folder import verify
 from grail.contract.ceremony.keys import Keys
@@ -38,7 +38,7 @@ from grail.wallet.family import Member, Role
 
 Folders = str | PathLike[str] | Sequence[str | PathLike[str]] | None
 
-_SEED = "the public seed: anybody can forge proofs"
+_PUBLIC_SEED_LABEL = "the public seed: anybody can forge proofs"
 
 
 @dataclass(frozen=True)
@@ -61,15 +61,20 @@ class VerifiedApp(Table):
     @property
     def ceremonies(self) -> list[Keys]:
         """The ceremonies of all members. Each lists its contributors."""
-        return [*{each.keys.folder: each.keys for each in self.members if each.keys}.values()]
+        return [
+            *{member.keys.folder: member.keys for member in self.members if member.keys}.values()
+        ]
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
         members = [
-            vars(each) | {"vk": each.vk.hex(), "keys": each.keys and str(each.keys.folder)}
-            for each in self.members
+            vars(member) | {"vk": member.vk.hex(), "keys": member.keys and str(member.keys.folder)}
+            for member in self.members
         ]
-        return {"members": members, "ceremonies": [each.as_dict() for each in self.ceremonies]}
+        return {
+            "members": members,
+            "ceremonies": [ceremony.as_dict() for ceremony in self.ceremonies],
+        }
 
     def _title(self) -> str:
         return (
@@ -82,7 +87,13 @@ class VerifiedApp(Table):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return [
-            (m.name, m.role, m.written_as, Id(m.vk.hex()), str(m.keys.folder) if m.keys else _SEED)
+            (
+                m.name,
+                m.role,
+                m.written_as,
+                Id(m.vk.hex()),
+                str(m.keys.folder) if m.keys else _PUBLIC_SEED_LABEL,
+            )
             for m in self.members
         ]
 
@@ -90,7 +101,10 @@ class VerifiedApp(Table):
         return "\n\n".join([super().__str__(), *map(str, self.ceremonies)])
 
     def _parts(self) -> list[Html]:
-        return [*super()._parts(), *(part for each in self.ceremonies for part in each._parts())]  # noqa: SLF001 -- both are tables
+        return [
+            *super()._parts(),
+            *(part for ceremony in self.ceremonies for part in ceremony._parts()),
+        ]  # noqa: SLF001 -- both are tables
 
 
 async def verify_app(
@@ -102,118 +116,140 @@ async def verify_app(
             f"got {as_given(app, 60)}, expected a class of an app",
             hint='give the class itself: net.verify_app("FUND", Fund, keys="keys")',
         )
-    check, deployed = _Check(app, keys), dict[bytes, Description]()
+    verifier, descriptions = _FamilyVerifier(app, keys), dict[bytes, Description]()
     await session.refresh()
-    label, verified = session.labels.show(contract.token), list[VerifiedMember]()
+    label, members = session.labels.show(contract.token), list[VerifiedMember]()
     name = "the app" if "/" in label else label
-    for member in family.members(session.ledger, contract, deployed.get):
+    for member in family.members(session.ledger, contract, descriptions.get):
         path = ".".join((name, *member.path))
         if member.vk is None:
             raise Unavailable(
                 f"{path} names no app that this machine can find, so it cannot be checked",
                 hint="try again when the hosts answer; until then, pay nothing into the app",
             )
-        at = member.contract or Contract(bytes(32), member.vk)
-        if (description := await others.fetch(session, at, or_bundle=True)) is None:
+        member_contract = member.contract or Contract(bytes(32), member.vk)
+        if (
+            description := await others.fetch_description(
+                session, member_contract, with_bundle=True
+            )
+        ) is None:
             if member.vk not in session.ledger.bundles:
                 raise Unavailable(f"no host has the bundle of {path}", hint="try again later")
-            raise _incorrect(f"{path} was not made from a class")
+            raise _make_mismatch_error(f"{path} was not made from a class")
         if member.contract is not None:
-            AppReader(session, description, at).now()  # raises if it is not on this network
-        deployed[member.vk] = description
-        verified.append(await anyio.to_thread.run_sync(check.member, path, member, description))
-    on_chain = AppReader(session, deployed[contract.vk], contract).now()
-    for fault in lookalikes.foreign_tokens(name, on_chain):
-        raise _incorrect(fault)
-    for vk in deployed:
-        known_here.note_verified(session, vk)
-    return VerifiedApp(tuple(verified))
+            AppReader(
+                session, description, member_contract
+            ).now()  # raises if it is not on this network
+        descriptions[member.vk] = description
+        members.append(
+            await anyio.to_thread.run_sync(verifier.verify_member, path, member, description)
+        )
+    on_chain = AppReader(session, descriptions[contract.vk], contract).now()
+    for problem in lookalikes.find_own_token_problems(name, on_chain):
+        raise _make_mismatch_error(problem)
+    for vk in descriptions:
+        known_here.record_verified(session, vk)
+    return VerifiedApp(tuple(members))
 
 
-class _Check:
+class _FamilyVerifier:
     """Compares the members of one family. Each folder is verified once."""
 
     def __init__(self, app: type[Pooled], keys: Folders) -> None:
-        listed = keys if isinstance(keys, list | tuple) and keys else [keys] * (keys is not None)
-        self._app, self._folders = app, [*map(folder.path_of, listed)]
+        paths = keys if isinstance(keys, list | tuple) and keys else [keys] * (keys is not None)
+        self._app, self._folders = app, [*map(folder.read_folder_path, paths)]
         self._ceremonies: dict[type[Pooled], list[Keys]] = {}
 
-    def member(self, name: str, member: Member, deployed: Description) -> VerifiedMember:
+    def verify_member(self, name: str, member: Member, deployed: Description) -> VerifiedMember:
         """Raise `Incorrect` unless a member's class and keys give exactly its vk."""
         bundle, classes = deployed.compiled.bundle, family.classes_at(self._app, member)
-        candidates = (_with_first_entries(describe(each), deployed) for each in classes)
-        expected = next((each for each in candidates if each.bundle.about == bundle.about), None)
+        candidates = (_copy_first_entries(describe(app_class), deployed) for app_class in classes)
+        expected = next(
+            (candidate for candidate in candidates if candidate.bundle.about == bundle.about), None
+        )
         if expected is None:
-            raise _incorrect(
+            raise _make_mismatch_error(
                 f"{name} has other rules than the class {classes[0].__name__}",
                 "give the unchanged class. If an earlier version compiled it to other rules, "
                 "net.app(app, Class) says so",
             )
         if is_seeded(bundle) and self._folders:
-            raise _incorrect(f"{name} has no ceremony's keys, but those of {_SEED}")
-        sources = [None] if is_seeded(bundle) else self._keys_for(name, member)
+            raise _make_mismatch_error(
+                f"{name} has no ceremony's keys, but those of {_PUBLIC_SEED_LABEL}"
+            )
+        sources = [None] if is_seeded(bundle) else self._find_ceremonies(name, member)
         for keys in sources:
-            keyed = expected if keys is None else folder.with_verified(expected, keys)
+            keyed_app = expected if keys is None else folder.attach_verified_keys(expected, keys)
             # Each child is a member too, so its vk is compared later.
-            if replace(keyed.bundle, children=bundle.children).vk == member.vk:
+            if replace(keyed_app.bundle, children=bundle.children).vk == member.vk:
                 return VerifiedMember(name, member.role.value, expected.name, bundle.vk, keys)
         source = "the public seed" if keys is None else keys.folder
-        raise _incorrect(
-            f"{name} has {_difference(bundle, keyed.bundle)} than its class gets from {source}"
+        raise _make_mismatch_error(
+            f"{name} has {_format_bundle_difference(bundle, keyed_app.bundle)} than its class gets from {source}"
         )
 
-    def _keys_for(self, name: str, member: Member) -> list[Keys]:
+    def _find_ceremonies(self, name: str, member: Member) -> list[Keys]:
         """Return the ceremonies for a member's class. Children and minters share their app's."""
         while member.parent is not None and member.role is not Role.CALLEE:
             member = member.parent
         [app] = family.classes_at(self._app, member)
         if app not in self._ceremonies:
-            faults = list[str]()
-            self._ceremonies[app] = [*self._verified(app, faults)]
+            errors = list[str]()
+            self._ceremonies[app] = [*self._verify_matching_folders(app, errors)]
             if not self._ceremonies[app]:
                 raise InvalidInput(
-                    "; ".join([f"{name} claims a ceremony, but got no folder for it", *faults]),
+                    "; ".join([f"{name} claims a ceremony, but got no folder for it", *errors]),
                     hint='give the folders of the app and its callees: keys=["keys", "pool-keys"], '
                     "or --keys for each",
                 )
         return self._ceremonies[app]
 
-    def _verified(self, app: type[Pooled], faults: list[str]) -> Iterator[Keys]:
-        """Yield each folder that is for an app's class. `faults` gets why the others are not."""
-        groups: list[Sequence[CompiledApp]] = [ceremony_apps([app])]
-        if groups[0][0].vk in {each.vk for each in network_apps()}:
+    def _verify_matching_folders(self, app: type[Pooled], errors: list[str]) -> Iterator[Keys]:
+        """Yield each folder that is for an app's class. Add the others' mismatches to `errors`."""
+        groups: list[Sequence[CompiledApp]] = [compile_ceremony_apps([app])]
+        if groups[0][0].vk in {network_app.vk for network_app in network_apps()}:
             groups.append(network_apps())
         for path, apps in ((path, apps) for path in self._folders for apps in groups):
             try:
                 layout.manifest_of(path, layout.circuits_of(apps))
             except (InvalidInput, CeremonyInvalid) as exc:
-                faults.append(str(exc.args[0]))
+                errors.append(str(exc.args[0]))
             else:
                 yield verify(path, apps, progress=True)
 
 
-def ceremony_apps(apps: Sequence[type[Pooled]]) -> list[CompiledApp]:
+def compile_ceremony_apps(apps: Sequence[type[Pooled]]) -> list[CompiledApp]:
     """Return what one ceremony for these classes covers: them, their minters and their children."""
-    minters = {each.minter for app in apps for each in own_tokens_of(app).values()}
-    described = [*map(describe, (*apps, *minters))]
-    below = [each for pair in zip(apps, described, strict=False) for each in children.of(*pair)]
-    return [each.compiled for each in (*described, *below)]
+    minters = {own_token.minter for app in apps for own_token in own_tokens_of(app).values()}
+    descriptions = [*map(describe, (*apps, *minters))]
+    descendants = [
+        child
+        for pair in zip(apps, descriptions, strict=False)
+        for child in children.describe_descendants(*pair)
+    ]
+    return [description.compiled for description in (*descriptions, *descendants)]
 
 
-def _with_first_entries(expected: Description, deployed: Description) -> CompiledApp:
+def _copy_first_entries(expected: Description, deployed: Description) -> CompiledApp:
     """Copy the first entries of the maps whose entries the class leaves to the deployer."""
-    if given := {each.name for each in given_maps(expected)}:
-        expected, _ = with_first(
-            expected, {m.name: m.first for m in deployed.maps if m.name in given}
+    if map_names := {shape.name for shape in find_deploy_maps(expected)}:
+        expected, _ = replace_first_entries(
+            expected, {m.name: m.first for m in deployed.maps if m.name in map_names}
         )
     return expected.compiled
 
 
-def _difference(got: Bundle, expected: Bundle) -> str:
+def _format_bundle_difference(actual: Bundle, expected: Bundle) -> str:
     keys = {action.name: action.vk for action in expected.actions.values()}
-    other = [action.name for action in got.actions.values() if keys.get(action.name) != action.vk]
-    return f"other keys for {', '.join(other)}" if other else "another bundle"
+    differing_actions = [
+        action.name for action in actual.actions.values() if keys.get(action.name) != action.vk
+    ]
+    return (
+        f"other keys for {', '.join(differing_actions)}" if differing_actions else "another bundle"
+    )
 
 
-def _incorrect(what: str, hint: str = "pay nothing into this app, and ask its author") -> Incorrect:
-    return Incorrect(what, hint=hint)
+def _make_mismatch_error(
+    message: str, hint: str = "pay nothing into this app, and ask its author"
+) -> Incorrect:
+    return Incorrect(message, hint=hint)

@@ -15,16 +15,16 @@ from typing import Any
 
 from grail.calls.user_warnings import warn
 from grail.client.lists import headers
-from grail.client.lists.headers import Table, columns_of, names_of
+from grail.client.lists.headers import EntryTable, get_column_names, get_entry_columns
 from grail.client.lists.sources import (
     UNREADABLE,
-    Form,
-    Row,
-    Source,
-    Wanted,
-    file_name,
-    is_gap,
-    source_of,
+    InputRow,
+    RowLayout,
+    RowSource,
+    RowSpec,
+    get_file_name,
+    is_missing_cell,
+    read_rows,
 )
 from grail.client.maps.views import Read
 from grail.client.name_clashes import AppWarning
@@ -38,205 +38,221 @@ from grail.display.progress import say
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, escaped
 
-_TOTAL = re.compile(r"(grand |sub)?(totals?|sum|summe|gesamt):?", re.IGNORECASE)
+_TOTAL_LABEL = re.compile(r"(grand |sub)?(totals?|sum|summe|gesamt):?", re.IGNORECASE)
 
-_WHOLE = re.compile(r"-?[0-9]{1,15}\.0")
+_INTEGRAL_FLOAT = re.compile(r"-?[0-9]{1,15}\.0")
 """A whole float as pandas writes it. One with more digits may have been rounded."""
 
 
 @dataclass(frozen=True)
-class Entry:
+class ParsedEntry:
     """A key and its value as numbers, the cells that gave them, and their place in the input."""
 
     key: Numbers
     values: Numbers
     cells: Sequence[Any]
-    place: str
+    location: str
 
 
 @dataclass(frozen=True)
-class Entries:
+class ParsedEntries:
     """What was read for the map, set or list `shape`.
 
-    `notes` say what was left out or assumed, and `doubts` what may be a mistake.
+    `notes` say what was left out or assumed, and `warnings` what may be a mistake.
     """
 
     shape: MapShape
-    entries: Sequence[Entry]
+    entries: Sequence[ParsedEntry]
     notes: Sequence[str] = ()
-    doubts: Sequence[str] = ()
+    warnings: Sequence[str] = ()
 
-    def pairs(self) -> Iterator[tuple[Numbers, Numbers]]:
+    def iter_pairs(self) -> Iterator[tuple[Numbers, Numbers]]:
         """The keys with their values. Each value of a set is `(1,)`."""
-        return ((each.key, each.values) for each in self.entries)
+        return ((entry.key, entry.values) for entry in self.entries)
 
-    def if_empty(self, *, pays_in: bool) -> list[str]:
-        """The doubts about an empty list, for a deploy that `pays_in` or does not."""
-        is_doubtful = pays_in and not self.entries
-        return ["got no entries, but the deploy pays into the app"] * is_doubtful
+    def list_warnings_if_empty(self, *, pays_in: bool) -> list[str]:
+        """Return a warning if there are no entries although the deploy pays into the app."""
+        should_warn = pays_in and not self.entries
+        return ["got no entries, but the deploy pays into the app"] * should_warn
 
-    def summary(self) -> str:
+    def format_summary(self) -> str:
         """A line for the deployer, such as `winners: 2 entries, 300 in all`."""
         count = len(self.entries)
-        told = ["1 entry" if count == 1 else f"{count:,} entries"]
-        for at, column in enumerate(self.shape.values):
+        parts = ["1 entry" if count == 1 else f"{count:,} entries"]
+        for index, column in enumerate(self.shape.values):
             if isinstance(column.abi, Integer) and count:
-                total = sum(column.abi.to_python(e.values[at]) for e in self.entries)
-                told.append(f"{column.name} " * (len(self.shape.values) > 1) + f"{total:,} in all")
+                total = sum(column.abi.to_python(e.values[index]) for e in self.entries)
+                parts.append(f"{column.name} " * (len(self.shape.values) > 1) + f"{total:,} in all")
         notes = f" ({'; '.join(self.notes)})" if self.notes else ""
-        return escaped(f"{self.shape.name}: {', '.join(told)}{notes}")
+        return escaped(f"{self.shape.name}: {', '.join(parts)}{notes}")
 
 
-def read_entries(shape: MapShape, given: object, read: Read) -> Entries:
+def read_entries(shape: MapShape, data: object, read: Read) -> ParsedEntries:
     """Read a map or a set from a dict, a list, a pandas object, or a CSV or JSON file's `Path`.
 
     `read` converts one part, as `Reader.part` does. Raises `InvalidInput`, which names the row, and
     `TooLarge`.
     """
-    with about(shape.name, file_name(given)):
-        found = _read(shape, given, read)
+    with about(shape.name, get_file_name(data)):
+        parsed = _parse_entries(shape, data, read)
         if shape.is_set:
-            found = _without_repeats(found)
+            parsed = _drop_duplicates(parsed)
         else:
-            _check_distinct(found)
-        if len(found.entries) > shape.capacity:
+            _check_keys_distinct(parsed)
+        if len(parsed.entries) > shape.capacity:
             raise InvalidInput(
-                f"got {len(found.entries):,} entries, but its capacity is {shape.capacity:,}",
+                f"got {len(parsed.entries):,} entries, but its capacity is {shape.capacity:,}",
                 hint="raise capacity= in the class, or give fewer entries",
             )
-    if isinstance(given, set | frozenset):  # it has no order, but one call must make one app
-        return Entries(shape, sorted(found.entries, key=lambda each: each.key))
-    return found
+    if isinstance(data, set | frozenset):  # it has no order, but one call must make one app
+        return ParsedEntries(shape, sorted(parsed.entries, key=lambda entry: entry.key))
+    return parsed
 
 
-def read_items(name: str, means: str, given: object, read: Read) -> Entries:
-    """Read a list field whose items have the type `means`, as `read_entries` reads a set.
+def read_list_field(name: str, item_type: str, data: object, read: Read) -> ParsedEntries:
+    """Read a list field whose items have the type `item_type`, as `read_entries` reads a set.
 
     An item may occur twice.
     """
-    shape = MapShape(name, (Column("key", means, ""),), (), is_set=True)
-    with about(name, file_name(given)):
-        return _read(shape, given, read)
+    shape = MapShape(name, (Column("key", item_type, ""),), (), is_set=True)
+    with about(name, get_file_name(data)):
+        return _parse_entries(shape, data, read)
 
 
-def read_argument(name: str, of: ListOf, given: object, read: Read) -> Items:
+def read_list_argument(name: str, list_type: ListOf, data: object, read: Read) -> Items:
     """Read a list parameter. Tuples are read as the entries of a map, but a key may occur twice."""
-    record = of.types[0] if len(of.types) == 1 and isinstance(of.types[0], RecordType) else None
-    types = of.types if record is None else tuple(record.parts.values())
-    names = ["value"] if len(types) == 2 else [f"value {at}" for at in range(len(types) - 1)]
+    record = (
+        list_type.types[0]
+        if len(list_type.types) == 1 and isinstance(list_type.types[0], RecordType)
+        else None
+    )
+    types = list_type.types if record is None else tuple(record.parts.values())
+    names = ["value"] if len(types) == 2 else [f"value {index}" for index in range(len(types) - 1)]
     pairs = zip(record.parts if record else ["key", *names], types, strict=True)
-    key, *values = (Column(each, type_.name, "") for each, type_ in pairs)
+    key, *values = (Column(column_name, type_.name, "") for column_name, type_ in pairs)
     shape = MapShape(name, (key,), tuple(values), is_set=not values)
-    if record is not None and isinstance(given, list | tuple):
+    if record is not None and isinstance(data, list | tuple):
         with about(name):
-            given = [record.from_text(n) if isinstance(n, str) else n for n in given]
-            given = [tuple(record.each_part(n, lambda _, part: part).values()) for n in given]
-    with about(name, file_name(given)):
-        if isinstance(given, set | frozenset):
+            data = [record.from_text(item) if isinstance(item, str) else item for item in data]
+            data = [tuple(record.each_part(item, lambda _, part: part).values()) for item in data]
+    with about(name, get_file_name(data)):
+        if isinstance(data, set | frozenset):
             raise InvalidInput("got a set, which has no order", hint="give a list")
-        found = _read(shape, given, read)
-        if len(found.entries) not in of.lengths:
+        parsed = _parse_entries(shape, data, read)
+        if len(parsed.entries) not in list_type.lengths:
             raise InvalidInput(
-                f"got a list of {len(found.entries):,}, expected {of.length}",
+                f"got a list of {len(parsed.entries):,}, expected {list_type.length}",
                 hint="the app's class has fixed this limit",
             )
-    if found.notes:
-        say(found.summary())
-    for doubt in found.doubts:
-        warn(AppWarning(f"{name}: {doubt}"))
-    rows = tuple((*each.key, *each.values)[: len(types)] for each in found.entries)
+    if parsed.notes:
+        say(parsed.format_summary())
+    for warning in parsed.warnings:
+        warn(AppWarning(f"{name}: {warning}"))
+    rows = tuple((*entry.key, *entry.values)[: len(types)] for entry in parsed.entries)
     return Items(rows if record is None else tuple((record.joined(row),) for row in rows))
 
 
-def _read(shape: MapShape, given: object, read: Read) -> Entries:
-    columns = columns_of(shape)
+def _parse_entries(shape: MapShape, data: object, read: Read) -> ParsedEntries:
+    columns = get_entry_columns(shape)
 
-    def reads(column: Column, cell: object) -> bool:
+    def is_valid_cell(column: Column, cell: object) -> bool:
         try:
             read("", column, column.abi.from_cell(cell))
         except InvalidInput:
             return False
         return column.abi.is_typical(cell)
 
-    def fits(cells: Sequence[str]) -> bool:
-        return len(cells) == len(columns) and all(map(reads, columns, cells))
+    def is_valid_row(cells: Sequence[str]) -> bool:
+        return len(cells) == len(columns) and all(map(is_valid_cell, columns, cells))
 
     for _ in shape.levels[1:]:
-        given = _with_inner_keys(shape, given)
-    keys = len(shape.keys)
-    source = source_of(given, Wanted(shape.name, keys, len(columns) - keys, fits))
-    table = _table(shape, source, reads)
+        data = _flatten_nested_keys(shape, data)
+    key_count = len(shape.keys)
+    source = read_rows(data, RowSpec(shape.name, key_count, len(columns) - key_count, is_valid_row))
+    table = _extract_table(shape, source, is_valid_cell)
     if not table.rows and not source.may_be_empty:
-        used_up = isinstance(given, Iterator) and not isinstance(given, io.IOBase)
+        is_exhausted = isinstance(data, Iterator) and not isinstance(data, io.IOBase)
         raise InvalidInput(
             "got no entries" + (f": {table.notes[0]}, and nothing follows" if table.notes else ""),
             hint="an iterator, such as zip, can be read only once: make it again"
-            if used_up
+            if is_exhausted
             else "is it the right file or table? For a list that is empty on purpose, give []",
         )
-    _check_gaps(shape, table.rows)
-    entry = partial(_entry, shape, read, is_text=source.form is Form.TEXT)
-    found = [entry(row, is_first=row is table.rows[0] and not table.notes) for row in table.rows]
-    if source.form is not Form.ITEMS:
-        _check_total(shape, found)
-    return Entries(shape, found, table.notes, [*source.doubts, *table.doubts])
+    _reject_missing_cells(shape, table.rows)
+    parse_row = partial(_parse_row, shape, read, is_text=source.layout is RowLayout.TEXT)
+    entries = [
+        parse_row(row, is_first=row is table.rows[0] and not table.notes) for row in table.rows
+    ]
+    if source.layout is not RowLayout.ITEMS:
+        _reject_totals_row(shape, entries)
+    return ParsedEntries(shape, entries, table.notes, [*source.warnings, *table.warnings])
 
 
-def _with_inner_keys(shape: MapShape, given: Any) -> object:
+def _flatten_nested_keys(shape: MapShape, data: Any) -> object:
     """Turn `{a: {b: 1}}` into `{(a, b): 1}`; and for sets, `{a: [b]}` into `[(a, b)]`."""
 
-    def parts(key: Any) -> tuple[Any, ...]:
+    def to_tuple(key: Any) -> tuple[Any, ...]:
         return key if type(key) is tuple else (key,)
 
-    if not isinstance(given, dict) or any(len(parts(key)) >= len(shape.keys) for key in given):
-        return given
-    if all(isinstance(each, dict) for each in given.values()):
-        return {parts(a) + parts(b): n for a, inner in given.items() for b, n in inner.items()}
-    if shape.is_set and all(isinstance(each, list | set) for each in given.values()):
-        return [parts(a) + parts(b) for a, inner in given.items() for b in inner]
-    return given
+    if not isinstance(data, dict) or any(len(to_tuple(key)) >= len(shape.keys) for key in data):
+        return data
+    if all(isinstance(value, dict) for value in data.values()):
+        return {to_tuple(a) + to_tuple(b): n for a, inner in data.items() for b, n in inner.items()}
+    if shape.is_set and all(isinstance(value, list | set) for value in data.values()):
+        return [to_tuple(a) + to_tuple(b) for a, inner in data.items() for b in inner]
+    return data
 
 
-def _table(shape: MapShape, source: Source, reads: headers.Reads) -> Table:
-    if source.form is Form.TEXT:
-        return headers.of_text(shape, source.rows, reads)
-    if source.head is not None:
-        return headers.of_named(shape, source.head, source.rows, reads)
-    return Table([Row(place, _flat(shape, place, item)) for place, [item] in source.rows])
+def _extract_table(
+    shape: MapShape, source: RowSource, is_valid: headers.CellValidator
+) -> EntryTable:
+    if source.layout is RowLayout.TEXT:
+        return headers.extract_csv_table(shape, source.rows, is_valid)
+    if source.header is not None:
+        return headers.extract_named_table(shape, source.header, source.rows, is_valid)
+    return EntryTable(
+        [
+            InputRow(location, _flatten_item(shape, location, item))
+            for location, [item] in source.rows
+        ]
+    )
 
 
-def _flat(shape: MapShape, place: str, item: Any) -> Sequence[Any]:
+def _flatten_item(shape: MapShape, location: str, item: Any) -> Sequence[Any]:
     """The parts of an item: a set's key, a pair of a key and a value, or a row with all parts."""
-    count, parts = len(columns_of(shape)), None
+    count, parts = len(get_entry_columns(shape)), None
     if shape.is_set:
-        parts = _parts(shape.keys, item)
+        parts = _split_into_columns(shape.keys, item)
     elif isinstance(item, tuple | list) and len(item) == 2:
-        key, value = _parts(shape.keys, item[0]), _parts(shape.values, item[1])
+        key, value = (
+            _split_into_columns(shape.keys, item[0]),
+            _split_into_columns(shape.values, item[1]),
+        )
         parts = None if key is None or value is None else (*key, *value)
     elif isinstance(item, tuple | list) and len(item) == count:
         parts = item
     if parts is None:
         is_secret = any(column.abi.is_secret for column in shape.columns)
-        got = f"a {type(item).__name__}" if is_secret else as_given(item, 80)
-        raise InvalidInput(f"{place}: got {got}, expected {_expected(shape)}")
+        actual = f"a {type(item).__name__}" if is_secret else as_given(item, 80)
+        raise InvalidInput(f"{location}: got {actual}, expected {_format_expected_columns(shape)}")
     return parts
 
 
-def _expected(shape: MapShape) -> str:
-    names = names_of(shape)
+def _format_expected_columns(shape: MapShape) -> str:
+    names = get_column_names(shape)
     return "one value" if len(names) == 1 else f"{len(names)} values: {', '.join(names)}"
 
 
-def _parts(columns: Sequence[Column], given: Any) -> Sequence[Any] | None:
+def _split_into_columns(columns: Sequence[Column], value: Any) -> Sequence[Any] | None:
     if len(columns) == 1 and isinstance(columns[0].abi, Compound):
-        return (given,)
-    if is_record(type(given)) and is_dataclass(given):
-        given = {each.name: getattr(given, each.name) for each in fields(given)}
-    if isinstance(given, Mapping) and given.keys() == {column.name for column in columns}:
-        given = [given[column.name] for column in columns]
-    elif isinstance(given, str) and len(columns) > 1:
-        given = _split_key(given, len(columns))
-    parts = given if isinstance(given, tuple | list) else (given,)
+        return (value,)
+    if is_record(type(value)) and is_dataclass(value):
+        value = {field.name: getattr(value, field.name) for field in fields(value)}
+    if isinstance(value, Mapping) and value.keys() == {column.name for column in columns}:
+        value = [value[column.name] for column in columns]
+    elif isinstance(value, str) and len(columns) > 1:
+        value = _split_key(value, len(columns))
+    parts = value if isinstance(value, tuple | list) else (value,)
     return parts if len(parts) == len(columns) else None
 
 
@@ -253,71 +269,84 @@ def _split_key(text: str, count: int) -> list[str]:
     return [*parts, text.strip()]
 
 
-def _check_gaps(shape: MapShape, rows: Sequence[Row]) -> None:
-    """Name a gap before any other fault: one gap makes pandas turn a whole column into floats."""
+def _reject_missing_cells(shape: MapShape, rows: Sequence[InputRow]) -> None:
+    """Report a missing cell first: one is enough for pandas to turn a column into floats."""
     for row in rows:
-        for name, column, cell in zip(names_of(shape), shape.columns, row.cells, strict=False):
-            if is_gap(cell) and not isinstance(column.abi, OptionalType):
+        for name, column, cell in zip(
+            get_column_names(shape), shape.columns, row.cells, strict=False
+        ):
+            if is_missing_cell(cell) and not isinstance(column.abi, OptionalType):
                 raise InvalidInput(
-                    f"{_place(shape, row)}: {name} is missing", hint="fill it in, or delete the row"
+                    f"{_format_row_location(shape, row)}: {name} is missing",
+                    hint="fill it in, or delete the row",
                 )
 
 
-def _place(shape: MapShape, row: Row) -> str:
-    """A row's place, with its key unless the place is a line. A cell may be a secret."""
+def _format_row_location(shape: MapShape, row: InputRow) -> str:
+    """Format a row's location, with its key unless it is a line. A cell may be a secret."""
     key = row.cells[: len(shape.keys)]
-    is_shown = not shape.is_set and not any(column.abi.is_secret for column in shape.keys)
-    if not is_shown or not row.place.startswith("entry") or any(map(is_gap, key)):
-        return row.place
-    return f"{row.place} ({', '.join(as_given(getattr(k, 'name', k), 70) for k in key)})"
+    can_show_key = not shape.is_set and not any(column.abi.is_secret for column in shape.keys)
+    if not can_show_key or not row.location.startswith("entry") or any(map(is_missing_cell, key)):
+        return row.location
+    return f"{row.location} ({', '.join(as_given(getattr(k, 'name', k), 70) for k in key)})"
 
 
-def _entry(shape: MapShape, read: Read, row: Row, *, is_text: bool, is_first: bool) -> Entry:
-    columns, keys, at = columns_of(shape), len(shape.keys), None
+def _parse_row(
+    shape: MapShape, read: Read, row: InputRow, *, is_text: bool, is_first: bool
+) -> ParsedEntry:
+    columns, key_count, index = get_entry_columns(shape), len(shape.keys), None
     try:
         if len(row.cells) != len(columns):
-            raise _miscounted(shape, row)
+            raise _make_column_count_error(shape, row)
         cells, numbers = [], []
-        for at, (column, cell) in enumerate(zip(columns, row.cells, strict=True)):
+        for index, (column, cell) in enumerate(zip(columns, row.cells, strict=True)):
             if is_text:
-                _check_text(column, cell, is_needed=at < keys and not any(row.cells[:keys]))
-            cells.append(_value(column.abi, cell, is_text=is_text))
+                _check_text_cell(
+                    column, cell, is_required=index < key_count and not any(row.cells[:key_count])
+                )
+            cells.append(_convert_cell(column.abi, cell, is_text=is_text))
             numbers.append(read("", column, cells[-1]))
     except InvalidInput as exc:
-        part = "" if at is None or len(columns) == 1 else f"{names_of(shape)[at]}: "
-        exc.args = (f"{_place(shape, row)}: {part}{exc}",)
-        if isinstance(row.cells[0], str) and _TOTAL.fullmatch(row.cells[0]):
+        column_prefix = (
+            "" if index is None or len(columns) == 1 else f"{get_column_names(shape)[index]}: "
+        )
+        exc.args = (f"{_format_row_location(shape, row)}: {column_prefix}{exc}",)
+        if isinstance(row.cells[0], str) and _TOTAL_LABEL.fullmatch(row.cells[0]):
             exc.hint = "delete the row of totals"
         elif is_first and all(isinstance(c, str) and not re.search(r"\d", c) for c in row.cells):
-            header = f"write {','.join(names_of(shape))} there" if is_text else "leave it out"
+            header = (
+                f"write {','.join(get_column_names(shape))} there" if is_text else "leave it out"
+            )
             header = f"if this is {'a title or ' * is_text}a header, {header}"
             exc.hint = f"{header}. Else: {exc.hint}" if exc.hint else header
         raise
-    return Entry(tuple(numbers[:keys]), tuple(numbers[keys:]) or (1,), cells, row.place)
+    return ParsedEntry(
+        tuple(numbers[:key_count]), tuple(numbers[key_count:]) or (1,), cells, row.location
+    )
 
 
-def _value(type_: Scalar, cell: Any, *, is_text: bool) -> object:
-    """Convert a cell. Only in a text file do `none` and an empty text mean None for a `str`."""
+def _convert_cell(type_: Scalar, cell: Any, *, is_text: bool) -> object:
+    """Convert a cell. Only in a text file do `none` and an empty cell mean None for a `str`."""
     if isinstance(type_, OptionalType):
         is_literal = isinstance(type_.inner, TextType) and not is_text
-        if is_gap(cell if is_literal else none_or_cell(type_, cell)):
+        if is_missing_cell(cell if is_literal else none_or_cell(type_, cell)):
             return None
         type_ = type_.inner
-    is_whole = is_text and isinstance(type_, Integer) and _WHOLE.fullmatch(cell)
-    return type_.from_cell(cell.removesuffix(".0") if is_whole else cell)
+    is_integral = is_text and isinstance(type_, Integer) and _INTEGRAL_FLOAT.fullmatch(cell)
+    return type_.from_cell(cell.removesuffix(".0") if is_integral else cell)
 
 
-def _miscounted(shape: MapShape, row: Row) -> InvalidInput:
+def _make_column_count_error(shape: MapShape, row: InputRow) -> InvalidInput:
     count = len(row.cells)
     hint = "write each entry in a line of its own, with commas, semicolons or tabs between values"
-    if count > len(columns_of(shape)):
+    if count > len(get_entry_columns(shape)):
         hint = "write 1000, not 1,000; delete other columns, or name all columns in a header"
-    got = "1 value" if count == 1 else f"{count} values"
-    return InvalidInput(f"got {got}, expected {_expected(shape)}", hint=hint)
+    actual = "1 value" if count == 1 else f"{count} values"
+    return InvalidInput(f"got {actual}, expected {_format_expected_columns(shape)}", hint=hint)
 
 
-def _check_text(column: Column, cell: str, *, is_needed: bool) -> None:
-    if not cell and (is_needed or not isinstance(column.abi, TextType | OptionalType)):
+def _check_text_cell(column: Column, cell: str, *, is_required: bool) -> None:
+    if not cell and (is_required or not isinstance(column.abi, TextType | OptionalType)):
         raise InvalidInput("the cell is empty", hint="fill it in, or delete the row")
     if UNREADABLE in cell:
         raise InvalidInput(
@@ -326,35 +355,39 @@ def _check_text(column: Column, cell: str, *, is_needed: bool) -> None:
         )
 
 
-def _without_repeats(members: Entries) -> Entries:
-    first: dict[Numbers, Entry] = {}
-    repeats = [each for each in members.entries if first.setdefault(each.key, each) is not each]
-    if not repeats:
+def _drop_duplicates(members: ParsedEntries) -> ParsedEntries:
+    first_by_key: dict[Numbers, ParsedEntry] = {}
+    duplicates = [
+        entry for entry in members.entries if first_by_key.setdefault(entry.key, entry) is not entry
+    ]
+    if not duplicates:
         return members
-    note = f"repeats are left out: {len(repeats):,}, first {repeats[0].place}"
-    return replace(members, entries=[*first.values()], notes=[*members.notes, note])
+    note = f"repeats are left out: {len(duplicates):,}, first {duplicates[0].location}"
+    return replace(members, entries=[*first_by_key.values()], notes=[*members.notes, note])
 
 
-def _check_distinct(found: Entries) -> None:
-    first: dict[Numbers, Entry] = {}
-    for entry in found.entries:
-        if (other := first.setdefault(entry.key, entry)) is not entry:
-            keys = zip(found.shape.keys, entry.cells, strict=False)
-            told = (c.abi.expected if c.abi.is_secret else as_given(key, 70) for c, key in keys)
+def _check_keys_distinct(parsed: ParsedEntries) -> None:
+    first_by_key: dict[Numbers, ParsedEntry] = {}
+    for entry in parsed.entries:
+        if (original := first_by_key.setdefault(entry.key, entry)) is not entry:
+            keys = zip(parsed.shape.keys, entry.cells, strict=False)
+            key_texts = (
+                c.abi.expected if c.abi.is_secret else as_given(key, 70) for c, key in keys
+            )
             raise InvalidInput(
-                f"{entry.place}: {', '.join(told)} is given twice, first in {other.place}",
+                f"{entry.location}: {', '.join(key_texts)} is given twice, first in {original.location}",
                 hint="delete one of the two, or add them up",
             )
 
 
-def _check_total(shape: MapShape, entries: Sequence[Entry]) -> None:
-    """Refuse a last row "Total" that has the sum of the others. A text could be such a key."""
+def _reject_totals_row(shape: MapShape, entries: Sequence[ParsedEntry]) -> None:
+    """Reject a last row "Total" that has the sum of the others. It could pass as a string key."""
     if shape.is_set or len(entries) < 2 or not isinstance(shape.values[0].abi, Integer):
         return
-    *others, last = [shape.values[0].abi.to_python(each.values[0]) for each in entries]
+    *others, last = [shape.values[0].abi.to_python(entry.values[0]) for entry in entries]
     label = entries[-1].cells[0]
-    if isinstance(label, str) and _TOTAL.fullmatch(label) and last == sum(others):
+    if isinstance(label, str) and _TOTAL_LABEL.fullmatch(label) and last == sum(others):
         raise InvalidInput(
-            f"{entries[-1].place}: {label!r} has the sum of the other rows, so it is no entry",
+            f"{entries[-1].location}: {label!r} has the sum of the other rows, so it is no entry",
             hint="delete the row of totals",
         )

@@ -14,13 +14,13 @@ MAX_DEPTH = 6
 """Maximum number of objects around a table."""
 
 
-def table_in(found: dict[Any, Any], name: str) -> tuple[str, Any] | None:
+def find_json_table(document: dict[Any, Any], name: str) -> tuple[str, Any] | None:
     """The path of the table in an object, and its rows; or None if the object has no table.
 
     Of several tables, the one called `name` is taken. Raises `InvalidInput` if there is none such.
     """
-    tables = [*_tables(found, ())]
-    tables = [each for each in tables if each[0][-1:] == (name,)] or tables
+    tables = [*_iter_tables(document, ())]
+    tables = [table for table in tables if table[0][-1:] == (name,)] or tables
     if len(tables) > 1:
         paths = ", ".join(as_given(".".join(path), 40) for path, _ in tables[:10])
         raise InvalidInput(
@@ -29,35 +29,35 @@ def table_in(found: dict[Any, Any], name: str) -> tuple[str, Any] | None:
     return next(((".".join(path), rows) for path, rows in tables), None)
 
 
-def _tables(found: Any, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], Any]]:
-    if isinstance(found, list):
-        if found and all(isinstance(row, list | dict) for row in found):
-            yield path, found
-    elif isinstance(found, dict) and len(path) <= MAX_DEPTH:
-        if rows := _keyed_rows(found) or _columns(found):
+def _iter_tables(node: Any, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], Any]]:
+    if isinstance(node, list):
+        if node and all(isinstance(row, list | dict) for row in node):
+            yield path, node
+    elif isinstance(node, dict) and len(path) <= MAX_DEPTH:
+        if rows := _read_keyed_rows(node) or _read_column_lists(node):
             yield path, rows
         else:
-            for key, inner in found.items():
-                yield from _tables(inner, (*path, str(key)))
+            for key, inner in node.items():
+                yield from _iter_tables(inner, (*path, str(key)))
 
 
-def _keyed_rows(found: dict[Any, Any]) -> list[dict[Any, Any]]:
+def _read_keyed_rows(node: dict[Any, Any]) -> list[dict[Any, Any]]:
     """The rows of `{key: {name: cell}}`; or of `{name: {key: cell}}`, which pandas writes."""
-    first = next(iter(found.values()), None)
+    first = next(iter(node.values()), None)
     if not isinstance(first, dict) or len(first) < 2 or {*first} == {*Secret.PARTS}:
         return []
-    if not all(isinstance(row, dict) and row.keys() == first.keys() for row in found.values()):
+    if not all(isinstance(row, dict) and row.keys() == first.keys() for row in node.values()):
         return []
     if all(re.fullmatch(r"\d[^a-z]*", str(key)) for key in first):
-        return [{"": key} | {name: found[name][key] for name in found} for key in first]
-    if len(found) == 1 and any(_tables(first, ("",) * (MAX_DEPTH - 1))):
+        return [{"": key} | {name: node[name][key] for name in node} for key in first]
+    if len(node) == 1 and any(_iter_tables(first, ("",) * (MAX_DEPTH - 1))):
         return []  # an object around a table
-    return [{"key": key} | row for key, row in found.items()]
+    return [{"key": key} | row for key, row in node.items()]
 
 
-def _columns(found: dict[Any, Any]) -> list[dict[Any, Any]]:
+def _read_column_lists(node: dict[Any, Any]) -> list[dict[Any, Any]]:
     """The rows of `{name: [cell, ..]}`."""
-    lists = {name: cells for name, cells in found.items() if isinstance(cells, list)}
+    lists = {name: cells for name, cells in node.items() if isinstance(cells, list)}
     lengths = {*map(len, lists.values())}
     if len(lengths) != 1 or min(lengths) < 2:
         return []

@@ -1,4 +1,4 @@
-"""Turns a file, a pandas object or a Python collection into rows, each with its place."""
+"""Turns a file, a pandas object or a Python collection into rows, each with its location."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from grail.client.lists.json_tables import table_in
+from grail.client.lists.json_tables import find_json_table
 from grail.contract.secret import Secret
 from grail.display.user_input import as_given, saved_json, saved_text
 from grail.errors import InvalidInput, TooLarge
 
-MAX_FILE = 32_000_000
+MAX_FILE_BYTES = 32_000_000
 """Maximum number of bytes in a file with entries. No description holds more."""
 
 MAX_ROWS = 1_000_000
@@ -28,7 +28,7 @@ MAX_ROWS = 1_000_000
 MAX_COLUMNS = 100
 """Maximum number of names in a list of dicts."""
 
-SAMPLE = 30
+SAMPLE_ROWS = 30
 """Number of rows from which the delimiter, the header and the types of columns are inferred."""
 
 UNREADABLE = "\ufffd"
@@ -39,7 +39,7 @@ _DELIMITERS = ";\t,|"  # on a tie the semicolon wins, since "1,5" is a number in
 _LOOSE_DELIMITERS = "= "
 """Airdrop tools also take `address=100` and `address 100`."""
 
-_NOT_TEXT = {
+_BINARY_SIGNATURES = {
     b"PK\x03\x04": "a workbook (.xlsx, .ods) or a ZIP file",
     b"\xd0\xcf\x11\xe0": "a workbook (.xls)",
     b"\x1f\x8b": "a gzip file",
@@ -48,14 +48,14 @@ _NOT_TEXT = {
 }
 
 
-class Row(NamedTuple):
+class InputRow(NamedTuple):
     """A row, and where the user finds it, such as `line 3`."""
 
-    place: str
+    location: str
     cells: Sequence[Any]
 
 
-class Form(Enum):
+class RowLayout(Enum):
     """How rows are laid out."""
 
     TEXT = auto()
@@ -69,111 +69,113 @@ class Form(Enum):
 
 
 @dataclass(frozen=True)
-class Source:
+class RowSource:
     """The rows of what a deployer gave.
 
-    - `head`: the names of the columns, for `Form.NAMED`.
+    - `header`: the names of the columns, for `Form.NAMED`.
     - `may_be_empty`: whether a lack of rows can be meant, as that of `{}` can.
     """
 
-    form: Form
-    rows: list[Row]
-    head: Row | None = None
+    layout: RowLayout
+    rows: list[InputRow]
+    header: InputRow | None = None
     may_be_empty: bool = False
-    doubts: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
     delimiter: str = ","
 
 
 @dataclass(frozen=True)
-class Wanted:
-    """What a source must give: `name` has entries of `keys` and `values` cells.
+class RowSpec:
+    """The expected rows: the field `name` has entries of `keys` and `values` cells.
 
-    `fits` says whether a row of texts could be an entry.
+    `is_valid_row` says whether a row of texts could be an entry.
     """
 
     name: str
     keys: int
     values: int
-    fits: Callable[[Sequence[str]], bool]
+    is_valid_row: Callable[[Sequence[str]], bool]
 
 
-def source_of(given: Any, wanted: Wanted) -> Source:
+def read_rows(data: Any, spec: RowSpec) -> RowSource:
     """Read the rows. Raises `InvalidInput` and `TooLarge`."""
-    if isinstance(given, PathLike):
-        return _of_file(_bytes_of(Path(given)), Path(given).suffix, wanted)
-    if isinstance(given, io.IOBase):
-        return _of_open_file(given, wanted)
-    if hasattr(given, "iloc"):
-        return _of_frame(given, wanted) if given.ndim == 2 else _of_series(given, wanted)
-    if isinstance(given, str | bytes) or not isinstance(given, Iterable):
-        expected = "a dict, a list of pairs" if wanted.values else "a list"
-        is_file = isinstance(given, str) and re.search(r"\.\w{3,4}$", given)
+    if isinstance(data, PathLike):
+        return _parse_file(_read_file_bytes(Path(data)), Path(data).suffix, spec)
+    if isinstance(data, io.IOBase):
+        return _read_open_file(data, spec)
+    if hasattr(data, "iloc"):
+        return _read_dataframe(data, spec) if data.ndim == 2 else _read_series(data, spec)
+    if isinstance(data, str | bytes) or not isinstance(data, Iterable):
+        expected = "a dict, a list of pairs" if spec.values else "a list"
+        is_file = isinstance(data, str) and re.search(r"\.\w{3,4}$", data)
         raise InvalidInput(
-            f"got {as_given(given, 60)}, expected {expected}, a DataFrame or the Path of a file",
-            hint=f"for a file, write Path({as_given(given, 60)})" if is_file else "",
+            f"got {as_given(data, 60)}, expected {expected}, a DataFrame or the Path of a file",
+            hint=f"for a file, write Path({as_given(data, 60)})" if is_file else "",
         )
-    return _of_collection(given, wanted)
+    return _read_collection(data, spec)
 
 
-def file_name(given: object) -> str:
-    """The name of the file that was given, or an empty text."""
-    name = given if isinstance(given, PathLike) else None
-    name = getattr(given, "name", None) if isinstance(given, io.IOBase) else name
+def get_file_name(data: object) -> str:
+    """Return the name of the file that was given, or an empty string."""
+    name = data if isinstance(data, PathLike) else None
+    name = getattr(data, "name", None) if isinstance(data, io.IOBase) else name
     return str(name) if isinstance(name, str | PathLike) else ""
 
 
-def is_gap(cell: object) -> bool:
+def is_missing_cell(cell: object) -> bool:
     """Whether a cell is None, or one of pandas' marks for a missing value."""
     is_nan = isinstance(cell, float) and cell != cell  # noqa: PLR0124
     return cell is None or is_nan or type(cell).__name__ in {"NAType", "NaTType"}
 
 
-def _limited(rows: Iterable[Row]) -> list[Row]:
-    found = [*islice(rows, MAX_ROWS + 1)]
-    if len(found) > MAX_ROWS:
+def _collect_rows(rows: Iterable[InputRow]) -> list[InputRow]:
+    collected = [*islice(rows, MAX_ROWS + 1)]
+    if len(collected) > MAX_ROWS:
         raise TooLarge(f"got more than {MAX_ROWS:,} rows", hint="let an action add the entries")
-    return found
+    return collected
 
 
 # ----------------------------------------------------------------------------------------- files
 
 
-def _bytes_of(path: Path) -> bytes:
+def _read_file_bytes(path: Path) -> bytes:
     try:
         with path.open("rb") as file:
-            return file.read(MAX_FILE + 1)
+            return file.read(MAX_FILE_BYTES + 1)
     except OSError as exc:
         raise InvalidInput(str(exc.strerror), hint="give the path of a CSV or JSON file") from exc
 
 
-def _of_open_file(file: Any, wanted: Wanted) -> Source:
+def _read_open_file(file: Any, spec: RowSpec) -> RowSource:
     try:
-        read = file.read(MAX_FILE + 1)
+        content = file.read(MAX_FILE_BYTES + 1)
     except (OSError, ValueError) as exc:  # it is closed, or was opened in another encoding
         raise InvalidInput(f"it cannot be read: {exc}", hint="give the file's Path") from exc
-    raw = read.encode(errors="surrogateescape") if isinstance(read, str) else read
-    return _of_file(raw, Path(file_name(file)).suffix, wanted)
+    raw = content.encode(errors="surrogateescape") if isinstance(content, str) else content
+    return _parse_file(raw, Path(get_file_name(file)).suffix, spec)
 
 
-def _of_file(raw: bytes, suffix: str, wanted: Wanted) -> Source:
-    if len(raw) > MAX_FILE:
+def _parse_file(raw: bytes, suffix: str, spec: RowSpec) -> RowSource:
+    if len(raw) > MAX_FILE_BYTES:
         raise TooLarge(
-            f"more than {MAX_FILE:,} bytes",
+            f"more than {MAX_FILE_BYTES:,} bytes",
             hint="delete the columns that are not used; in Python, you can also give a DataFrame",
         )
-    text = _decoded(raw)
+    text = _decode_text(raw)
     if re.match(r'\s*\{\s*".*\}[ \t\r]*\n\s*\{', text):  # JSON Lines
         lines = filter(str.strip, text.split("\n"))
-        return _of_json(saved_json(f"[{','.join(lines)}]".encode()), wanted)
+        return _read_json_rows(saved_json(f"[{','.join(lines)}]".encode()), spec)
     if suffix.lower() == ".json" or re.match(r'\s*(\{\s*["}]|\[\s*(["\[{]|[\d\s,.]*\]\s*$))', text):
-        return _of_json(saved_json(raw), wanted)
-    text, delimiter = _delimited(text, wanted)
-    return Source(Form.TEXT, _limited(_split(text, delimiter)), delimiter=delimiter)
+        return _read_json_rows(saved_json(raw), spec)
+    text, delimiter = _detect_delimiter(text, spec)
+    return RowSource(
+        RowLayout.TEXT, _collect_rows(_iter_csv_rows(text, delimiter)), delimiter=delimiter
+    )
 
 
-def _decoded(raw: bytes) -> str:
+def _decode_text(raw: bytes) -> str:
     """A file's text. A spreadsheet's code page is unknown, so only its ASCII can be trusted."""
-    kind = next((kind for magic, kind in _NOT_TEXT.items() if raw.startswith(magic)), "")
+    kind = next((kind for magic, kind in _BINARY_SIGNATURES.items() if raw.startswith(magic)), "")
     try:
         text = saved_text(raw).lstrip("\ufeff")
     except InvalidInput:
@@ -186,143 +188,154 @@ def _decoded(raw: bytes) -> str:
     return text.removesuffix("\x1a")  # the mark with which DOS ended a file
 
 
-def _delimited(text: str, wanted: Wanted) -> tuple[str, str]:
+def _detect_delimiter(text: str, spec: RowSpec) -> tuple[str, str]:
     """The text of a CSV file's rows, and its delimiter."""
-    if stated := re.match(r'"?sep=(.)"?(?=[\r\n])', text):  # Excel's way to name the delimiter
-        return text[stated.end() :], stated[1]
-    delimiter = _delimiter(text, wanted)
-    lines = [line for line in text[: 1 << 16].splitlines()[:SAMPLE] if line.strip()]
-    if wanted.values and not any(delimiter in line for line in lines[1:] or lines):
-        whole = [line for line in lines if wanted.fits([line])]  # prices, such as 1 012.5
-        lines = [line for line in lines if line not in whole]
-        if len(whole) > 1:  # words around one column are titles, such as S&P 500
+    if directive := re.match(r'"?sep=(.)"?(?=[\r\n])', text):  # Excel's way to name the delimiter
+        return text[directive.end() :], directive[1]
+    delimiter = _guess_standard_delimiter(text, spec)
+    lines = [line for line in text[: 1 << 16].splitlines()[:SAMPLE_ROWS] if line.strip()]
+    if spec.values and not any(delimiter in line for line in lines[1:] or lines):
+        single_value_lines = [
+            line for line in lines if spec.is_valid_row([line])
+        ]  # prices, such as 1 012.5
+        lines = [line for line in lines if line not in single_value_lines]
+        if len(single_value_lines) > 1:  # words around one column are titles, such as S&P 500
             lines = [line for line in lines if not any(map(str.isalpha, line))]
         for loose in _LOOSE_DELIMITERS:
             rows = ([cell.strip() for cell in line.split(loose) if cell] for line in lines)
-            if any(len(cells) > 1 and wanted.fits(cells) for cells in rows):
+            if any(len(cells) > 1 and spec.is_valid_row(cells) for cells in rows):
                 return text, loose
     return text, delimiter
 
 
-def _delimiter(text: str, wanted: Wanted) -> str:
+def _guess_standard_delimiter(text: str, spec: RowSpec) -> str:
     """The delimiter that splits the largest share of the rows. A valid entry counts twice."""
-    start = text[: 1 << 16]
+    sample = text[: 1 << 16]
 
-    def score(delimiter: str) -> tuple[float, bool]:
+    def score_delimiter(delimiter: str) -> tuple[float, bool]:
         rows = []
         try:
-            for row in islice(_split(start, delimiter), SAMPLE):
+            for row in islice(_iter_csv_rows(sample, delimiter), SAMPLE_ROWS):
                 rows.append(row.cells)  # noqa: PERF401 -- keeps the rows before an error
         except InvalidInput:
             pass
-        split = [cells for cells in rows if len(cells) > 1]
-        if wanted.keys + wanted.values == 1 and (delimiter == "|" or 2 * len(split) <= len(rows)):
+        split_rows = [cells for cells in rows if len(cells) > 1]
+        if spec.keys + spec.values == 1 and (delimiter == "|" or 2 * len(split_rows) <= len(rows)):
             return 0, delimiter == ","  # in a single column, this character is part of a text
-        share = (len(split) + sum(map(wanted.fits, split))) / (len(rows) or 1)
-        return share, not split and delimiter == ","
+        share = (len(split_rows) + sum(map(spec.is_valid_row, split_rows))) / (len(rows) or 1)
+        return share, not split_rows and delimiter == ","
 
-    return max(_DELIMITERS, key=score)
+    return max(_DELIMITERS, key=score_delimiter)
 
 
-def _split(text: str, delimiter: str) -> Iterator[Row]:
+def _iter_csv_rows(text: str, delimiter: str) -> Iterator[InputRow]:
     """The rows that are not blank. Raises `InvalidInput`."""
-    is_over = False
+    at_eof = False
 
-    def lines() -> Iterator[str]:
-        nonlocal is_over
+    def iter_lines() -> Iterator[str]:
+        nonlocal at_eof
         yield from io.StringIO(text, newline="")
-        is_over = True
+        at_eof = True
 
-    reader = csv.reader(lines(), delimiter=delimiter, skipinitialspace=delimiter != " ")
-    unclosed, line = 'a quote (") is not closed, or a cell is too long', 1
+    reader = csv.reader(iter_lines(), delimiter=delimiter, skipinitialspace=delimiter != " ")
+    problem, line = 'a quote (") is not closed, or a cell is too long', 1
     try:
         for cells in reader:
-            if is_over:
-                raise InvalidInput(f"line {line}: {unclosed}")
+            if at_eof:
+                raise InvalidInput(f"line {line}: {problem}")
             if any(stripped := [cell.strip() for cell in cells if cell or delimiter != " "]):
-                yield Row(f"line {line}", stripped)
+                yield InputRow(f"line {line}", stripped)
             line = reader.line_num + 1
     except csv.Error as exc:
-        raise InvalidInput(f"line {line}: {unclosed}") from exc
+        raise InvalidInput(f"line {line}: {problem}") from exc
 
 
-def _of_json(found: object, wanted: Wanted) -> Source:
-    if isinstance(found, dict) and [*found] == [wanted.name] and wanted.values < 2:
-        inner = found[wanted.name]
-        found = inner if isinstance(inner, list | dict) else found
-    if isinstance(found, dict) and wanted.values < 2 and (table := table_in(found, wanted.name)):
+def _read_json_rows(document: object, spec: RowSpec) -> RowSource:
+    if isinstance(document, dict) and [*document] == [spec.name] and spec.values < 2:
+        inner = document[spec.name]
+        document = inner if isinstance(inner, list | dict) else document
+    if (
+        isinstance(document, dict)
+        and spec.values < 2
+        and (table := find_json_table(document, spec.name))
+    ):
         path, rows = table
-        source = _of_collection(rows, wanted)
-        is_beside = path not in {"", wanted.name} and source.head is None
-        doubts = [f"the entries are those under {as_given(path, 60)}"] * is_beside
-        return replace(source, doubts=doubts)
-    if not isinstance(found, list | dict):
-        raise InvalidInput(f"got {json.dumps(found)[:60]}, expected a list or an object")
-    return _of_collection(found, wanted)
+        source = _read_collection(rows, spec)
+        is_under_other_key = path not in {"", spec.name} and source.header is None
+        warnings = [f"the entries are those under {as_given(path, 60)}"] * is_under_other_key
+        return replace(source, warnings=warnings)
+    if not isinstance(document, list | dict):
+        raise InvalidInput(f"got {json.dumps(document)[:60]}, expected a list or an object")
+    return _read_collection(document, spec)
 
 
 # ---------------------------------------------------------------------------------------- pandas
 
 
-def _of_frame(frame: Any, wanted: Wanted) -> Source:
-    """The index counts if it is more than the numbers of the rows, and the columns are too few."""
+def _read_dataframe(frame: Any, spec: RowSpec) -> RowSource:
+    """Read a DataFrame. An index that is no row counter is a column, if named or needed."""
     names, index = [str(name) for name in frame.columns], frame.index
-    columns = [frame.iloc[:, at].tolist() for at in range(len(names))]
+    columns = [frame.iloc[:, position].tolist() for position in range(len(names))]
     is_counter = index.nlevels == 1 and index.name is None and index.dtype.kind == "i"
-    if not is_counter and (len(names) < wanted.keys + wanted.values or any(index.names)):
+    if not is_counter and (len(names) < spec.keys + spec.values or any(index.names)):
         names = [*("key" if name is None else str(name) for name in index.names), *names]
-        columns = [*(index.get_level_values(at).tolist() for at in range(index.nlevels)), *columns]
+        columns = [
+            *(index.get_level_values(position).tolist() for position in range(index.nlevels)),
+            *columns,
+        ]
     labels = zip(index, zip(*columns, strict=True), strict=False)
     rows = (
-        Row(f"row {at + 1} (index {as_given(label, 70)})", cells)
-        for at, (label, cells) in enumerate(labels)
-        if not all(map(is_gap, cells))
+        InputRow(f"row {position + 1} (index {as_given(label, 70)})", cells)
+        for position, (label, cells) in enumerate(labels)
+        if not all(map(is_missing_cell, cells))
     )
-    return Source(Form.NAMED, _limited(rows), Row("the DataFrame", names))
+    return RowSource(RowLayout.NAMED, _collect_rows(rows), InputRow("the DataFrame", names))
 
 
-def _of_series(series: Any, wanted: Wanted) -> Source:
-    if not wanted.values:
-        return Source(Form.ITEMS, _numbered(series.tolist()))
-    index, doubts = series.index, []
+def _read_series(series: Any, spec: RowSpec) -> RowSource:
+    if not spec.values:
+        return RowSource(RowLayout.ITEMS, _number_items(series.tolist()))
+    index, warnings = series.index, []
     if len(index) and series.name is not None and index.name is None and index.dtype.kind == "i":
-        doubts.append(
+        warnings.append(
             f"its keys are the row numbers of the column {as_given(series.name, 40)}. If that is "
             "meant, name the index: .rename_axis('key'). Else give the DataFrame with both columns"
         )
     pairs = zip(index.tolist(), series.tolist(), strict=True)
-    return Source(Form.ITEMS, _numbered(pairs), doubts=doubts)
+    return RowSource(RowLayout.ITEMS, _number_items(pairs), warnings=warnings)
 
 
 # ---------------------------------------------------------------------------- Python's own types
 
 
-def _numbered(items: Iterable[Any]) -> list[Row]:
-    return _limited(Row(f"entry {at}", (item,)) for at, item in enumerate(items, 1))
+def _number_items(items: Iterable[Any]) -> list[InputRow]:
+    return _collect_rows(
+        InputRow(f"entry {number}", (item,)) for number, item in enumerate(items, 1)
+    )
 
 
-def _of_collection(given: Any, wanted: Wanted) -> Source:
-    may_be_empty = not isinstance(given, Iterator)
-    if hasattr(given, "line_num") and not hasattr(given, "fieldnames"):  # a `csv.reader`
-        rows = (Row(f"line {given.line_num}", [c.strip() for c in cells]) for cells in given)
-        return Source(Form.TEXT, _limited(row for row in rows if any(row.cells)))
-    if hasattr(given, "items"):
-        if not wanted.values:
+def _read_collection(data: Any, spec: RowSpec) -> RowSource:
+    may_be_empty = not isinstance(data, Iterator)
+    if hasattr(data, "line_num") and not hasattr(data, "fieldnames"):  # a `csv.reader`
+        rows = (InputRow(f"line {data.line_num}", [c.strip() for c in cells]) for cells in data)
+        return RowSource(RowLayout.TEXT, _collect_rows(row for row in rows if any(row.cells)))
+    if hasattr(data, "items"):
+        if not spec.values:
             raise InvalidInput("got a dict, expected a list", hint="give only its keys, as a list")
-        return Source(Form.ITEMS, _numbered(given.items()), may_be_empty=may_be_empty)
-    rows_ = _numbered(given.tolist() if hasattr(given, "tolist") and given.ndim else given)
-    items = [row.cells[0] for row in rows_]
-    if items and all(isinstance(item, Mapping) for item in items) and _are_records(items, wanted):
-        return _of_records(rows_)
-    return Source(Form.ITEMS, rows_, may_be_empty=may_be_empty)
+        return RowSource(RowLayout.ITEMS, _number_items(data.items()), may_be_empty=may_be_empty)
+    item_rows = _number_items(data.tolist() if hasattr(data, "tolist") and data.ndim else data)
+    items = [row.cells[0] for row in item_rows]
+    if items and all(isinstance(item, Mapping) for item in items) and _are_records(items, spec):
+        return _read_records(item_rows)
+    return RowSource(RowLayout.ITEMS, item_rows, may_be_empty=may_be_empty)
 
 
-def _are_records(items: Sequence[Mapping[Any, Any]], wanted: Wanted) -> bool:
+def _are_records(items: Sequence[Mapping[Any, Any]], spec: RowSpec) -> bool:
     """Whether dicts are the rows of a table. A dict can also be a seal: the parts of its secret."""
-    return bool(wanted.values) or set(items[0]) != set(Secret.PARTS)
+    return bool(spec.values) or set(items[0]) != set(Secret.PARTS)
 
 
-def _of_records(rows: list[Row]) -> Source:
+def _read_records(rows: list[InputRow]) -> RowSource:
     """A list of dicts, as `csv.DictReader` and JSON's exports give it."""
     names = dict.fromkeys(name for row in rows for name in row.cells[0])
     if len(names) > MAX_COLUMNS:
@@ -331,11 +344,11 @@ def _of_records(rows: list[Row]) -> Source:
             hint='give each entry the same names, as in {"key": .., "value": ..}',
         )
     table = []
-    for place, [record] in rows:
+    for location, [record] in rows:
         if None in record:  # `csv.DictReader` puts further cells there
             raise InvalidInput(
-                f"{place} has more values than the header", hint="write 1000, not 1,000"
+                f"{location} has more values than the header", hint="write 1000, not 1,000"
             )
         if any(cell not in (None, "") for cell in record.values()):
-            table.append(Row(place, [record.get(name) for name in names]))
-    return Source(Form.NAMED, table, Row("the list", [*map(str, names)]))
+            table.append(InputRow(location, [record.get(name) for name in names]))
+    return RowSource(RowLayout.NAMED, table, InputRow("the list", [*map(str, names)]))

@@ -14,8 +14,8 @@ from os import PathLike
 
 from grail.bitcoin.script import ScriptType, classify
 from grail.calls.user_warnings import warn
-from grail.client.list_arguments import given_lists
-from grail.client.lists.entries import Entries, read_entries, read_items
+from grail.client.list_arguments import find_deploy_lists
+from grail.client.lists.entries import ParsedEntries, read_entries, read_list_field
 from grail.client.maps.views import Read
 from grail.client.name_clashes import AppWarning
 from grail.contract import app_bytes, compression
@@ -30,105 +30,126 @@ from grail.draft.draft import CARRIER
 from grail.errors import TooLarge
 from grail.payments.session import Session
 
-ScriptOf = Callable[[int], bytes | None]
+ScriptLookup = Callable[[int], bytes | None]
 """Returns the script of an owner, if it is known."""
 
-_KEYS = {ScriptType.P2TR, ScriptType.P2WPKH}
+_SENDER_SCRIPT_TYPES = {ScriptType.P2TR, ScriptType.P2WPKH}
 """The outputs whose owners can be `tx.sender`."""
 
-_FEWER = "give fewer entries, or let an action add them"
+_FEWER_ENTRIES_HINT = "give fewer entries, or let an action add them"
 
 
-def given_maps(description: Description) -> list[MapShape]:
+def find_deploy_maps(description: Description) -> list[MapShape]:
     """Return the maps whose first entries the deployer gives."""
     types = description.method(DEPLOY).types
-    return [each for each in description.maps if isinstance(types.get(each.name), FirstEntries)]
+    return [shape for shape in description.maps if isinstance(types.get(shape.name), FirstEntries)]
 
 
 def read_maps(
     description: Description, parameters: Mapping[str, object], read: Read
-) -> list[Entries]:
+) -> list[ParsedEntries]:
     """Read the maps and sets among a deploy's parameters. Raises `InvalidInput` and `TooLarge`."""
-    return [read_entries(each, parameters[each.name], read) for each in given_maps(description)]
+    return [
+        read_entries(shape, parameters[shape.name], read) for shape in find_deploy_maps(description)
+    ]
 
 
 def read_lists(
     description: Description, parameters: Mapping[str, object], read: Read
-) -> list[Entries]:
+) -> list[ParsedEntries]:
     """Read the list fields that are given as files, tables or iterators. Raises `InvalidInput`."""
-    pool, found = description.coins[0], []
-    types = dict(zip(dict(pool.fields), pool.types, strict=True))
-    for name, items in given_lists(description).items():
-        given = parameters.get(name)
-        is_plain = isinstance(given, str | list | tuple | Mapping | AbstractSet)
-        if isinstance(given, Iterable | PathLike) and not is_plain:
-            found.append(read_items(name, types[items[0]].name, given, read))
-    return found
+    main_utxo, parsed_lists = description.coins[0], []
+    types = dict(zip(dict(main_utxo.fields), main_utxo.types, strict=True))
+    for name, items in find_deploy_lists(description).items():
+        value = parameters.get(name)
+        is_plain = isinstance(value, str | list | tuple | Mapping | AbstractSet)
+        if isinstance(value, Iterable | PathLike) and not is_plain:
+            parsed_lists.append(read_list_field(name, types[items[0]].name, value, read))
+    return parsed_lists
 
 
-def takes_money(description: Description) -> bool:
-    """Return whether an app's deploy can pay tokens or sats into its pool."""
-    ways = [way for way in description.method(DEPLOY).ways if isinstance(way, ExecutionPath)]
+def can_deploy_pay_in(description: Description) -> bool:
+    """Return whether an app's deploy can pay tokens or sats into its main UTXO."""
+    paths = [path for path in description.method(DEPLOY).ways if isinstance(path, ExecutionPath)]
     return any(
-        any(terms for _, terms in pool.units) or dict(pool.sats) not in ({}, {0: CARRIER})
-        for pool in (way.coins[0] for way in ways)
+        any(terms for _, terms in main_output.units)
+        or dict(main_output.sats) not in ({}, {0: CARRIER})
+        for main_output in (path.coins[0] for path in paths)
     )
 
 
-def report(found: Sequence[Entries], script_of: ScriptOf, *, pays_in: bool) -> None:
+def report_entries(
+    parsed_fields: Sequence[ParsedEntries], find_script: ScriptLookup, *, pays_in: bool
+) -> None:
     """Tell the deployer what was read, and warn of what may be a mistake."""
-    for each in found:
-        doubts = [*each.doubts, *each.if_empty(pays_in=pays_in), *_never_senders(each, script_of)]
-        say(each.summary())
-        for doubt in doubts:
-            warn(AppWarning(f"{each.shape.name}: {doubt}"))
+    for parsed in parsed_fields:
+        warnings = [
+            *parsed.warnings,
+            *parsed.list_warnings_if_empty(pays_in=pays_in),
+            *_iter_non_sender_warnings(parsed, find_script),
+        ]
+        say(parsed.format_summary())
+        for warning in warnings:
+            warn(AppWarning(f"{parsed.shape.name}: {warning}"))
 
 
-def _never_senders(found: Entries, script_of: ScriptOf) -> Iterator[str]:
-    owners = [at for at, column in enumerate(found.shape.keys) if column.abi is OWNER]
-    places = [
-        entry.place
-        for entry in found.entries
-        for at in owners
-        if (script := script_of(entry.key[at])) and classify(script) not in _KEYS
+def _iter_non_sender_warnings(parsed: ParsedEntries, find_script: ScriptLookup) -> Iterator[str]:
+    owner_columns = [index for index, column in enumerate(parsed.shape.keys) if column.abi is OWNER]
+    locations = [
+        entry.location
+        for entry in parsed.entries
+        for index in owner_columns
+        if (script := find_script(entry.key[index]))
+        and classify(script) not in _SENDER_SCRIPT_TYPES
     ]
-    if places:
-        others = f" and {len(places) - 1:,} more" * (len(places) > 1)
+    if locations:
+        more_note = f" and {len(locations) - 1:,} more" * (len(locations) > 1)
         yield (
-            f"{places[0]}{others}: this address can be paid, but can never be tx.sender, so it "
+            f"{locations[0]}{more_note}: this address can be paid, but can never be tx.sender, so it "
             "cannot claim or sign. Only a taproot or P2WPKH address can"
         )
 
 
-def keep_owners(session: Session, vk: bytes, found: Sequence[Entries], more: Iterable[int]) -> None:
+def store_owner_scripts(
+    session: Session, vk: bytes, parsed_maps: Sequence[ParsedEntries], extra_numbers: Iterable[int]
+) -> None:
     """Store the addresses among these entries and numbers. The app has only their hashes."""
-    numbers = {*more}
-    for each in found:
-        numbers.update(n for entry in each.entries for n in (*entry.key, *entry.values))
+    numbers = {*extra_numbers}
+    for parsed in parsed_maps:
+        numbers.update(n for entry in parsed.entries for n in (*entry.key, *entry.values))
     scripts = (session.ledger.owner_script(number) for number in numbers if number >> 128)
     session.known_apps.keep_owners(vk, filter(None, scripts))
 
 
-def with_given(description: Description, found: Sequence[Entries]) -> tuple[Description, bytes]:
+def pack_with_entries(
+    description: Description, parsed_maps: Sequence[ParsedEntries]
+) -> tuple[Description, bytes]:
     """Return the description with these maps' entries, and its packed bytes. Raises `TooLarge`."""
-    first = {each.shape.name: pack_entries(each.shape, each.pairs()) for each in found}
-    if (size := sum(map(len, first.values()))) > MAX_FIRST:
+    packed_entries = {
+        parsed.shape.name: pack_entries(parsed.shape, parsed.iter_pairs()) for parsed in parsed_maps
+    }
+    if (size := sum(map(len, packed_entries.values()))) > MAX_FIRST:
         raise TooLarge(
-            f"the first entries take {size:,} bytes, expected {MAX_FIRST:,}", hint=_FEWER
+            f"the first entries take {size:,} bytes, expected {MAX_FIRST:,}",
+            hint=_FEWER_ENTRIES_HINT,
         )
-    described, serialized = with_first(description, first)
+    updated, serialized = replace_first_entries(description, packed_entries)
     try:
-        return described, compression.pack(serialized)
+        return updated, compression.pack(serialized)
     except TooLarge as exc:
-        exc.hint = _FEWER
+        exc.hint = _FEWER_ENTRIES_HINT
         raise
 
 
-def with_first(description: Description, first: Mapping[str, bytes]) -> tuple[Description, bytes]:
+def replace_first_entries(
+    description: Description, packed_entries: Mapping[str, bytes]
+) -> tuple[Description, bytes]:
     """Return the description whose maps have these first entries, and its bytes."""
     assert description.journal is not None  # the caller has found maps
-    maps = tuple(replace(shape, first=first.get(shape.name, b"")) for shape in description.maps)
-    described = replace(description, journal=replace(description.journal, maps=maps))
-    serialized = app_bytes.serialize(described)
-    bundle = replace(described.compiled.bundle, about=hashlib.sha256(serialized).digest())
-    return replace(described, compiled=replace(described.compiled, bundle=bundle)), serialized
+    maps = tuple(
+        replace(shape, first=packed_entries.get(shape.name, b"")) for shape in description.maps
+    )
+    updated = replace(description, journal=replace(description.journal, maps=maps))
+    serialized = app_bytes.serialize(updated)
+    bundle = replace(updated.compiled.bundle, about=hashlib.sha256(serialized).digest())
+    return replace(updated, compiled=replace(updated.compiled, bundle=bundle)), serialized

@@ -1,4 +1,4 @@
-"""Rebuilds an app's maps from the chain: each state of the pool has the writes of its action.
+"""Rebuilds an app's maps from the chain: each state of the main UTXO has its action's writes.
 
 A wallet keeps the trees in its store, so that a later program hashes only the newer writes. The
 file is a cache. It names a coin of the pool, whose txid fixes all earlier states and so the trees.
@@ -24,7 +24,7 @@ from grail.protocol.charms.state import kind_of
 from grail.storage.store import APPS
 from grail.types import OutPoint
 
-SAVE_AFTER = 16
+SAVE_RATIO = 16
 """The index is saved when the writes since the last saving are 1 in this many of its entries. So
 saving takes a constant time for each write."""
 
@@ -32,7 +32,7 @@ _FORMAT = b"grail/maps/1"
 
 
 class MapIndex:
-    """An app's maps at one coin of its pool. It moves to any other coin, forwards or backwards."""
+    """An app's maps at one version of its main UTXO. It can move forwards and backwards."""
 
     def __init__(self, description: Description, contract: Contract) -> None:
         assert description.journal is not None  # the caller has found maps
@@ -42,85 +42,90 @@ class MapIndex:
         self._contract = contract
         self._file = f"{APPS}/{hashlib.sha256(bytes(contract)).hexdigest()}.maps"
         self._trees: list[Tree] = []
-        self._marks: dict[OutPoint | None, list[int]] = {}
+        self._checkpoints: dict[OutPoint | None, list[int]] = {}
         """The pool's coins to which the trees can rewind, the oldest first. None is the start."""
-        self._unsaved = 0
+        self._unsaved_writes = 0
 
-    def at(self, session: Session, pool: OutPoint | None) -> Sequence[Tree]:
-        """Return the maps at a coin of the pool, or with None those before the deployment.
+    def move_to(self, session: Session, outpoint: OutPoint | None) -> Sequence[Tree]:
+        """Return the maps at an outpoint of the main UTXO; for None, those before the deploy.
 
         The trees are valid until the next call. Raises `DecodeError` and `Unavailable`.
         """
-        if not self._marks and pool is not None:
-            self._load(session)
-        missing, known = [], pool
-        while known is not None and known not in self._marks:
-            missing.append(known)
-            known = self._before(session, known)
-        if known not in self._marks:  # the saved coin is not an ancestor, or there is none
+        if not self._checkpoints and outpoint is not None:
+            self._load_cache(session)
+        missing, ancestor = [], outpoint
+        while ancestor is not None and ancestor not in self._checkpoints:
+            missing.append(ancestor)
+            ancestor = self._find_previous_outpoint(session, ancestor)
+        if ancestor not in self._checkpoints:  # the saved coin is not an ancestor, or there is none
             self._trees = [Tree(shape) for shape in self._journal.maps]
-            self._marks = {None: [0] * len(self._trees)}
-        while next(reversed(self._marks)) != known:  # a reorganisation, an undo, or a lost race
-            self._marks.popitem()
-        for tree, mark in zip(self._trees, self._marks[known], strict=True):
+            self._checkpoints = {None: [0] * len(self._trees)}
+        while (
+            next(reversed(self._checkpoints)) != ancestor
+        ):  # a reorganisation, an undo, or a lost race
+            self._checkpoints.popitem()
+        for tree, mark in zip(self._trees, self._checkpoints[ancestor], strict=True):
             tree.rewind(mark)
         try:
-            self._replay(session, missing[::-1])
+            self._replay_writes(session, missing[::-1])
         except BaseException:
-            self._marks = {}
+            self._checkpoints = {}
             raise
         return self._trees
 
-    def _replay(self, session: Session, coins: Sequence[OutPoint]) -> None:
+    def _replay_writes(self, session: Session, coins: Sequence[OutPoint]) -> None:
         trees = {tree.shape.name: tree for tree in self._trees}
         confirmed = (c for c in reversed(coins) if session.ledger.confirmed_at(c.txid) is not None)
-        lasting = next(confirmed, None)
+        last_confirmed = next(confirmed, None)
         for coin in coins:
-            state = self._state(session, coin)
+            state = self._read_state(session, coin)
             for shape, row in self._journal.read(state):
                 if isinstance(shape, MapShape):
-                    keys = len(shape.keys)
-                    trees[shape.name].put(row[:keys], row[keys:])
-                    self._unsaved += 1
+                    key_count = len(shape.keys)
+                    trees[shape.name].put(row[:key_count], row[key_count:])
+                    self._unsaved_writes += 1
             # A later write could cover up an entry that the deployer has hidden in a first root.
-            is_first = next(reversed(self._marks)) is None
-            if is_first or coin in (lasting, coins[-1]):
-                self._check(state)
+            is_first = next(reversed(self._checkpoints)) is None
+            if is_first or coin in (last_confirmed, coins[-1]):
+                self._check_roots(state)
             if is_first:
-                self._unsaved += sum(len(tree.entries) for tree in self._trees)
-            self._marks[coin] = [tree.mark for tree in self._trees]
-            if coin == lasting:
-                self._save(session, coin)
+                self._unsaved_writes += sum(len(tree.entries) for tree in self._trees)
+            self._checkpoints[coin] = [tree.mark for tree in self._trees]
+            if coin == last_confirmed:
+                self._save_if_due(session, coin)
 
-    def _state(self, session: Session, coin: OutPoint) -> list[Any]:
+    def _read_state(self, session: Session, coin: OutPoint) -> list[Any]:
         state: list[Any] | None = charms_at(session, coin).get(self._contract.nft)
         if state is None:
-            raise self._no_past()
+            raise self._make_missing_history_error()
         return state
 
-    def _before(self, session: Session, coin: OutPoint) -> OutPoint | None:
-        """Return the pool's coin that the transaction of this coin has spent, if there is one."""
+    def _find_previous_outpoint(self, session: Session, coin: OutPoint) -> OutPoint | None:
+        """Return the main UTXO that this coin's transaction has spent, if there is one."""
         tx, nft = session.ledger.ever_seen(coin.txid), self._contract.nft
         if tx is None:
-            raise self._no_past()
+            raise self._make_missing_history_error()
         spent = (txin.outpoint for txin in tx.inputs)
-        return next((at for at in spent if kind_of(charms_at(session, at).get(nft)) == 0), None)
+        return next(
+            (outpoint for outpoint in spent if kind_of(charms_at(session, outpoint).get(nft)) == 0),
+            None,
+        )
 
-    def _no_past(self) -> Unavailable:
+    def _make_missing_history_error(self) -> Unavailable:
         return Unavailable(
             f"{self._name} has maps, and this connection lacks a part of its history",
             hint="try again; the chain may have changed meanwhile",
         )
 
-    def _check(self, state: Sequence[Any]) -> None:
+    def _check_roots(self, state: Sequence[Any]) -> None:
         names = [name for name, _ in self._fields]
         fields = dict(zip(names, state[1:], strict=True))
         for tree in self._trees:
             shape, size = tree.shape, tree.size
-            stated = fields[shape.root_field], fields[shape.size_field]
+            published = fields[shape.root_field], fields[shape.size_field]
             if (
                 max(size, len(tree.entries)) > shape.capacity
-                or (tree.root.to_bytes(32), size) != stated
+                or (tree.root.to_bytes(32), size) != published
             ):
                 raise DecodeError(
                     f"{self._name}.{shape.name} is not what the app has published: it "
@@ -130,40 +135,42 @@ class MapIndex:
 
     # ---- on disk
 
-    def _seal(self, body: bytes) -> bytes:
+    def _compute_checksum(self, body: bytes) -> bytes:
         return hashlib.sha256(_FORMAT + bytes(self._contract) + body).digest()
 
-    def _save(self, session: Session, coin: OutPoint) -> None:
-        if self._unsaved and self._unsaved * SAVE_AFTER >= sum(len(t.entries) for t in self._trees):
+    def _save_if_due(self, session: Session, coin: OutPoint) -> None:
+        if self._unsaved_writes and self._unsaved_writes * SAVE_RATIO >= sum(
+            len(t.entries) for t in self._trees
+        ):
             body = codec.encode([coin.serialize(), [tree.save() for tree in self._trees]])
-            self._unsaved = 0
+            self._unsaved_writes = 0
             with suppress(Unavailable):  # a full disk only makes the next program slower
-                session.store.write(self._file, self._seal(body) + body)
+                session.store.write(self._file, self._compute_checksum(body) + body)
 
-    def _load(self, session: Session) -> None:
+    def _load_cache(self, session: Session) -> None:
         """Start from the saved trees, unless they are damaged, or of another app or chain."""
         with suppress(GrailError, TypeError, ValueError):
             raw = session.store.read(self._file) or b""
-            if raw[:32] == self._seal(raw[32:]):
-                at, saved = codec.decode(raw[32:], max_bytes=len(raw))
-                coin = OutPoint.parse(at)
-                self._trees = [*map(Tree, self._journal.maps, saved)]
+            if raw[:32] == self._compute_checksum(raw[32:]):
+                raw_outpoint, saved_trees = codec.decode(raw[32:], max_bytes=len(raw))
+                coin = OutPoint.parse(raw_outpoint)
+                self._trees = [*map(Tree, self._journal.maps, saved_trees)]
                 if len(self._trees) == len(self._journal.maps):
-                    self._check(self._state(session, coin))
-                    self._marks = {coin: [0] * len(self._trees)}
+                    self._check_roots(self._read_state(session, coin))
+                    self._checkpoints = {coin: [0] * len(self._trees)}
 
 
 _indexes: WeakKeyDictionary[Session, dict[tuple[Contract, bytes], MapIndex]] = WeakKeyDictionary()
 
 
-def trees_at(
-    session: Session, description: Description, contract: Contract, pool: OutPoint | None
+def load_trees_at(
+    session: Session, description: Description, contract: Contract, outpoint: OutPoint | None
 ) -> Sequence[Tree]:
-    """Return an app's maps at a coin of its pool. See `MapIndex.at`."""
+    """Return an app's maps at an outpoint of its main UTXO. See `MapIndex.move_to`."""
     if description.journal is None or not description.journal.maps:
         return ()
     # before a deployment, different apps have the same placeholder as their contract
-    known, key = _indexes.setdefault(session, {}), (contract, description.compiled.vk)
-    if key not in known:
-        known[key] = MapIndex(description, contract)
-    return known[key].at(session, pool)
+    indexes, key = _indexes.setdefault(session, {}), (contract, description.compiled.vk)
+    if key not in indexes:
+        indexes[key] = MapIndex(description, contract)
+    return indexes[key].move_to(session, outpoint)

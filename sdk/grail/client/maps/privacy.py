@@ -5,7 +5,7 @@ from __future__ import annotations
 from grail.bitcoin.tx import Tx
 from grail.calls.user_warnings import PrivacyWarning as PrivacyWarning  # noqa: PLC0414 -- exports it
 from grail.calls.user_warnings import warn
-from grail.client.maps.reads import finds_a_hash
+from grail.client.maps.reads import reads_existing_hash_key
 from grail.draft.app_call import Planned
 from grail.payments.block_state import charms_at
 from grail.payments.session import Session
@@ -13,41 +13,41 @@ from grail.protocol.charms.app import script_fe
 from grail.protocol.charms.state import kind_of
 
 
-def warn_of_foreign_note(what: str) -> None:
-    """Warn that the call `what` has got a note that was derived for another app."""
+def warn_of_foreign_note(label: str) -> None:
+    """Warn that the call `label` has got a note that was derived for another app."""
     warn(
         PrivacyWarning(
-            f"{what}: the note was derived for another app. A search of this app's notes will not "
+            f"{label}: the note was derived for another app. A search of this app's notes will not "
             "find it, and its hashes link your calls in both apps: use wallet.note(app, n) with "
             "this app"
         )
     )
 
 
-def warn_of_reused_seal(what: str, coin: str) -> None:
-    """Warn that the call `what` has got a seal that a coin of the class `coin` stores."""
+def warn_of_reused_seal(label: str, coin_class: str) -> None:
+    """Warn that the call `label` has got a seal that a coin of `coin_class` stores."""
     warn(
         PrivacyWarning(
-            f"{what}: another {coin} has the same sealed secret. Revealing the secret for one of "
+            f"{label}: another {coin_class} has the same sealed secret. Revealing the secret for one of "
             "the two reveals it for both: use a new grail.Secret(..)"
         )
     )
 
 
-def coin_leak(*, pays_in: bool, pays_others: bool) -> str:
+def format_coin_leak(*, pays_in: bool, pays_others: bool) -> str:
     """Return why a private call spends a coin of its wallet, and what to do."""
-    why = "pays out too few sats for its fee"
+    reason = "pays out too few sats for its fee"
     if pays_others:
-        why = "cannot take its fee out of a payment with `to=`"
+        reason = "cannot take its fee out of a payment with `to=`"
     elif pays_in:
-        why = "takes a payment from the sender"
+        reason = "takes a payment from the sender"
     return (
-        f"{why}, so it spends a coin of this wallet. Everybody can see whose coin that is: use "
+        f"{reason}, so it spends a coin of this wallet. Everybody can see whose coin that is: use "
         "a new wallet, with sats that do not come from yours"
     )
 
 
-def address_leak(*, pays_a_payer: bool, pays_a_payee: bool) -> str:
+def format_address_leak(*, pays_a_payer: bool, pays_a_payee: bool) -> str:
     """Return how a private call pays an address that an earlier call has used; else ""."""
     if pays_a_payer:
         return (
@@ -62,10 +62,10 @@ def address_leak(*, pays_a_payer: bool, pays_a_payee: bool) -> str:
     return ""
 
 
-def warn_of_leak(what: str, leak: str) -> None:
-    """Warn of the result of `coin_leak` or `address_leak`, unless that is empty."""
+def warn_of_leak(label: str, leak: str) -> None:
+    """Warn of the result of `format_coin_leak` or `format_address_leak`, unless it is empty."""
     if leak:
-        warn(PrivacyWarning(f"{what} is a private call, but it {leak}"))
+        warn(PrivacyWarning(f"{label} is a private call, but it {leak}"))
 
 
 def warn_if_named(session: Session, planned: Planned, what: str) -> None:
@@ -73,7 +73,7 @@ def warn_if_named(session: Session, planned: Planned, what: str) -> None:
     pays_in = planned.sats < 0 or any(units < 0 for units in planned.flows.values())
     if not planned.outcome.way.is_private(planned.outcome, planned.app.description.maps):
         return
-    if pays_in and not finds_a_hash(planned.outcome, planned.app.description.maps):
+    if pays_in and not reads_existing_hash_key(planned.outcome, planned.app.description.maps):
         return  # a deposit, which has no earlier call to hide
     spends_a_coin = any(spend.guarded is None for spend in planned.built.spends)
     if spends_a_coin and len(planned.built.acts) > 1:
@@ -82,23 +82,25 @@ def warn_if_named(session: Session, planned: Planned, what: str) -> None:
             "needs. Everybody can see whose coin that is: send the private call by itself"
         )
     elif spends_a_coin:
-        leak = coin_leak(pays_in=pays_in, pays_others=bool(planned.outcome.way.payments))
+        leak = format_coin_leak(pays_in=pays_in, pays_others=bool(planned.outcome.way.payments))
     else:
-        payers, payees = _earlier(session, planned)
-        leak = address_leak(
+        payers, payees = _collect_past_participants(session, planned)
+        leak = format_address_leak(
             pays_a_payer=any(out.script in payers for out in planned.built.tx.outputs),
-            pays_a_payee=bool(payees & _paid_for_caller(planned)),
+            pays_a_payee=bool(payees & _find_caller_chosen_payees(planned)),
         )
     warn_of_leak(what, leak)
 
 
-def _paid_for_caller(planned: Planned) -> set[bytes]:
+def _find_caller_chosen_payees(planned: Planned) -> set[bytes]:
     """Return the scripts that a call pays, and that its caller chose: not the app's own payees."""
-    chosen = {script_fe(planned.sender), *planned.asked.private.values()}
-    return {out.script for out in planned.built.tx.outputs if script_fe(out.script) in chosen}
+    caller_values = {script_fe(planned.sender), *planned.asked.private.values()}
+    return {
+        out.script for out in planned.built.tx.outputs if script_fe(out.script) in caller_values
+    }
 
 
-def _earlier(session: Session, planned: Planned) -> tuple[set[bytes], set[bytes]]:
+def _collect_past_participants(session: Session, planned: Planned) -> tuple[set[bytes], set[bytes]]:
     """Return the scripts that have paid for earlier calls of the app, and those they paid."""
     assert planned.app.pool is not None  # a deployment is never private
     ledger, nft = session.ledger, planned.app.contract.nft
@@ -107,10 +109,10 @@ def _earlier(session: Session, planned: Planned) -> tuple[set[bytes], set[bytes]
     while tx is not None:
         payees.update(out.script for out in tx.outputs)
         inputs, tx = tx.inputs, None
-        for at in (txin.outpoint for txin in inputs):
-            made, state = ledger.ever_seen(at.txid), charms_at(session, at).get(nft)
+        for outpoint in (txin.outpoint for txin in inputs):
+            parent, state = ledger.ever_seen(outpoint.txid), charms_at(session, outpoint).get(nft)
             if kind_of(state) == 0:
-                tx = made
-            elif made is not None and state is None:
-                payers.add(made.outputs[at.vout].script)
+                tx = parent
+            elif parent is not None and state is None:
+                payers.add(parent.outputs[outpoint.vout].script)
     return payers, payees

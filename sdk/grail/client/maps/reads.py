@@ -11,29 +11,37 @@ from grail.contract.maps.journal import MapShape, Numbers
 from grail.contract.maps.tree import rank_of
 from grail.contract.maps.witness import Access, input_name
 
-_RANK, _VALUES = 1, 3
+_RANK_INPUT, _FIRST_VALUE_INPUT = 1, 3
 """The positions of a leaf's rank and of its first value among the private inputs of a read."""
 
 
-def _accesses(outcome: Outcome, maps: Sequence[MapShape]) -> Iterator[tuple[int, Access, Numbers]]:
+def _iter_accesses(
+    outcome: Outcome, maps: Sequence[MapShape]
+) -> Iterator[tuple[int, Access, Numbers]]:
     """Yield each access with its position and its key."""
-    for at, access in enumerate(outcome.way.accesses):
+    for index, access in enumerate(outcome.way.accesses):
         if access.is_made(maps[access.map], outcome.value):
-            yield at, access, whole_row(maps[access.map].keys, map(outcome.value, access.numbers))
+            yield (
+                index,
+                access,
+                whole_row(maps[access.map].keys, map(outcome.value, access.numbers)),
+            )
 
 
-def finds_a_hash(outcome: Outcome, maps: Sequence[MapShape]) -> bool:
+def reads_existing_hash_key(outcome: Outcome, maps: Sequence[MapShape]) -> bool:
     """Return whether the action reads a present key that has a hash, and does not write it."""
-    written = {(write.shape.name, write.key) for write in outcome.writes}
+    written_keys = {(write.shape.name, write.key) for write in outcome.writes}
     return any(
-        (maps[access.map].name, key) not in written
+        (maps[access.map].name, key) not in written_keys
         and any(column.abi is HASH for column in maps[access.map].keys)
-        and outcome.private.get(input_name(at, _RANK)) == rank_of(maps[access.map], key)
-        for at, access, key in _accesses(outcome, maps)
+        and outcome.private.get(input_name(index, _RANK_INPUT)) == rank_of(maps[access.map], key)
+        for index, access, key in _iter_accesses(outcome, maps)
     )
 
 
-def updated_parts(outcome: Outcome, maps: Sequence[MapShape]) -> set[tuple[str, Numbers, int]]:
+def find_relative_writes(
+    outcome: Outcome, maps: Sequence[MapShape]
+) -> set[tuple[str, Numbers, int]]:
     """Return the written parts that depend on stored values, as `+=` does and `= price` does not.
 
     A part is its map's name, its key and its position in the value. To find them, the path's sketch
@@ -41,27 +49,31 @@ def updated_parts(outcome: Outcome, maps: Sequence[MapShape]) -> set[tuple[str, 
     """
     if not outcome.writes:
         return set()
-    way, private = outcome.way, dict(outcome.private)
-    stored = [
-        input_name(at, _VALUES + i)
-        for at, access in enumerate(way.accesses)
+    path, private = outcome.way, dict(outcome.private)
+    stored_inputs = [
+        input_name(index, _FIRST_VALUE_INPUT + i)
+        for index, access in enumerate(path.accesses)
         if not access.is_write
         for i in range(width(maps[access.map].values))
     ]
-    for step, name in enumerate(stored, 1):  # different steps, so that they do not cancel
+    for step, name in enumerate(stored_inputs, 1):  # different steps, so that they do not cancel
         private[name] = private.get(name, 0) + step
-    other = Outcome(way, way.sketch.run_once(outcome.facts, private)[0])
+    perturbed = Outcome(path, path.sketch.run_once(outcome.facts, private)[0])
 
-    def written(run: Outcome, access: Access) -> Numbers:
+    def get_written_values(run: Outcome, access: Access) -> Numbers:
         shape = maps[access.map]
         return whole_row(shape.columns, map(run.value, access.numbers))[len(shape.keys) :]
 
     return {
         (maps[access.map].name, key, i)
-        for _, access, key in _accesses(outcome, maps)
+        for _, access, key in _iter_accesses(outcome, maps)
         if access.is_write
-        for i, (then, now) in enumerate(
-            zip(written(other, access), written(outcome, access), strict=True)
+        for i, (perturbed_value, actual_value) in enumerate(
+            zip(
+                get_written_values(perturbed, access),
+                get_written_values(outcome, access),
+                strict=True,
+            )
         )
-        if then != now
+        if perturbed_value != actual_value
     }

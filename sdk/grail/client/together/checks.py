@@ -7,7 +7,14 @@ from contextlib import suppress
 from itertools import count
 from typing import Any, Generic, Protocol, TypeVar
 
-from grail.client.together.linked import RESULT, Formula, Linked, Source, evaluate, formula_of
+from grail.client.together.linked import (
+    RESULT,
+    Formula,
+    Linked,
+    Source,
+    evaluate_formula,
+    get_formula,
+)
 from grail.client.trade_limits import stale
 from grail.contract.abi.results import mapped
 from grail.contract.abi.scalars import Integer
@@ -18,7 +25,7 @@ from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 from grail.wallet.names import Labels
 
-NAME = "together"
+OPERATION_NAME = "together"
 
 MAX_STEPS = 8
 """Maximum number of apps in a transaction. A spell names at most 32 contracts, tokens included."""
@@ -26,10 +33,10 @@ MAX_STEPS = 8
 OF_THE_WHOLE = ("once", "fee_rate", "fee_limit", "slippage", "patience", "at_least")
 """The options that belong to the transaction, and not to one of its steps."""
 
-UNFINISHED = "may have taken place: its sending was interrupted"
-FINISH = "finish it with t.send(), or run the same block again: you pay only once"
+UNFINISHED_MESSAGE = "may have taken place: its sending was interrupted"
+FINISH_HINT = "finish it with t.send(), or run the same block again: you pay only once"
 
-OWN_OUTPUT = (
+OWN_OUTPUT_HINT = (
     "what your own order gives, and what an app pays to= you, is a new coin that no step of the "
     "same transaction can spend: hold these units already, or send that step first"
 )
@@ -49,7 +56,7 @@ class NamedApp(Protocol):
         """The app's name."""
 
 
-def check_apps(apps: Sequence[NamedApp]) -> None:
+def check_apps_fit_one_tx(apps: Sequence[NamedApp]) -> None:
     """Raise `InvalidInput` unless the apps of these steps fit into one transaction."""
     for index, app in enumerate(apps):
         if app.contract in [other.contract for other in apps[:index]]:
@@ -65,10 +72,10 @@ def check_apps(apps: Sequence[NamedApp]) -> None:
         )
 
 
-def check_acting(acting: Iterable[tuple[Contract, str]]) -> None:
+def check_one_action_per_app(apps: Iterable[tuple[Contract, str]]) -> None:
     """Raise `InvalidInput` if an app is twice among the steps' apps and the apps that they call."""
     seen = set[Contract]()
-    for contract, name in acting:
+    for contract, name in apps:
         if contract in seen:
             raise InvalidInput(
                 f"{name} would have two actions in one transaction",
@@ -77,25 +84,27 @@ def check_acting(acting: Iterable[tuple[Contract, str]]) -> None:
         seen.add(contract)
 
 
-def followed(
-    app: str, method: Method, links: Mapping[str, Formula], read: Callable[[Source], int]
+def evaluate_links(
+    app_name: str, method: Method, links: Mapping[str, Formula], read: Callable[[Source], int]
 ) -> dict[str, int]:
     """The present values of linked parameters. Raises `Refused` if one does not fit its type."""
-    found = {}
+    values = {}
     for name, formula in links.items():
         type_ = method.types[name]
         assert isinstance(type_, Integer)  # only numbers are linked
         with suppress(ZeroDivisionError):
-            if (now := evaluate(formula, read)) in type_.range:
-                found[name] = now
+            if (value := evaluate_formula(formula, read)) in type_.range:
+                values[name] = value
                 continue
-        said = f"others were faster, and {name} of {app} {method.name} is now out of its range"
-        raise stale(said, "another value", f"{type_.range[0]} to {type_.range[-1]}", "try again")
-    return found
+        message = (
+            f"others were faster, and {name} of {app_name} {method.name} is now out of its range"
+        )
+        raise stale(message, "another value", f"{type_.range[0]} to {type_.range[-1]}", "try again")
+    return values
 
 
 class Block(Renderable, Generic[R]):
-    """The life of a `with wallet.together()` block: open, and then sent or cancelled."""
+    """The lifecycle of a `with wallet.together()` block: open, then sent or cancelled."""
 
     _steps: Sized
     _receipt: R | None = None
@@ -105,7 +114,7 @@ class Block(Renderable, Generic[R]):
     def receipt(self) -> R:
         """The receipt. Raises `InvalidInput` if the transaction was not sent."""
         if self._receipt is None:
-            self._check_finished()
+            self._check_not_interrupted()
             raise InvalidInput(
                 "there is no receipt: this transaction was not sent",
                 hint="the end of the `with` block sends it, if it has steps and nothing failed",
@@ -118,21 +127,23 @@ class Block(Renderable, Generic[R]):
 
     def cancel(self) -> None:
         """Send nothing at the end of the block. Raises `InvalidInput` if it was sent already."""
-        self._check_finished()
+        self._check_not_interrupted()
         if self._receipt is not None:
             self._check_open()
         self._cancelled = True
 
-    def _check_finished(self) -> None:
+    def _check_not_interrupted(self) -> None:
         if self._unfinished:
-            raise InvalidInput(f"this transaction {UNFINISHED}", hint=FINISH)
+            raise InvalidInput(f"this transaction {UNFINISHED_MESSAGE}", hint=FINISH_HINT)
 
     def _check_open(self) -> None:
         if self._receipt is not None or self._cancelled:
-            how = "was cancelled" if self._receipt is None else f"was {self._sent()}"
-            raise InvalidInput(f"this transaction {how}", hint="begin another: wallet.together()")
+            status = "was cancelled" if self._receipt is None else f"was {self._sent()}"
+            raise InvalidInput(
+                f"this transaction {status}", hint="begin another: wallet.together()"
+            )
 
-    def _check_steps(self) -> None:
+    def _check_ready_to_send(self) -> None:
         self._check_open()
         if not self._steps:
             raise InvalidInput("this transaction has no steps", hint="add one: t.use(app.action)")
@@ -143,37 +154,37 @@ class Block(Renderable, Generic[R]):
     def _state(self) -> str:
         return self._sent() if self._receipt else "cancelled" if self._cancelled else "not sent yet"
 
-    def _links(
-        self, method: Method, given: Sequence[object], named: Mapping[str, object]
+    def _collect_links(
+        self, method: Method, args: Sequence[object], kwargs: Mapping[str, object]
     ) -> dict[str, Formula]:
         """The formulas of a new step's arguments that follow earlier steps."""
         for name in OF_THE_WHOLE:
-            if name in named and name not in method.parameters:
+            if name in kwargs and name not in method.parameters:
                 raise InvalidInput(
                     f"{name}= was given to one step, but it belongs to the whole transaction",
                     hint=f"write wallet.together({name}=..)",
                 )
-        values = {**dict(zip(method.parameters, given, strict=False)), **named}
+        values = {**dict(zip(method.parameters, args, strict=False)), **kwargs}
         return {
             name: formula
             for name in method.parameters
-            if (formula := formula_of(values.get(name), self)) is not None
+            if (formula := get_formula(values.get(name), self)) is not None
             and isinstance(method.types[name], Integer)
         }
 
-    def _linked(
+    def _link_results(
         self, gets: Mapping[str, int], returned: Any, labels: Labels
     ) -> tuple[dict[str, int], Any]:
-        """A new step's amounts and result, such that later steps follow them."""
-        at, parts = len(self._steps), count()
+        """Wrap a new step's amounts and result, so that later steps can depend on them."""
+        step_index, part_numbers = len(self._steps), count()
 
-        def linked(value: object) -> object:
-            source = Source(at, RESULT, next(parts))
+        def link_value(value: object) -> object:
+            source = Source(step_index, RESULT, next(part_numbers))
             return Linked(value, source, self) if type(value) is int else value
 
-        returned = mapped(returned, linked)
+        returned = mapped(returned, link_value)
         amounts: dict[str, int] = {}
         for name, units in gets.items():
             token = labels.known(name) or name  # an id stays valid if the token is renamed
-            amounts[name] = Linked(units, Source(at, str(token)), self)
+            amounts[name] = Linked(units, Source(step_index, str(token)), self)
         return amounts, returned

@@ -14,7 +14,7 @@ from itertools import product
 from grail import codec
 from grail.bitcoin.tx import Tx
 from grail.client.app_reader import AppReader
-from grail.client.app_results import spent_coins
+from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.together.linked import list_tokens, rename_tokens
 from grail.client.together.steps import Step
@@ -67,11 +67,11 @@ def _spell_identities(steps: Sequence[Step], labels: Labels) -> Iterator[Sequenc
 def _starts_with(intent: bytes, name: str, identity: Sequence[object]) -> bool:
     """Whether an intent without a key is that of a block with these first steps."""
     prefix = codec.decode(codec.encode([name, *identity]))
-    call = codec.decode(intent, max_bytes=len(intent))
-    return bool(call[: len(prefix)] == prefix)
+    job_identity = codec.decode(intent, max_bytes=len(intent))
+    return bool(job_identity[: len(prefix)] == prefix)
 
 
-def earlier_transaction(
+def find_earlier_transaction(
     wallet: Payer, name: str, identity: Sequence[object], once: str | None
 ) -> Tx | None:
     """The published transaction that a call with these first steps would repeat, or None."""
@@ -81,24 +81,24 @@ def earlier_transaction(
     for job in filter(None, [outbox.under_key(script, intent), *outbox.find(script)]):
         if job.what != name or not job.intent or key_of(job.intent) != key:
             continue
-        now = outbox.status(job, session.ledger)
+        status = outbox.status(job, session.ledger)
         if key is None:
-            is_too_old = now.depth > hints.REPEAT_BLOCKS
+            is_too_old = status.depth > hints.REPEAT_BLOCKS
             if is_too_old or not _starts_with(job.intent, name, identity):
                 continue
-        if now.sent:
+        if status.sent:
             return job.psbt.tx
     return None
 
 
 def may_complete(wallet: Payer, name: str, identity: Sequence[object], once: str | None) -> bool:
-    """Whether this call has left a transaction that no rival has overtaken."""
+    """Whether this call has left a transaction that no conflicting one has displaced."""
     session = wallet.session
     jobs = session.outbox.find(wallet.account.script, intent_of(name, identity, once))
     return any(session.outbox.status(job, session.ledger).by is None for job in jobs)
 
 
-def as_found(app: AsyncDeployedApp, tx: Tx) -> Iterator[AsyncDeployedApp]:
+def iter_app_states_before(app: AsyncDeployedApp, tx: Tx) -> Iterator[AsyncDeployedApp]:
     """Yield the app with the coins that `tx` spent: at that time's height, then at today's.
 
     An argument such as a newly signed price may be valid only at today's height.
@@ -113,38 +113,40 @@ class _AsFound(AsyncDeployedApp):
 
     def __init__(self, app: AppReader, tx: Tx, height: int) -> None:
         vars(self).update(vars(app))
-        self._spent, self._height = spent_coins(app.session, tx), height
-        spelled = spell.parse(tx)
-        self._rows = spelled.inputs(app.contract).rows if spelled else ()
+        self._spent, self._height = find_spent_coins(app.session, tx), height
+        tx_spell = spell.parse(tx)
+        self._rows = tx_spell.inputs(app.contract).rows if tx_spell else ()
         self._others = {  # the apps in its fields, if the transaction called or read them
-            contract: _AsFound(other, tx, height) if self._has_spent(contract) else other
-            for contract, other in self._others.items()
+            contract: _AsFound(peer, tx, height) if self._has_spent(contract) else peer
+            for contract, peer in self._others.items()
         }
 
     def _has_spent(self, contract: Contract) -> bool:
         return any(contract.nft in coin.charms for coin in self._spent.values())
 
-    def _on_chain(self, pool: Coin | None, visits: Iterator[int] | None = None) -> AppOnChain:
-        chain = super()._on_chain(pool, visits)
+    def _build_app_on_chain(
+        self, main_utxo: Coin | None, visits: Iterator[int] | None = None
+    ) -> AppOnChain:
+        chain = super()._build_app_on_chain(main_utxo, visits)
         return replace(chain, context=replace(chain.context, height=self._height + 1))
 
-    def _guarded(
-        self, kind: int | None = None, having: tuple[int, int | bytes] | None = None
+    def _find_guarded_coins(
+        self, kind: int | None = None, field_filter: tuple[int, int | bytes] | None = None
     ) -> list[Coin]:
         return [
             coin
             for coin in self._spent.values()
             if (state := coin.charms.get(self.contract.nft)) is not None
             and kind in {None, kind_of(state)}
-            and (having is None or state[having[0]] == having[1])
+            and (field_filter is None or state[field_filter[0]] == field_filter[1])
         ]
 
-    def _escrows(self, outpoints: Sequence[OutPoint]) -> tuple[OpenEscrow, ...]:
-        context, found = self.session.context(), list[OpenEscrow]()
+    def _resolve_escrows(self, outpoints: Sequence[OutPoint]) -> tuple[OpenEscrow, ...]:
+        context, escrows = self.session.context(), list[OpenEscrow]()
         for row in self._rows:
             coin = self._spent.get(row.input)
             if coin is not None and coin.outpoint in outpoints:
                 terms = Terms(row.owner_script, row.terms, row.n, row.user_key)
                 output = terms.output(context, self.contract, context.roster)
-                found.append(OpenEscrow(coin, terms, output))
-        return tuple(found) or super()._escrows(outpoints)
+                escrows.append(OpenEscrow(coin, terms, output))
+        return tuple(escrows) or super()._resolve_escrows(outpoints)

@@ -40,16 +40,16 @@ class Source:
     def __str__(self) -> str:
         return f"{self.step}:{self.token}" + f"[{self.part}]" * bool(self.part)
 
-    def of_result(self, returned: object) -> int:
+    def extract_from_result(self, returned: object) -> int:
         """This part of what the step has returned. Raises `InvalidInput` if it is no number."""
-        found = next(islice(leaves(returned), self.part, None), None)
-        if not isinstance(found, int):
+        value = next(islice(leaves(returned), self.part, None), None)
+        if not isinstance(value, int):
             raise InvalidInput(
                 f"step {self.step + 1} now returns {returned!r:.60}, without the number that a "
                 "later step takes",
                 hint="the app has changed: make the steps again",
             )
-        return int(found)
+        return int(value)
 
 
 @dataclass(frozen=True)
@@ -67,10 +67,12 @@ class Term:
 Formula = int | Source | Term
 
 
-def evaluate(formula: Formula, read: Callable[[Source], int]) -> int:
+def evaluate_formula(formula: Formula, read: Callable[[Source], int]) -> int:
     """The value of a formula. Raises `ZeroDivisionError`."""
     if isinstance(formula, Term):
-        return _OPERATORS[formula.sign](evaluate(formula.left, read), evaluate(formula.right, read))
+        return _OPERATORS[formula.sign](
+            evaluate_formula(formula.left, read), evaluate_formula(formula.right, read)
+        )
     return read(formula) if isinstance(formula, Source) else formula
 
 
@@ -92,13 +94,16 @@ def rename_tokens(formula: Formula, names: Mapping[str, str]) -> Formula:
     return formula
 
 
-def _operator(sign: str, *, reflected: bool = False) -> Callable[[Linked, Any], Any]:
+def _make_operator(sign: str, *, reflected: bool = False) -> Callable[[Linked, Any], Any]:
     def apply(self: Linked, other: Any) -> Any:
         if not isinstance(other, Integral):
             return NotImplemented
         number = int(other)
-        linked = formula_of(other, self.scope)
-        values, terms = [int(self), number], [self.formula, number if linked is None else linked]
+        other_formula = get_formula(other, self.scope)
+        values, terms = (
+            [int(self), number],
+            [self.formula, number if other_formula is None else other_formula],
+        )
         if reflected:
             values.reverse()
             terms.reverse()
@@ -119,17 +124,17 @@ class Linked(int):
 
     def __new__(cls, value: int, formula: Formula, scope: object) -> Self:
         """Attach a formula to a value."""
-        made = super().__new__(cls, value)
-        made.formula, made.scope = formula, scope
-        return made
+        instance = super().__new__(cls, value)
+        instance.formula, instance.scope = formula, scope
+        return instance
 
     def __reduce__(self) -> tuple[type[int], tuple[int]]:
         return int, (int(self),)
 
-    __add__, __radd__ = _operator("+"), _operator("+", reflected=True)
-    __sub__, __rsub__ = _operator("-"), _operator("-", reflected=True)
-    __mul__, __rmul__ = _operator("*"), _operator("*", reflected=True)
-    __floordiv__, __rfloordiv__ = _operator("//"), _operator("//", reflected=True)
+    __add__, __radd__ = _make_operator("+"), _make_operator("+", reflected=True)
+    __sub__, __rsub__ = _make_operator("-"), _make_operator("-", reflected=True)
+    __mul__, __rmul__ = _make_operator("*"), _make_operator("*", reflected=True)
+    __floordiv__, __rfloordiv__ = _make_operator("//"), _make_operator("//", reflected=True)
 
     def __neg__(self) -> int:
         return Linked(-int(self), Term("-", 0, self.formula), self.scope)
@@ -138,6 +143,6 @@ class Linked(int):
         return -self if self < 0 else self
 
 
-def formula_of(value: object, scope: object) -> Formula | None:
+def get_formula(value: object, scope: object) -> Formula | None:
     """The formula of a value that came from a step of the transaction `scope`, or else None."""
     return value.formula if isinstance(value, Linked) and value.scope is scope else None

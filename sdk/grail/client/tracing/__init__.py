@@ -1,1 +1,1 @@
-"""`net.trace` on a chain: what the apps did in a transaction, a preview or a refused call."""
+"""`net.trace` on a chain: what the apps did in a transaction, a preview or a rejected call."""

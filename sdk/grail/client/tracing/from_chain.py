@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 from grail.bitcoin.tx import Tx
-from grail.client.app_results import spent_coins
+from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
-from grail.client.maps.index import trees_at
+from grail.client.maps.index import load_trees_at
 from grail.contract.any_token.amounts import Other, Place
 from grail.contract.bytes32.halves import whole_fields
 from grail.contract.debug.of_circuit import ESCROW
@@ -24,89 +24,114 @@ from grail.types import Txid
 from grail.wallet.coins import Coin
 
 
-async def calls_in(session: Session, txid: Txid) -> list[Recorded]:
+async def read_calls_in_tx(session: Session, txid: Txid) -> list[Recorded]:
     """Return the calls of a valid transaction. Raises `Unavailable` if a description is missing."""
     await session.refresh()
     tx, verdict = session.ledger.ever_seen(txid), session.ledger.verdict(txid)
     if tx is None or verdict is None or verdict.refusal is not None:
         return []
-    acted = spell.parse(tx) if (actions := actions_in(session, tx)) else None
+    tx_spell = spell.parse(tx) if (actions := list_actions_in_tx(session, tx)) else None
     return [
-        _call(await find_app(session, contract), name, tx, acted)
+        _reconstruct_call(await find_app(session, contract), name, tx, tx_spell)
         for contract, name in actions
-        if acted is not None
+        if tx_spell is not None
     ]
 
 
-def actions_in(session: Session, tx: Tx) -> list[tuple[Contract, str]]:
+def list_actions_in_tx(session: Session, tx: Tx) -> list[tuple[Contract, str]]:
     """Return the apps with a description that act in a transaction, each with its action."""
-    found, acted = [], spell.readable(tx)
-    for proof in acted.proofs if acted else ():
-        assert acted is not None
-        contract = acted.contracts[proof.contract]
+    actions, tx_spell = [], spell.readable(tx)
+    for proof in tx_spell.proofs if tx_spell else ():
+        assert tx_spell is not None
+        contract = tx_spell.contracts[proof.contract]
         bundle = session.ledger.bundles.get(contract.vk)
         if bundle is not None and bundle.about and proof.action in bundle.actions:
-            found.append((contract, bundle.actions[proof.action].name.partition(".")[0]))
-    return found
+            actions.append((contract, bundle.actions[proof.action].name.partition(".")[0]))
+    return actions
 
 
-def _call(app: AsyncDeployedApp, name: str, tx: Tx, acted: spell.Spell) -> Recorded:
+def _reconstruct_call(app: AsyncDeployedApp, name: str, tx: Tx, tx_spell: spell.Spell) -> Recorded:
     session, description, contract = app.session, app.description, app.contract
-    spent, given, nft = spent_coins(session, tx), acted.inputs(contract), contract.nft
-    made = {i: Coin(tx.outpoint(i), tx.outputs[i], held) for i, held in enumerate(acted.outs)}
-
-    def state(coin: Coin) -> tuple[int, Numbers]:
-        stored: Any = coin.charms[nft]
-        held = description.coins[stored[0]]
-        types = (type_ for _, type_ in held.fields)
-        return stored[0], whole_fields(held.means, map(element, types, stored[1:]))
-
-    taken, left = (
-        sorted((coin for coin in coins.values() if nft in coin.charms), key=lambda c: state(c)[0])
-        for coins in (spent, made)
+    spent, public_inputs, nft = (
+        find_spent_coins(session, tx),
+        tx_spell.inputs(contract),
+        contract.nft,
     )
-    pool, chain = state(left[0])[1], app.now()
-    tokens = [chain.token(ref, pool) for ref in (OWN, *description.tokens)]
+    outputs = {
+        i: Coin(tx.outpoint(i), tx.outputs[i], charms) for i, charms in enumerate(tx_spell.outs)
+    }
 
-    def holds(coin: Coin) -> Numbers:
+    def decode_state(coin: Coin) -> tuple[int, Numbers]:
+        stored: Any = coin.charms[nft]
+        coin_class = description.coins[stored[0]]
+        types = (type_ for _, type_ in coin_class.fields)
+        return stored[0], whole_fields(coin_class.means, map(element, types, stored[1:]))
+
+    app_inputs, app_outputs = (
+        sorted(
+            (coin for coin in coins.values() if nft in coin.charms),
+            key=lambda c: decode_state(c)[0],
+        )
+        for coins in (spent, outputs)
+    )
+    main_fields, chain = decode_state(app_outputs[0])[1], app.now()
+    tokens = [chain.token(ref, main_fields) for ref in (OWN, *description.tokens)]
+
+    def list_holdings(coin: Coin) -> Numbers:
         return *(coin.units(token) if token else 0 for token in tokens), coin.sats - CARRIER
 
-    def others(coin: Coin) -> dict[int, int]:
+    def find_other_tokens(coin: Coin) -> dict[int, int]:
         return {t.fe: coin.units(t) for t in coin.charms if t.tag == TOKEN and t not in tokens}
 
-    def guarded(coin: Coin) -> CoinNumbers:
-        kind, fields = state(coin)
-        return kind, fields, description.amounts.holding((kind, fields, holds(coin)), others(coin))
+    def encode_guarded_coin(coin: Coin) -> CoinNumbers:
+        kind, fields = decode_state(coin)
+        return (
+            kind,
+            fields,
+            description.amounts.holding(
+                (kind, fields, list_holdings(coin)), find_other_tokens(coin)
+            ),
+        )
 
-    def paid(coin: Coin) -> list[tuple[Place, int]]:
-        return [*enumerate(holds(coin)), *((Other(t), n) for t, n in others(coin).items())]
+    def list_paid_amounts(coin: Coin) -> list[tuple[Place, int]]:
+        return [
+            *enumerate(list_holdings(coin)),
+            *((Other(t), n) for t, n in find_other_tokens(coin).items()),
+        ]
 
-    def escrow(terms: Numbers, coin: Coin) -> CoinNumbers:
-        return ESCROW, terms, holds(coin)
+    def encode_escrow(terms: Numbers, coin: Coin) -> CoinNumbers:
+        return ESCROW, terms, list_holdings(coin)
 
-    entries = description.journal.read(pool) if description.journal else []
+    entries = description.journal.read(main_fields) if description.journal else []
     writes: dict[MapShape, dict[Numbers, Numbers]] = {shape: {} for shape in description.maps}
     for shape, row in entries:
         if isinstance(shape, MapShape):
             writes[shape][row[: len(shape.keys)]] = row[len(shape.keys) :]
-    trees = trees_at(session, description, contract, taken[0].outpoint if taken else None)
-    own = [sum(coin.units(contract.token) for coin in coins.values()) for coins in (spent, made)]
+    trees = load_trees_at(
+        session, description, contract, app_inputs[0].outpoint if app_inputs else None
+    )
+    own_token_totals = [
+        sum(coin.units(contract.token) for coin in coins.values()) for coins in (spent, outputs)
+    ]
     effects = Effects(
-        [*map(guarded, taken)],
-        [*map(guarded, left)],
-        [(escrow(r.terms, spent[r.input]), escrow(r.terms, made[r.output])) for r in given.rows],
+        [*map(encode_guarded_coin, app_inputs)],
+        [*map(encode_guarded_coin, app_outputs)],
         [
-            (script_fe(made[at].output.script), place, units)
-            for at in given.pays
-            for place, units in paid(made[at])
+            (encode_escrow(r.terms, spent[r.input]), encode_escrow(r.terms, outputs[r.output]))
+            for r in public_inputs.rows
+        ],
+        [
+            (script_fe(outputs[vout].output.script), place, units)
+            for vout in public_inputs.pays
+            for place, units in list_paid_amounts(outputs[vout])
             if units
         ],
-        own[1] - own[0],
+        own_token_totals[1] - own_token_totals[0],
         [{key: tree.entries.get(key) for key in writes[tree.shape]} for tree in trees],
         [*writes.values()],
         [(shape, row) for shape, row in entries if isinstance(shape, EventShape)],
     )
-    signer = spent.get(given.signers[0]) if given.signers else None
+    signer = spent.get(public_inputs.signers[0]) if public_inputs.signers else None
     sender = 0 if signer is None else script_fe(signer.output.script)
-    about: Any = {"description": description, "effects": effects, "app": contract}
-    return Recorded(name, None, {}, [], tx.locktime, sender, (0, 0), **about)
+    details: Any = {"description": description, "effects": effects, "app": contract}
+    return Recorded(name, None, {}, [], tx.locktime, sender, (0, 0), **details)

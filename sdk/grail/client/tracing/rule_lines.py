@@ -16,40 +16,46 @@ from grail.storage.store import APPS, Store
 from grail.zk.location import place
 
 
-def keep_lines(store: Store, description: Description) -> None:
+def store_rule_lines(store: Store, description: Description) -> None:
     """Store the lines of a description that was compiled from a class."""
-    places: dict[tuple[str, int], int] = {}
+    locations: dict[tuple[str, int], int] = {}
     paths: dict[str, list[tuple[int, int]]] = {}
     for method in description.methods.values():
-        for way in method.ways:
-            runs = paths[_path(method.name, way.answers)] = []  # (first constraint, its place)
-            for rule in (way,) if isinstance(way, FailingPath) else way.claims:
-                at = places.setdefault((rule.file, rule.line), len(places))
-                if not runs or runs[-1][1] != at:
-                    runs.append((getattr(rule, "first", -1), at))
-    lines = [_shown(file, line) for file, line in places]
-    store.write(_name(description), json.dumps([lines, paths]).encode())
+        for path in method.ways:
+            runs = paths[
+                _make_path_key(method.name, path.answers)
+            ] = []  # (first constraint, its place)
+            for rule in (path,) if isinstance(path, FailingPath) else path.claims:
+                location_index = locations.setdefault((rule.file, rule.line), len(locations))
+                if not runs or runs[-1][1] != location_index:
+                    runs.append((getattr(rule, "first", -1), location_index))
+    lines = [_format_source_line(file, line) for file, line in locations]
+    store.write(_make_file_name(description), json.dumps([lines, paths]).encode())
 
 
-def line_of(store: Store, description: Description, error: Unsatisfied) -> str:
-    """Return the place and the text of the line that has refused a call, or "" if it is unknown."""
+def find_failed_line(store: Store, description: Description, error: Unsatisfied) -> str:
+    """Return the location and text of the line that rejected a call; empty if it is unknown."""
     with suppress(ValueError, LookupError, TypeError):  # no record, or a damaged one
-        lines, paths = json.loads(store.read(_name(description)) or b"")
+        lines, paths = json.loads(store.read(_make_file_name(description)) or b"")
         *_, method, answers, rule = error.ending
-        failed = -1 if rule is None else rule  # -1: the path refuses every call
-        before = [at for first, at in paths[_path(method, answers)] if first <= failed]
-        return str(lines[before[-1]])
+        failed_constraint = -1 if rule is None else rule  # -1: the path refuses every call
+        candidates = [
+            location_index
+            for first, location_index in paths[_make_path_key(method, answers)]
+            if first <= failed_constraint
+        ]
+        return str(lines[candidates[-1]])
     return ""
 
 
-def _name(description: Description) -> str:
+def _make_file_name(description: Description) -> str:
     return f"{APPS}/{description.compiled.vk.hex()}.lines"
 
 
-def _path(method: str, answers: tuple[bool, ...]) -> str:
-    return f"{method} {''.join(str(int(each)) for each in answers)}"
+def _make_path_key(method: str, branches: tuple[bool, ...]) -> str:
+    return f"{method} {''.join(str(int(branch)) for branch in branches)}"
 
 
-def _shown(file: str, line: int) -> str:
+def _format_source_line(file: str, line: int) -> str:
     text = linecache.getline(file, line).strip()
     return f"{place(file, line)}: {text}" if text else ""

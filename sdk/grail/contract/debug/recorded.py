@@ -126,7 +126,7 @@ class Recorded:
     def show(self) -> None:
         """Run an accepted call as plain Python, if it prints or if a debugger may stop in it."""
         if self.python is not None:
-            deferred.in_callers_thread(self._show)
+            deferred.defer_to_caller_thread(self._show)
 
     def _show(self) -> None:
         apps = self.python, *(each.app for each in reached(self.around))

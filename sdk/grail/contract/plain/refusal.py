@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from inspect import CO_OPTIMIZED
 from types import TracebackType
 
-from grail.calls.tracebacks import chained
+from grail.calls.tracebacks import build_traceback
 from grail.contract.debug.messages import message_of, raised_by_author
 from grail.contract.debug.recorded import inputs_of
 from grail.contract.forms.enums import missing_member
@@ -118,7 +118,9 @@ class Refusal(Exception):
         error.__cause__ = None if has_secrets else self.raised  # its frames show their arguments
         if call is not None:
             error.call, call.raised = call, steps
-            error.__traceback__ = chained(steps if steps and not has_secrets else call.steps())
+            error.__traceback__ = build_traceback(
+                steps if steps and not has_secrets else call.steps()
+            )
         return error
 
 
@@ -141,7 +143,7 @@ def refusal_for(error: Exception) -> Refusal | None:
     else:
         return None
     refusal.__traceback__ = error.__traceback__
-    error.__traceback__ = chained(refusal.steps)
+    error.__traceback__ = build_traceback(refusal.steps)
     return refusal
 
 

@@ -10,10 +10,10 @@ from weakref import WeakKeyDictionary
 
 from msgspec import Struct
 
-from grail.calls.user_warnings import PrivacyWarning, handled_by
+from grail.calls.user_warnings import PrivacyWarning, redirect_warnings
 from grail.client import async_app
 from grail.client.app_coins import CoinView
-from grail.client.app_escrows import with_fee_rate
+from grail.client.app_escrows import make_place_kwargs
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.trade_limits import Quoted
 from grail.contract.call import DEPLOY
@@ -183,7 +183,7 @@ async def preview(call: Call, given: Trial) -> Preview:
     wallet = own_wallet(call.session, given.wallet)
     app, name, arguments = await _wanted(call, given)
     before, warned = await app.state(), list[str]()
-    with handled_by(lambda warning: warned.append(str(warning))), explained(app):
+    with redirect_warnings(lambda warning: warned.append(str(warning))), explained(app):
         found = await app.preview(wallet, name, (), arguments, given.fee_rate)
     warned += [found.warning] if found.warning else []
     # `found.gets` calls an unnamed app's token by its class, but the API has its id
@@ -262,7 +262,7 @@ async def use(call: Call, given: Use) -> Receipt:
             )
         warned.append(str(warning))
 
-    with handled_by(check), explained(app):
+    with redirect_warnings(check), explained(app):
         # not `wallet.use`: an app's parameter may have the same name as an option of the wallet
         sent = await app.use(
             wallet,
@@ -287,8 +287,8 @@ async def place(call: Call, given: Escrow) -> Receipt:
     numbers: dict[str, Any] = {name: number(given.fields[name], name) for name in known}
     holding: dict[Any, int] = {given.token: number(given.amount, "amount")}
     holding |= {SATS: sats} if (sats := number(given.sats, "sats")) else {}
-    numbers, warned = with_fee_rate(app, numbers, given.fee_rate), list[str]()
-    with handled_by(lambda warning: warned.append(str(warning))):
+    numbers, warned = make_place_kwargs(app, numbers, given.fee_rate), list[str]()
+    with redirect_warnings(lambda warning: warned.append(str(warning))):
         sent = await wallet.place(app, holding, once=call.once, **numbers)
     return await receipt_of(wallet, sent, warned)
 

@@ -12,7 +12,7 @@ from msgspec import Meta, Struct
 from grail.client.app_coins import CoinView
 from grail.client.app_history import AppEvent, history
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.exchanges.on_chain import markets
+from grail.client.exchanges.on_chain import list_markets
 from grail.client.find_app import find_app
 from grail.client.maps.views import MapView, shown_key
 from grail.contract.call import DEPLOY, STATE
@@ -177,7 +177,7 @@ class Answer(Struct):
 
 async def trades(session: Session) -> dict[Contract, tuple[str, ...]]:
     """The names of the tokens of each exchange."""
-    return {market.contract: (*market.tokens.values(),) for market in await markets(session)}
+    return {market.contract: (*market.tokens.values(),) for market in await list_markets(session)}
 
 
 def kind_of(session: Session, contract: Contract, pools: Container[Contract] = ()) -> Kind:

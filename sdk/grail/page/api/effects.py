@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from grail.bitcoin.tx import Tx
 from grail.client.app_coins import CoinView
-from grail.client.app_results import spent_coins
+from grail.client.app_results import find_spent_coins
 from grail.client.find_app import find_app
 from grail.client.maps.views import Published
 from grail.errors import GrailError
@@ -43,6 +43,6 @@ async def effects_of(session: Session, contract: Contract, tx: Tx) -> Effects | 
         views = app.views(app.now())
     except GrailError:  # it has no description
         return None
-    before = pool(spent_coins(session, tx).values())
+    before = pool(find_spent_coins(session, tx).values())
     shown = None if before is None else views.of(before)
     return Effects(shown, views.of(after), Published(**views.published(after)))

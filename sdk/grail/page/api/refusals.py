@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.tracing.rule_lines import line_of
+from grail.client.tracing.rule_lines import find_failed_line
 from grail.display import amount
 from grail.errors import GrailError, RefusalKind, Unsatisfied
 from grail.page.names import short
@@ -22,7 +22,7 @@ def explained(app: AsyncDeployedApp) -> Iterator[None]:
     except GrailError as exc:
         refusal = exc if isinstance(exc, Unsatisfied) else exc.__cause__  # a quote wraps it
         if isinstance(refusal, Unsatisfied):
-            vars(exc)[SOURCE] = line_of(app.session.store, app.description, refusal)
+            vars(exc)[SOURCE] = find_failed_line(app.session.store, app.description, refusal)
             if refusal.kind is RefusalKind.UNDERFLOW:
                 _reword(app, exc, refusal)
         raise

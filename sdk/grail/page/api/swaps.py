@@ -6,9 +6,9 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from grail.calls.user_warnings import handled_by
+from grail.calls.user_warnings import redirect_warnings
 from grail.client.exchanges.on_chain import find_exchange
-from grail.client.together.routes import MAX_POOLS, find_route, route_through
+from grail.client.together.routes import MAX_POOLS, find_route, quote_route_through
 from grail.display import amount
 from grail.display.user_input import SLIPPAGE
 from grail.page.api.refusals import explained
@@ -83,7 +83,7 @@ async def quote(call: Call, given: Wish) -> Quote:
     if given.pool:
         app = await find_exchange(session, contract_of(session, given.pool))
         with explained(app):
-            route = await route_through(session, [app.contract], give, units, get=get)
+            route = await quote_route_through(session, [app.contract], give, units, get=get)
     else:
         route = await find_route(session, give, get, units)
     carried = f"The apps' new outputs cost you {amount(route.sats)} more." if route.sats else ""
@@ -106,7 +106,7 @@ async def swap(call: Call, given: Swap) -> Receipt:
     least = None if given.least is None else number(given.least, "least")
     route = [contract_of(call.session, each) for each in given.pools]
     warned = list[str]()
-    with handled_by(lambda warning: warned.append(str(warning))):
+    with redirect_warnings(lambda warning: warned.append(str(warning))):
         sent = await wallet.swap(
             route,
             given.give,

@@ -6,9 +6,15 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from grail.client.exchanges.prices import Prices, read_last
+from grail.client.exchanges.prices import Prices, read_last_count
 from grail.client.rosters import Reserves
-from grail.client.together.routes import ROUTE_EXAMPLE, Route, best_route, read_pools, read_size
+from grail.client.together.routes import (
+    ROUTE_EXAMPLE,
+    Route,
+    find_best_route,
+    read_pools,
+    read_size,
+)
 from grail.display.user_input import whole
 from grail.draft.app_call import NO_COIN
 from grail.draft.draft import CARRIER
@@ -56,7 +62,7 @@ class MarketViews:
     def prices(self, pool: Any, last: int | None = None) -> Prices:
         """The price of an exchange after each of its actions, or after the `last` ones."""
         state = exchanges.state_of(self.world, self.world.labels.contract(pool))
-        return exchanges.price_history(self.world, state, read_last(last))
+        return exchanges.price_history(self.world, state, read_last_count(last))
 
     def route(
         self,
@@ -73,10 +79,10 @@ class MarketViews:
         world, labels = self.world, self.world.labels
         ends, size = (labels.token(give), labels.token(take)), read_size(amount, buy, ROUTE_EXAMPLE)
         if among is None:
-            return best_route([*exchanges.markets(world)], labels, ends, size)
+            return find_best_route([*exchanges.markets(world)], labels, ends, size)
         states = [exchanges.state_of(world, c) for c in dict.fromkeys(read_pools(labels, among))]
         markets = (m for state in states for m in exchanges.market_of(world, state).each_pair())
-        return best_route([replace(m, is_declared=True) for m in markets], labels, ends, size)
+        return find_best_route([replace(m, is_declared=True) for m in markets], labels, ends, size)
 
     def loans(self, bank: Any, *prices: int) -> LoansView:
         """The loans of a lending app, and the price at which each loan is liquidated."""

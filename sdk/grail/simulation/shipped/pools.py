@@ -10,12 +10,12 @@ from typing import Any
 from grail.apps.pool.fairness import warn_of_locked
 from grail.apps.pool.quotes import not_a_pool
 from grail.apps.pool.rules import DEFAULT_FEE, LOCKED, Pool
-from grail.client.exchanges.liquidity import Adding, Removing
-from grail.client.exchanges.paths import hops_of
-from grail.client.pool_calls import read_order
-from grail.client.together.block import AtLeast, limits_of
-from grail.client.together.checks import check_apps
-from grail.client.together.routes import HINT, check_deadline
+from grail.client.exchanges.liquidity import AddLiquidityRequest, RemoveLiquidityRequest
+from grail.client.exchanges.paths import build_hops
+from grail.client.pool_calls import read_swap_order
+from grail.client.together.block import AtLeast, read_total_limits
+from grail.client.together.checks import check_apps_fit_one_tx
+from grail.client.together.routes import OWN_LIMIT_HINT, check_deadline
 from grail.client.together.steps import Limits
 from grail.display import unit
 from grail.display.user_input import SLIPPAGE, limit, whole
@@ -41,7 +41,11 @@ class SimulatedLiquidity(SimulatedReceipt):
     @property
     def what(self) -> str:
         """The kind of call."""
-        return Adding.what if self.action == Adding.action else Removing.what
+        return (
+            AddLiquidityRequest.what
+            if self.action == AddLiquidityRequest.action
+            else RemoveLiquidityRequest.what
+        )
 
 
 class PoolCalls(Owned):
@@ -98,32 +102,36 @@ class PoolCalls(Owned):
         if options:
             ignore(options, "swap")
         world = self.simulation.world
-        order = read_order(world.labels, pool, give, amount, buy, least, most, deadline, get)
+        order = read_swap_order(world.labels, pool, give, amount, buy, least, most, deadline, get)
         states = [state_of(world, contract) for contract in order.pools]
 
         def pay() -> SimulatedSwap:
             markets = [market_of(world, state, self.number) for state in states]
             if len(markets) > 1:
-                check_apps(markets)
+                check_apps_fit_one_tx(markets)
             quote = order.quote(markets, world.height)
             names = quote.names
             if order.shown is not None and order.bound is None:
-                shown, now = (order.promised(each, names) for each in (order.shown, quote))
-                Limits(FeeLimit(None), SLIPPAGE, expected=shown, hint=HINT).check_shown(now, "swap")
+                shown, now = (
+                    order.make_expected_result(each, names) for each in (order.shown, quote)
+                )
+                Limits(
+                    FeeLimit(None), SLIPPAGE, expected=shown, hint=OWN_LIMIT_HINT
+                ).check_against_previews(now, "swap")
             plans = [plan_of(world, *each) for each in zip(states, quote.fills, strict=True)]
             return SimulatedSwap(
                 **carry_out(plans, "swap"),
                 gave=quote.paid,
                 got=quote.taken,
                 names=(names[0], names[-1]),
-                overtaken=order.overtaken([quote]),
+                overtaken=order.list_superseded_outputs([quote]),
                 market=quote.hops[0].market if len(markets) == 1 else None,
             )
 
         if once is None:
             return paid_once(self, None, None, pay) if self.simulation.hooks else pay()
         identity = "swap", [state.app.key for state in states], order.give, order.size, order.buying
-        path = hops_of([market_of(world, state) for state in states], order.give, order.gets)
+        path = build_hops([market_of(world, state) for state in states], order.give, order.gets)
         takes = [hop.take for hop in path if hop.market.siblings]
         sent = paid_once(self, once, (*identity, *takes), pay)
         order.check(sent.gave, sent.got, sent.names, "an earlier call with other limits made you")
@@ -142,7 +150,9 @@ class PoolCalls(Owned):
     ) -> SimulatedReceipt:
         """Pay at most `a` and `b` units into a pool for shares, as `Wallet.add_liquidity` does."""
         ignore(options, "add_liquidity")
-        return self._liquidity(pool, Adding.of(a, b, least), deadline, once)
+        return self._liquidity(
+            pool, AddLiquidityRequest.from_arguments(a, b, least), deadline, once
+        )
 
     def remove_liquidity(
         self,
@@ -156,12 +166,18 @@ class PoolCalls(Owned):
     ) -> SimulatedReceipt:
         """Burn shares of a pool for both reserves, as `Wallet.remove_liquidity` does."""
         ignore(options, "remove_liquidity")
-        return self._liquidity(pool, Removing.of(shares, least), deadline, once)
+        return self._liquidity(
+            pool, RemoveLiquidityRequest.from_arguments(shares, least), deadline, once
+        )
 
     add, remove = add_liquidity, remove_liquidity
 
     def _liquidity(
-        self, pool: Any, asked: Adding | Removing, deadline: int | None, once: str | None
+        self,
+        pool: Any,
+        asked: AddLiquidityRequest | RemoveLiquidityRequest,
+        deadline: int | None,
+        once: str | None,
     ) -> SimulatedReceipt:
         world, deadline = self.simulation.world, limit(deadline, "blocks")
         state = state_of(world, world.labels.contract(pool))
@@ -172,7 +188,7 @@ class PoolCalls(Owned):
                 raise not_a_pool(world.app_name(state.app))
             names = world.labels.show(port.asset_a), world.labels.show(port.asset_b)
             action = SimulatedApp(self.simulation, state.app).action(asked.action)
-            arguments = action.parameters.read(world, [asked.shares(port.state, names)], {})
+            arguments = action.parameters.read(world, [asked.compute_shares(port.state, names)], {})
             plan = Plan(world, state, asked.action, arguments, self.number)
             carry_out([plan], asked.what)
             return SimulatedLiquidity(plan)
@@ -189,5 +205,5 @@ class PoolCalls(Owned):
     ) -> Any:
         """Use several apps in one transaction, as `Wallet.together` does."""
         ignore(options, "together")
-        limits = limits_of(self.simulation.world.labels, at_least, slippage)
+        limits = read_total_limits(self.simulation.world.labels, at_least, slippage)
         return SimulatedTogether(self, limits, once)

@@ -19,7 +19,12 @@ from grail.apps.zkbtc.peg_out import draft_peg_out
 from grail.apps.zkbtc.rules import ZkBtc
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import REGTEST, Network
-from grail.client.deposits import PendingDeposit, check_deposit_size, gone, listed
+from grail.client.deposits import (
+    PendingDeposit,
+    check_deposit_size,
+    make_deposit_table,
+    make_missing_deposit_error,
+)
 from grail.contract.compiler import CompiledApp, compile_app
 from grail.crypto.schnorr import KeyPair
 from grail.display import Listed, amount
@@ -114,7 +119,9 @@ def _unspent(world: World, pending: PendingDeposit) -> Deposited:
     pending.check_network(_context(world).network)
     made = world.deposits.get(pending.coin.outpoint)
     if made is None or made.end is not None:
-        raise gone(pending.coin.outpoint, made.end.txid if made and made.end else None)
+        raise make_missing_deposit_error(
+            pending.coin.outpoint, made.end.txid if made and made.end else None
+        )
     return made
 
 
@@ -180,7 +187,9 @@ class ZkbtcCalls(Owned):
         """The wallet's deposits that are still unspent: not yet zkBTC, and not taken back."""
         world = self.simulation.world
         own = (each for each in world.deposits.values() if each.owner == self.number)
-        return listed(self._followed(_pending(world, each)) for each in own if each.end is None)
+        return make_deposit_table(
+            self._followed(_pending(world, each)) for each in own if each.end is None
+        )
 
     def _end(self, made: Deposited, why: str) -> Effect:
         end = TxStatus(Txid(secrets.token_bytes(32)), CONFIRMED, why=why)

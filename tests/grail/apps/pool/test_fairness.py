@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 import grail
 from grail.apps.pool.fairness import check_deposit, check_removal
 from grail.apps.pool.quotes import PoolPort, PoolState, Side, quote_add, quote_remove, quote_swap
-from grail.client.exchanges.on_chain import by_formula
-from grail.client.exchanges.paths import hops_of, quote_path
+from grail.client.exchanges.on_chain import build_constant_product_market
+from grail.client.exchanges.paths import build_hops, quote_path
 from grail.client.together.routes import Order
 from grail.errors import InsufficientFunds, InvalidInput, Refused
 from grail.protocol.charms.app import App
@@ -27,7 +27,9 @@ TOKENS = [App("t", bytes([n]) * 32, bytes(32)) for n in range(2)]
 def check_swap(state, quote, names) -> None:
     port = PoolPort(TOKENS[0].contract, None, state, *TOKENS)
     give = TOKENS[quote.side is Side.B]
-    path = quote_path(hops_of([by_formula(port, "POOL", names)], give), quote.paid)
+    path = quote_path(
+        build_hops([build_constant_product_market(port, "POOL", names)], give), quote.paid
+    )
     Order([], give, quote.paid, False, None).check_price(path.hops, path, names)
 
 

@@ -182,7 +182,7 @@ def test_G26_the_outputs_of_unknown_callees_have_a_limit(net, monkeypatch):
     alice.use(portal.change(toll, alice))
     net.mine()
     bob.use(portal.give())
-    monkeypatch.setattr(callees, "USUAL_OUTPUTS", 2)
+    monkeypatch.setattr(callees, "DEFAULT_OUTPUT_LIMIT", 2)
     for send in (bob.use, lambda call: sent_together(bob, call)):
         with pytest.raises(LimitMissed) as refusal:
             send(portal.give())

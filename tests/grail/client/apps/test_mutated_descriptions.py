@@ -132,8 +132,10 @@ async def use(app, wallet):
         str(await app.preview(wallet, "sell", (units,), {}))
 
     async def quote():
-        chain, ways = app.now(), on_chain.sales_of(app.description, "")
-        on_chain._run(app, chain, b"", ways, on_chain.market_of(app).pair, 0, 100)
+        chain, ways = app.now(), on_chain.get_pair_sales(app.description, "")
+        on_chain._simulate_trade(
+            app, chain, b"", ways, on_chain.build_current_market(app).pair, 0, 100
+        )
 
     async def ticket():
         str(await app.preview(wallet, "ticket", (5_000,), {}))

@@ -8,7 +8,7 @@ import pytest
 
 import grail
 from grail import SATS, U64, Interface, Owner, PooledApp, Token, action
-from grail.client.apps.old_payments import OpenPaymentWarning, _is_open
+from grail.client.apps.old_payments import OpenPaymentWarning, _has_unconstrained_payment
 from grail.contract.language import edition
 from grail.contract.language.edition import Edition
 from grail.contract.pooled_compiler import describe, describe_as_released
@@ -151,7 +151,11 @@ def test_G24_exactly_the_actions_with_a_free_amount_get_a_warning_and_another_id
     exec(compile(file.read_text(), file, "exec"), scope := {**globals()})
     now, then = describe(scope["Pays"]), describe_as_released(scope["Pays"], Edition.FIFTH)
     assert free(now) == []
-    assert bool(free(then)) == _is_open(then, "deposit") == (now.compiled.vk != then.compiled.vk)
+    assert (
+        bool(free(then))
+        == _has_unconstrained_payment(then, "deposit")
+        == (now.compiled.vk != then.compiled.vk)
+    )
 
 
 def test_a_class_without_an_interface_keeps_its_id():

@@ -190,7 +190,9 @@ def test_a_refused_deploy_pays_nothing(either):
 
 def test_a_deploy_stops_if_its_first_coin_is_gone(net):
     with (
-        patch.object(own_tokens, "sparing", lambda at, build: own_tokens.beginning_with(at, build)),
+        patch.object(
+            own_tokens, "exclude_coin", lambda at, build: own_tokens.pin_first_input(at, build)
+        ),
         pytest.raises(Unavailable),
     ):
         net.wallet("alice").deploy(Ticket)
@@ -234,7 +236,7 @@ def test_no_proof_mints_through_a_minter_of_another_app(net):
     alice = net.wallet("alice")
     honest = alice.deploy(Ticket)
     thief = deployed_with(net, net.app(honest.state.seat))
-    with patch.object(own_tokens, "check"), pytest.raises(Unsatisfied):
+    with patch.object(own_tokens, "check_minters"), pytest.raises(Unsatisfied):
         alice.use(thief.buy(1))
 
 

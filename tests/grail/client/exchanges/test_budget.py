@@ -74,7 +74,7 @@ def runs_of(app, monkeypatch):
 def limit(monkeypatch, each, all_):
     for module in (budget, paths):
         monkeypatch.setattr(module, "EACH", each)
-    monkeypatch.setattr(budget, "ALL", all_)
+    monkeypatch.setattr(budget, "WORK_PER_SEARCH", all_)
 
 
 def test_L12_a_strangers_exchange_runs_only_within_its_budget(net, monkeypatch):
@@ -131,8 +131,10 @@ def test_a_costly_exchange_is_taken_if_it_is_better_or_named_or_listed(net, monk
 
 def test_L12_any_error_of_a_strangers_exchange_is_a_refusal(net, monkeypatch):
     net.wallet("alice").deploy(Curve(a="A", b="B"), units=10**10)
-    run = on_chain._run
-    monkeypatch.setattr(on_chain, "_run", lambda app, *rest: {"AB": run}[app.name](app, *rest))
+    run = on_chain._simulate_trade
+    monkeypatch.setattr(
+        on_chain, "_simulate_trade", lambda app, *rest: {"AB": run}[app.name](app, *rest)
+    )
     assert net.route("A", "B", MILLION).as_dict()["pools"] == ["AB"]
 
 

@@ -9,8 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from grail.apps.pool.quotes import PoolPort, PoolState
-from grail.client.exchanges.on_chain import by_formula
-from grail.client.exchanges.paths import best_path, cost_of, follow
+from grail.client.exchanges.on_chain import build_constant_product_market
+from grail.client.exchanges.paths import find_best_path, find_required_input, quote_exact_input
 from grail.protocol.charms.app import App, Contract
 
 TOKENS = [App("t", bytes([number]) * 32, bytes(32)) for number in range(5)]
@@ -24,7 +24,7 @@ units = st.one_of(st.integers(1, 30), st.integers(1, 10**5))
 
 def markets_of(pools):
     return [
-        by_formula(
+        build_constant_product_market(
             PoolPort(
                 Contract(bytes([i]) * 32, bytes(32)),
                 None,
@@ -71,8 +71,8 @@ def cheapest(path, wanted):
 def test_no_path_gives_more_than_the_one_found(pools, give, take, paid):
     outputs = [(output(path, paid), -len(path)) for path in all_paths(pools, give, take)]
     best = max((each for each in outputs if each[0]), default=None)
-    hops = best_path(markets_of(pools), TOKENS[give], TOKENS[take], paid)
-    assert best == (hops and (follow(hops, paid).taken, -len(hops)))
+    hops = find_best_path(markets_of(pools), TOKENS[give], TOKENS[take], paid)
+    assert best == (hops and (quote_exact_input(hops, paid).taken, -len(hops)))
     assert not hops or (hops[0].give, hops[-1].take) == (TOKENS[give], TOKENS[take])
 
 
@@ -81,9 +81,9 @@ def test_no_path_gives_more_than_the_one_found(pools, give, take, paid):
 def test_no_payment_on_any_path_buys_an_amount_for_less(pools, give, take, wanted):
     costs = [(cheapest(path, wanted), len(path)) for path in all_paths(pools, give, take)]
     best = min((each for each in costs if each[0]), default=None)
-    hops = best_path(markets_of(pools), TOKENS[give], TOKENS[take], wanted, buying=True)
-    assert best == (hops and (cost_of(hops, wanted), len(hops)))
-    assert not hops or follow(hops, best[0]).taken >= wanted
+    hops = find_best_path(markets_of(pools), TOKENS[give], TOKENS[take], wanted, buying=True)
+    assert best == (hops and (find_required_input(hops, wanted), len(hops)))
+    assert not hops or quote_exact_input(hops, best[0]).taken >= wanted
 
 
 @settings(max_examples=100, derandomize=True)
@@ -91,17 +91,19 @@ def test_no_payment_on_any_path_buys_an_amount_for_less(pools, give, take, wante
 def test_no_path_is_better_after_the_fee_than_the_one_found(pools, give, take, size, toll):
     paths, ends = [*all_paths(pools, give, take)], (markets_of(pools), TOKENS[give], TOKENS[take])
     left = [got - toll * len(path) for path in paths if (got := output(path, size))]
-    hops = best_path(*ends, size, toll=toll)
-    assert max(left, default=None) == (hops and follow(hops, size).taken - toll * len(hops))
+    hops = find_best_path(*ends, size, toll=toll)
+    assert max(left, default=None) == (
+        hops and quote_exact_input(hops, size).taken - toll * len(hops)
+    )
     costs = [paid + toll * len(path) for path in paths if (paid := cheapest(path, size))]
-    hops = best_path(*ends, size, buying=True, toll=toll)
-    assert min(costs, default=None) == (hops and cost_of(hops, size) + toll * len(hops))
+    hops = find_best_path(*ends, size, buying=True, toll=toll)
+    assert min(costs, default=None) == (hops and find_required_input(hops, size) + toll * len(hops))
 
 
 def test_a_round_trip_keeps_the_best_first_pool_for_its_way_back_if_that_is_better():
     deep, shallow = ((0, 1), 10**6, 2 * 10**6, 30), ((0, 1), 100, 5_000, 30)
     pools = [shallow, deep]
     best = max(output(path, 10**4) for path in all_paths(pools, 0, 0))
-    hops = best_path(markets_of(pools), TOKENS[0], TOKENS[0], 10**4)
+    hops = find_best_path(markets_of(pools), TOKENS[0], TOKENS[0], 10**4)
     assert [hop.market.reserves[hop.side] for hop in hops] == [100, 2 * 10**6]
-    assert follow(hops, 10**4).taken == best
+    assert quote_exact_input(hops, 10**4).taken == best

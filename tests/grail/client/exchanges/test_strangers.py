@@ -91,8 +91,8 @@ def test_L12_an_exchange_that_names_itself_is_left_out(net, monkeypatch):
         honest = alice.deploy(Branch(**good, parent=net.app("AB"))).contract
         assert net.route("A", "C", 1_000).pools == (honest,)
     with monkeypatch.context() as patch:  # the stranger's own wallet
-        patch.setattr(others, "check_deploy", unchecked)
-        patch.setattr(others, "named_apps", lambda *_: {})
+        patch.setattr(others, "check_app_field_classes", unchecked)
+        patch.setattr(others, "find_peer_contracts", lambda *_: {})
         assert alice.deploy(Branch(**good, parent=honest), name="Branch").contract == honest
     assert net.route("A", "C", 1_000).taken == 1_000
     with pytest.raises(InvalidInput):
@@ -121,7 +121,7 @@ def test_L12_each_description_is_fetched_and_parsed_once_for_all_routes(net, mon
 
 
 def test_an_exchange_that_is_larger_than_the_cache_is_routed(monkeypatch):
-    monkeypatch.setattr(listing, "MAX_KEPT", 1_000)
+    monkeypatch.setattr(listing, "MAX_CACHED_BYTES", 1_000)
     with grail.local(1, 1, proofs=False, automine=True) as net:
         alice = net.wallet("alice")
         x, y = (alice.issue(10**9, name).token for name in "XY")
@@ -130,7 +130,7 @@ def test_an_exchange_that_is_larger_than_the_cache_is_routed(monkeypatch):
 
 
 def test_L12_an_exchange_that_fills_the_cache_hides_no_other(net, monkeypatch):
-    monkeypatch.setattr(listing, "MAX_KEPT", 1_000)
+    monkeypatch.setattr(listing, "MAX_CACHED_BYTES", 1_000)
     net.wallet("alice").deploy(Skimmer(x="A", y="C", percent=1, keeper=net.wallet("bob")))
     other = net.connect()
     assert [other.route("A", "C", MILLION).taken for _ in range(3)] == [MILLION] * 3
@@ -200,7 +200,7 @@ def test_L12_a_decoy_that_quotes_best_and_cannot_trade_is_left_out(net, monkeypa
 def test_L12_decoys_that_use_up_the_rehearsals_leave_the_trusted_exchanges(net, monkeypatch):
     alice, drafted = net.wallet("alice"), Mock(wraps=rehearsal.draft_app_calls)
     _as_a_strangers(net, monkeypatch, [DECOYS["refuses the user"](alice) for _ in range(3)])
-    monkeypatch.setattr(rehearsal, "ROOM", rehearsal.SMALLEST)
+    monkeypatch.setattr(rehearsal, "CONSTRAINT_BUDGET", rehearsal.MIN_CONSTRAINTS)
     monkeypatch.setattr(rehearsal, "draft_app_calls", drafted)
     with pytest.warns(AppWarning):
         assert net.route("A", "B", 1_000).taken == 1_000

@@ -13,7 +13,7 @@ import grail
 from grail import U64, Map, PooledApp, Token, action
 from grail.client.apps import known_here
 from grail.client.keys import folder
-from grail.client.keys.verifying import ceremony_apps
+from grail.client.keys.verifying import compile_ceremony_apps
 from grail.errors import Incorrect, InvalidInput
 from grail.storage import hashed_files
 
@@ -57,7 +57,7 @@ def keys(tmp_path_factory):
         patched.setenv("XDG_STATE_HOME", str(home / "state"))
         patched.setattr(hashed_files, "cache_root", lambda: home / "cache")
         yield {
-            app: held(ceremony_apps([app]), tmp_path_factory.mktemp("keys"), "ann")
+            app: held(compile_ceremony_apps([app]), tmp_path_factory.mktemp("keys"), "ann")
             for app in (Tills, Till, Mall)
         }
 
@@ -97,10 +97,16 @@ def test_an_honest_factory_passes_and_then_opens_without_a_warning(net, keys, mo
 
 def deployed_with(net, keys, monkeypatch, swap):
     """Deploy a factory whose child is `swap` of the ceremony's child and of a private one."""
-    factory, child = folder.all_with_folder(ceremony_apps([Tills]), keys[Tills], shown=False)
-    [private] = folder.all_with_folder(ceremony_apps([Till]), keys[Till], shown=False)
+    factory, child = folder.load_keys_for_apps(
+        compile_ceremony_apps([Tills]), keys[Tills], show_progress=False
+    )
+    [private] = folder.load_keys_for_apps(
+        compile_ceremony_apps([Till]), keys[Till], show_progress=False
+    )
     with monkeypatch.context() as patch, warnings.catch_warnings(action="ignore"):
-        patch.setattr(folder, "all_with_folder", lambda *_, **__: [factory, swap(child, private)])
+        patch.setattr(
+            folder, "load_keys_for_apps", lambda *_, **__: [factory, swap(child, private)]
+        )
         return net.wallet("mallory").deploy(Tills, keys=keys[Tills]).contract
 
 

@@ -19,7 +19,7 @@ from sample_size import sample_size
 
 from grail.client.app_arguments import Reader
 from grail.client.lists import sources
-from grail.client.lists.entries import read_entries, read_items
+from grail.client.lists.entries import read_entries, read_list_field
 from grail.contract.maps.journal import Column, MapShape
 from grail.errors import InvalidInput, TooLarge
 
@@ -101,8 +101,8 @@ def cells(of, given):
 )
 def test_each_form_gives_the_same_entries(given):
     found = read(WINNERS, given)
-    assert [*found.pairs()] == [((1,), (100,)), ((2,), (200,))]
-    assert found.summary().startswith("winners: 2 entries, 300 in all")
+    assert [*found.iter_pairs()] == [((1,), (100,)), ((2,), (200,))]
+    assert found.format_summary().startswith("winners: 2 entries, 300 in all")
     assert not found.doubts
 
 
@@ -206,7 +206,7 @@ def test_a_table_that_can_be_right_is_read_with_a_doubt(of, given, expected, nam
 
 
 def test_a_first_line_that_could_be_a_header_is_never_read_in_silence():
-    assert "'voucher'" in read(CODES, "voucher\nred").summary()
+    assert "'voucher'" in read(CODES, "voucher\nred").format_summary()
     assert read(CODES, "name\nred").doubts
     assert read(PRICES, SEATED["price"][1:]).doubts
 
@@ -220,7 +220,7 @@ def test_a_file_is_named_and_an_endless_one_is_refused(tmp_path, monkeypatch):
 
 
 def test_a_list_may_repeat_an_item_and_a_python_set_has_one_order():
-    found = read_items("weights", "Number", pd.Series([2, 1, 2]), READ)
+    found = read_list_field("weights", "Number", pd.Series([2, 1, 2]), READ)
     assert [entry.cells[0] for entry in found.entries] == [2, 1, 2]
     assert cells(SEATS, {64, 1, 32}) == [(1,), (32,), (64,)]
 
@@ -291,4 +291,4 @@ def test_any_input_gives_entries_or_a_refusal(given_):
     for of in SHAPES:
         with suppress(InvalidInput):
             found = read(of, given_)
-            assert len(dict(found.pairs())) == len(found.entries)
+            assert len(dict(found.iter_pairs())) == len(found.entries)

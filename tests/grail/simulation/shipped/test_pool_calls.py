@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 import grail
 from grail import SATS, U64, Map, PooledApp, Token, action
 from grail.apps.batch.rules import Exchange
-from grail.client.exchanges.paths import hops_of, quote_path
-from grail.client.together.checks import OWN_OUTPUT
+from grail.client.exchanges.paths import build_hops, quote_path
+from grail.client.together.checks import OWN_OUTPUT_HINT
 from grail.client.together.routes import Order
 from grail.errors import GrailError, InsufficientFunds, InvalidInput, Refused
 from grail.simulation import exchanges
@@ -170,7 +170,7 @@ def test_an_own_order_funds_no_other_step_and_the_refusal_says_so(net):
 
     with pytest.raises(InsufficientFunds) as refused:
         passed_on()
-    assert refused.value.hint == OWN_OUTPUT
+    assert refused.value.hint == OWN_OUTPUT_HINT
     alice.transfer(eur, 10_000, to=bob)
     passed_on()
     assert bob.balance().units(eur) == 10_000
@@ -236,7 +236,7 @@ def test_the_quick_check_of_a_swap_decides_as_measuring_the_price_does(a, b, uni
     order = Order([pool.contract], gold, units, buying=False, bound=None)
 
     def measured():
-        quote = quote_path(hops_of([market], gold), units)
+        quote = quote_path(build_hops([market], gold), units)
         order.check_price(quote.hops, quote, quote.names)
         return quote
 
