@@ -20,7 +20,7 @@ from grail.protocol.founding.proposal import Proposal
 from grail.protocol.founding.statement import Statement
 from grail.protocol.requests.frames import Keys, Status
 from grail.protocol.roster.state import RosterState, Seat
-from grail.quorum.notices import valid
+from grail.quorum.notices import filter_valid_notices
 from grail.storage.private_files import read_private, write_private
 from grail.wire import U32, Serializable
 from grail_host.runtime.card_peers import Peer
@@ -155,7 +155,7 @@ class Board:
         """
         kept = [each for each in self.known.others if self.admits(each)]
         wanted = (n for n in notices if n not in kept and self.admits(n))
-        for new in valid(wanted, self.charter):
+        for new in filter_valid_notices(wanted, self.charter):
             rivals = [n for n in kept if n.card.key == new.card.key or n.enclave == new.enclave]
             if new.card.key != self.card.key and all(n.serial < new.serial for n in rivals):
                 kept = [*(each for each in kept if each not in rivals), new]

@@ -122,7 +122,7 @@ async def _notice_of(card: Card, charter: Charter) -> Notice:
     """Ask a newcomer's host for its notice. Raises `Unavailable` or `FoundingInvalid`."""
     async with HttpTransport([Host(card.url, certificate=card.certificate)]) as host:
         try:
-            heard = await notices.ask(host, 0)
+            heard = await notices.fetch_notices(host, 0)
         except Unavailable as exc:
             hint = f"{card.name} first starts his operator: grail operator run INVITE"
             raise Unavailable(f"{card.name}: {exc}", hint=hint) from exc

@@ -87,13 +87,13 @@ class Exchange:
 
     async def answer(self, body: bytes) -> bytes:
         """Take the caller's notice, and return all notices. Raises `DecodeError`."""
-        given = notices.unpacked(body)
+        given = notices.decode_notices(body)
         if len(given) > 1:
             raise DecodeError(f"notices: got {len(given)}, expected at most the caller's own")
         if given:  # others may have come by an earlier URL: wallets, and `_try_given`
             self._called = time.monotonic()
         self._hear(given)
-        return notices.packed(self.board.notices)
+        return notices.encode_notices(self.board.notices)
 
     def _hear(self, heard: list[Notice]) -> None:
         before, now = self.board.known, time.monotonic()
@@ -249,7 +249,7 @@ class Exchange:
             while True:
                 changed.clear()
                 try:
-                    heard = await notices.ask(transport, 0, self.board.known.own)
+                    heard = await notices.fetch_notices(transport, 0, self.board.known.own)
                     self._hear(heard)
                     self._check_own_notice(card, heard)
                     self._note(card, "")
@@ -270,7 +270,7 @@ class Exchange:
             return
         with contextlib.suppress(GrailError):
             async with HttpTransport([self._host(card)], timeout=ANSWER_SECONDS) as transport:
-                self._hear(await notices.ask(transport, 0))
+                self._hear(await notices.fetch_notices(transport, 0))
 
     def _check_own_notice(self, card: Card, heard: list[Notice]) -> None:
         """Raise `FoundingInvalid` if the host's own notice does not fit the card and charter."""
@@ -314,7 +314,9 @@ class Exchange:
                 try:
                     hosts = [self._host(card) for card in self.board.contacts()]
                     async with HttpTransport(hosts) as transport:
-                        await files.fetch(digest, transport, what="a proving key", cache=store)
+                        await files.download_file(
+                            digest, transport, what="a proving key", cache=store
+                        )
                 except GrailError as exc:
                     log.info("%s", exc)
                 if store.size(digest) is None:

@@ -13,7 +13,7 @@ from typing import Final
 
 from grail.errors import GrailError
 from grail.protocol.requests.frames import STATUS, Frame, Status, vote_frame
-from grail.quorum.report import reason_of
+from grail.quorum.report import format_transport_error
 from grail.quorum.transport import Host, HttpTransport
 from grail.types import XOnlyKey
 from grail_host.runtime.card_peers import CardPeers
@@ -70,7 +70,7 @@ async def probe(host: Host) -> Probe:
             await transport.ask(0, vote_frame(b""))
             status = Status.from_fields((await transport.ask(0, Frame(STATUS))).unwrap())
     except GrailError as exc:
-        return Probe(trouble=reason_of(exc))
+        return Probe(trouble=format_transport_error(exc))
     if not (status.seats and status.seats[-1].begun):
         return Probe(status.best.height, "his enclave waits for its share of the group key")
     return Probe(status.best.height)

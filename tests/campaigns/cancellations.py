@@ -12,7 +12,7 @@ MARGIN = 20_000
 
 def report_needless_cancellations(errors: list[str]):
     """Within it, `errors` gets each cancellation that the wallet's free coins could have avoided."""
-    reserve = steps.reserve
+    reserve = steps.reserve_coins
 
     def check_and_reserve(session, built, intent, *arguments, **options):
         for script in {spend.coin.output.script for spend in built.spends if not spend.guarded}:
@@ -21,7 +21,7 @@ def report_needless_cancellations(errors: list[str]):
             errors.extend(f"{txid} is cancelled although free coins could pay" for txid in needless)
         return reserve(session, built, intent, *arguments, **options)
 
-    return patch.object(steps, "reserve", check_and_reserve)
+    return patch.object(steps, "reserve_coins", check_and_reserve)
 
 
 def _find_needless(session, built, script, required):

@@ -318,7 +318,7 @@ def play(seed, transactions, *, simulated_too=True, interfaces=False):
     with (
         tempfile.TemporaryDirectory() as folder,
         warnings.catch_warnings(action="ignore"),
-        patch.object(other_apps, "check_order", lambda _: None),
+        patch.object(other_apps, "check_read_order", lambda _: None),
         grail.local(1, 1, proofs=False) as net,
     ):
         classes = _imported(source, folder)

@@ -157,7 +157,7 @@ class Hosts:
             host = self.hosts[place]
             await host.look(self.founders.lines[place], self)
             for other in places:
-                await self.hosts[other].answer(notices.packed(host.board.notices[:1]))
+                await self.hosts[other].answer(notices.encode_notices(host.board.notices[:1]))
 
     async def stage(self, place):
         await self.hosts[place].look(line := self.founders.lines[place], self)

@@ -23,7 +23,7 @@ def test_R20_a_member_cannot_have_the_host_dial_one_address_after_another(tmp_pa
 
     def kept_after(serial, place):
         notice = notice_of(charter, card_of("bob", url=f"https://{place}.invalid"), enclave, serial)
-        anyio.run(host.answer, notices.packed([notice]))
+        anyio.run(host.answer, notices.encode_notices([notice]))
         return [each.serial for each in host.board.known.others]
 
     monkeypatch.setattr(exchange, "MOVE_PAUSE", math.inf)
@@ -56,7 +56,7 @@ def test_a_peer_who_has_moved_is_found_by_his_new_card(tmp_path, monkeypatch):
             await host._follow(old, asyncio.Event())
         return host.board.contacts()
 
-    monkeypatch.setattr(notices, "ask", ask)
+    monkeypatch.setattr(notices, "fetch_notices", ask)
     monkeypatch.setattr(exchange.Exchange, "_host", lambda _, card: Host(card.url))
     assert anyio.run(contacts_with) == [old]
     assert anyio.run(contacts_with, card_of("bob", key="thief", url=new.url)) == [old]
@@ -86,7 +86,7 @@ def test_a_call_at_an_old_url_does_not_show_that_the_new_one_works(tmp_path, mon
     monkeypatch.setattr(exchange.HttpTransport, "post", post)
     monkeypatch.setattr(exchange.Exchange, "_host", lambda _, card: Host(card.url))
     anyio.run(ann._try_given, new)
-    anyio.run(bob.answer, notices.packed([]))
+    anyio.run(bob.answer, notices.encode_notices([]))
     assert not is_called()
-    anyio.run(bob.answer, notices.packed([own]))
+    anyio.run(bob.answer, notices.encode_notices([own]))
     assert is_called()

@@ -81,7 +81,7 @@ class Thief:
         call = app.inner.prepared(method, app.inner.reader.read(method, given, {}))
         purse = Purse((), sender.inner.guarded_script if sender else self.script, self.session.rate)
         [planned] = draft_app_calls(
-            [call], purse, simulated=True, on_credit=True, first=call.app.pool
+            [call], purse, simulated=True, on_credit=True, first_coin=call.app.pool
         )
         built = planned.built
         case, acts = _case(built), {act.contract: act for act in built.acts}
@@ -109,7 +109,7 @@ class Thief:
         self.wallet.portal.call(self.session.refresh)
         draft, purse, first = Draft(self.session.context()), self.session.purse(self.script), {}
         draft.locktime = draft.context.height - 1
-        draft._refuse_lost_charms = lambda: None
+        draft._check_charms_conserved = lambda: None
         for part in parts:
             first[part.contract] = len(draft.spends)
             draft.spend_guarded(part.contract, *part.coins)

@@ -95,9 +95,11 @@ class World:
         for module in (invites, session):
             monkeypatch.setattr(module, "Node", lambda *_: self.inner.node)
         monkeypatch.setattr(invites, "examine", examine)
-        monkeypatch.setattr(members, "GRACE", 60)  # a dead host fails at once, so nobody waits
-        monkeypatch.setattr(members, "PATIENCE", 60)
-        monkeypatch.setattr(HttpTransport, "_post", self._post)
+        monkeypatch.setattr(
+            members, "GRACE_SECONDS", 60
+        )  # a dead host fails at once, so nobody waits
+        monkeypatch.setattr(members, "SURVEY_TIMEOUT", 60)
+        monkeypatch.setattr(HttpTransport, "_send_post", self._post)
 
     def invite(self, charter: Charter = None, *urls: str) -> str:
         charter = charter or self.charter
@@ -127,7 +129,9 @@ class World:
         if path == files.ASK:
             return self._file(body)
         if path == notices.ROUTE:
-            return notices.packed([seat.notice, *self.board] if seat else self.strangers[host.url])
+            return notices.encode_notices(
+                [seat.notice, *self.board] if seat else self.strangers[host.url]
+            )
         if seat is None:
             raise Unavailable(f"host {host.url}: HTTP 404")
         if path == frames.ATTEST and seat.attests is not None:

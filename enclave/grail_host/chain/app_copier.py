@@ -199,9 +199,9 @@ class _Members:
                 if raw is not None and part == "bundle" and vk_of(raw) != name:
                     raise Incorrect("the member sends another bundle")
                 return raw
-            if not await files.has(name, self.hosts, host):
+            if not await files.has_file(name, self.hosts, host):
                 return None
-        return await files.fetch(name, self.hosts, cache=HashedFiles())
+        return await files.download_file(name, self.hosts, cache=HashedFiles())
 
     async def _store(self, vk: bytes, room: Room, name: bytes, raw: bytes) -> None:
         if room is self.store.bundles:

@@ -34,7 +34,7 @@ from grail.contract.abi.scalars import BYTES32, HexBytes, scalar
 from grail.contract.forms.enums import choice_of
 from grail.contract.maps.hashes import Digest
 from grail.display import Cell, Renderable
-from grail.draft.app_call import NO_COIN, only_carrier
+from grail.draft.app_call import NO_COIN, compute_carrier_sats
 from grail.draft.draft import CARRIER
 from grail.errors import escaped
 from grail.markup import is_member
@@ -378,7 +378,7 @@ def compute_sender_gains(
     new_carriers = sum(
         i in guarded or (i in to_others and bool(c.charms)) for i, c in outputs.items()
     )
-    carrier = only_carrier(sats, len(before) - len(payouts) - new_carriers)
+    carrier = compute_carrier_sats(sats, len(before) - len(payouts) - new_carriers)
     amounts = sorted((session.labels.show(token), n) for token, n in units.items())
     return {name: n for name, n in [*amounts, ("sats", sats - carrier)] if n}, carrier
 

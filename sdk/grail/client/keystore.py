@@ -25,7 +25,7 @@ from grail.display import Cell, Renderable
 from grail.display.user_input import as_given
 from grail.errors import DecodeError, InvalidInput, QuorumNotReached, WrongArguments
 from grail.payments.session import Session
-from grail.payments.signing import in_names
+from grail.payments.signing import add_operator_names
 from grail.protocol.attestation.verifier import Policy
 from grail.protocol.keystore.authenticator import Answered, Authenticator
 from grail.protocol.keystore.entry import (
@@ -42,7 +42,7 @@ from grail.protocol.keystore.entry import (
 )
 from grail.protocol.links.identity import Attestor
 from grail.quorum.asking import Operators
-from grail.quorum.keystore import Opening, keep, newest
+from grail.quorum.keystore import DecryptionRequest, fetch_newest_entry, store_entry
 from grail.storage.store import Store
 from grail.types import XOnlyKey
 
@@ -168,7 +168,7 @@ class AsyncKeystore:
             owner = KeyPair(contents.secret).public
             # first check that operators answer, so that no passkey is made for nothing
             with self._open_operator_client() as operators:
-                await Opening.begin(operators, await self._fetch_group_key())
+                await DecryptionRequest.begin(operators, await self._fetch_group_key())
             registration = await _wait_for_user(authenticator, authenticator.create, owner, name)
         allowed_readers = Readers(
             None if registration is None else registration.passkey,
@@ -190,7 +190,7 @@ class AsyncKeystore:
         payload = contents if prf is None else hardened(network, contents, prf)
         entry = written_entry(network, await self._fetch_group_key(), payload, readers, version)
         with self._open_operator_client() as operators:
-            operator_count = await keep(operators, entry)
+            operator_count = await store_entry(operators, entry)
         return Kept(
             contents.name,
             str(entry.owner),
@@ -207,7 +207,7 @@ class AsyncKeystore:
         _check_reader_types(credentials)
         network, group_key = self._session.network.id, await self._fetch_group_key()
         with self._open_operator_client() as operators:
-            opening = await Opening.begin(operators, group_key)
+            opening = await DecryptionRequest.begin(operators, group_key)
             assertion, document = await _present_credentials(name, opening, credentials)
             if assertion is not None:
                 if owner not in (None, assertion.owner):
@@ -220,14 +220,14 @@ class AsyncKeystore:
                     f"this machine knows no entry called {name!r}",
                     hint="if another machine stored the entry, give the id that put() returned",
                 )
-            entry = await newest(operators, owner)
+            entry = await fetch_newest_entry(operators, owner)
             if entry is None:
                 raise InvalidInput(
                     f"the operators of this network store nothing for the passkey of {name!r}",
                     hint="choose another passkey, or open the network on which this one was made",
                 )
             answer, prf = (None, None) if assertion is None else (assertion.answer, assertion.prf)
-            shared_secret = await opening.opened(entry, answer, document)
+            shared_secret = await opening.recover_secret(entry, answer, document)
         return entry, softened(network, read_entry(network, entry, shared_secret), prf), prf
 
     async def _fetch_group_key(self) -> XOnlyKey:
@@ -248,7 +248,7 @@ class AsyncKeystore:
         try:
             yield operators
         except QuorumNotReached as exc:
-            raise in_names(session, exc, scope) from exc
+            raise add_operator_names(session, exc, scope) from exc
         if operators.report.lying:
             liars = session.file.named(", ".join(operators.report.lying), scope.keys)
             warnings.warn(
@@ -325,7 +325,7 @@ def _check_reader_types(readers: Sequence[object]) -> None:
 
 
 async def _present_credentials(
-    name: str, opening: Opening, credentials: Sequence[Any]
+    name: str, opening: DecryptionRequest, credentials: Sequence[Any]
 ) -> tuple[Answered | None, bytes | None]:
     attestors = [credential for credential in credentials if hasattr(credential, "document")]
     authenticators = [

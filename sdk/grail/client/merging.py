@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from grail.draft.assembled import Assembled
-from grail.draft.draft import INPUT_VSIZE, Draft, Payment, Purse, fits_a_spell
+from grail.draft.draft import INPUT_VSIZE, Draft, Payment, Purse, can_fit_in_spell
 from grail.draft.fee_limit import FeeLimit, check_worth
 from grail.errors import InvalidInput
 from grail.payments import coin_selection
-from grail.payments.operation import Coins, Operation, intent_of, key_of
+from grail.payments.operation import Coins, Operation, get_idempotency_key, make_intent
 from grail.payments.receipt import Receipt, Receipts
 from grail.payments.records import Outgoing
-from grail.payments.recovery import resume
+from grail.payments.recovery import resume_call
 from grail.payments.send import Payer, send, with_shortlist
 from grail.protocol.charms import spell as spells
 from grail.protocol.charms.app import App
@@ -32,7 +32,7 @@ def _split_into_batches(coins: Sequence[Coin]) -> Iterator[list[Coin]]:
     for coin in coins:
         charms = frozenset(coin.charms)
         fits = charms in charm_sets or (
-            len(charm_sets) < MAX_CHARM_SETS and fits_a_spell(charms.union(*charm_sets))
+            len(charm_sets) < MAX_CHARM_SETS and can_fit_in_spell(charms.union(*charm_sets))
         )
         if batch and (len(batch) == MOST_COINS or not fits):
             yield batch
@@ -70,7 +70,7 @@ class CoinMerger:
         receipts = await self._resume_interrupted()
         if receipts and self.once is not None:
             return receipts
-        funding = coin_selection.purse(
+        funding = coin_selection.select_funding(
             self.wallet.session,
             self.wallet.account.script,
             Coins.OLD if self.token is None else Coins.USABLE,
@@ -95,19 +95,19 @@ class CoinMerger:
         """Finish an interrupted call. With `once`, finish only the transactions under this key."""
         session, script, receipts = self.wallet.session, self.wallet.account.script, Receipts()
         if self.once is None:
-            for job in session.outbox.find(script):
+            for job in session.outbox.find_pending(script):
                 if (
                     job.what == OPERATION_NAME
-                    and key_of(job.intent) is None
+                    and get_idempotency_key(job.intent) is None
                     and self._is_for_same_token(job)
                 ):
-                    receipts += filter(None, [await resume(session, script, job.intent)])
+                    receipts += filter(None, [await resume_call(session, script, job.intent)])
             return receipts
         while True:
-            intent = intent_of(
+            intent = make_intent(
                 OPERATION_NAME, [str(self.token)], self._make_idempotency_key(len(receipts))
             )
-            if (receipt := await resume(session, script, intent)) is None:
+            if (receipt := await resume_call(session, script, intent)) is None:
                 return receipts
             receipts.append(receipt)
 

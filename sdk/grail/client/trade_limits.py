@@ -25,7 +25,7 @@ from grail.display import amount, text_of
 from grail.display.user_input import SLIPPAGE
 from grail.draft.app_call import Called, Planned
 from grail.draft.escrow import OpenEscrow
-from grail.draft.other_apps import at_route
+from grail.draft.other_apps import follow_route
 from grail.errors import LimitMissed, Refused
 from grail.markup import is_member
 from grail.payments.block_state import charms_at
@@ -127,7 +127,7 @@ class Quoted:
                 name, _quote_call_changes(callee, _make_callee_views(callee, views), planned.sender)
             )
         app = planned.app
-        apps = (app, *(at_route(app, use.route) for use in planned.outcome.way.links.uses))
+        apps = (app, *(follow_route(app, use.route) for use in planned.outcome.way.links.uses))
         apps += tuple(callee.app for callee in planned.called)
         main_outpoints = {
             used_app.contract.nft: used_app.pool.outpoint for used_app in apps if used_app.pool

@@ -253,7 +253,7 @@ def place(
     from grail.client.app_escrows import make_place_kwargs
     from grail.client.name_clashes import PLACE_PARAMETERS
     from grail.contract.held import SATS
-    from grail.draft.escrow import DELAY
+    from grail.draft.escrow import DEFAULT_RECOVERY_DELAY
 
     units, fields = _order(given)
     if options := sorted(PLACE_PARAMETERS & fields.keys()):
@@ -269,7 +269,12 @@ def place(
             raise InvalidInput("one token is given twice", hint="give the sum once")
         fields = make_place_kwargs(app, fields, fee_rate)
         receipt = user.place(
-            app, holding, delay=delay or DELAY, fee_limit=fee_limit, once=once, **fields
+            app,
+            holding,
+            delay=delay or DEFAULT_RECOVERY_DELAY,
+            fee_limit=fee_limit,
+            once=once,
+            **fields,
         )
     id_ = str(OutPoint(receipt.txid, 0))
     emit({**receipt.as_dict(), "id": id_}, as_json=as_json, text=f"{receipt}\n\nid: {id_}")

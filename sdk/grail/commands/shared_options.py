@@ -60,14 +60,14 @@ def opened(network: str | None) -> Iterator[Connection]:
     """
     from grail import connect  # imported only now, so that `--help` starts quickly
     from grail.connection.joining import last_class
-    from grail.payments.joined import fit_hint
+    from grail.payments.joined import adapt_hint_to_network
 
     with last_class(network) or connect(network) as connection:
         try:
             yield connection
         except GrailError as exc:
             exc.args = (connection.labels.named(str(exc)),)
-            exc.hint = fit_hint(exc.hint, connection.session.file)
+            exc.hint = adapt_hint_to_network(exc.hint, connection.session.file)
             raise
 
 

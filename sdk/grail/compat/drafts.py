@@ -13,7 +13,7 @@ from grail.bitcoin.taproot import Leaf, TaprootOutput
 from grail.bitcoin.tx import Tx
 from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import Purse
-from grail.draft.escrow import DELAY, OpenEscrow, Terms, draft_take_back
+from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, OpenEscrow, Terms, draft_take_back
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 from grail.types import XOnlyKey
@@ -28,7 +28,7 @@ def deposit(  # noqa: PLR0917 -- the released signature
     owner_script: bytes,
     user_key: XOnlyKey,
     max_fee: int = MAX_FEE,
-    delay: int = DELAY,
+    delay: int = DEFAULT_RECOVERY_DELAY,
 ) -> dict[str, Any]:
     """The arguments of `Deposit`."""
     if contract != context.zkbtc:

@@ -21,7 +21,7 @@ from grail.payments.operation import Coins, Operation
 from grail.payments.outbox import Outbox
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing, OutgoingFolder, Sent
-from grail.payments.send_context import Step, no_progress
+from grail.payments.send_context import ProgressCallback, ignore_progress
 from grail.payments.session import Session
 from grail.payments.status import REPLACED, TxStatus
 from grail.protocol.charms.app import Contract
@@ -63,7 +63,7 @@ class Sender:
         patience: float = 0,
     ) -> Receipt:
         """Build and publish a transaction, or finish an earlier, interrupted call."""
-        coins = Coins.of(unconfirmed=unconfirmed, foreign=foreign, preselected=funded)
+        coins = Coins.from_flags(unconfirmed=unconfirmed, foreign=foreign, preselected=funded)
         operation = Operation(what, details, build, fee_limit, allowed, coins, app)
         return await send.send(self, operation, once=once, patience=patience)
 
@@ -129,42 +129,42 @@ class OldSession(Session):
         self,
         script: bytes,
         intent: bytes,
-        step: Step = no_progress,
+        step: ProgressCallback = ignore_progress,
         allowed: recovery.Allowed = lambda _: True,
     ) -> tuple[Outgoing, Receipt] | None:
         """Finish an earlier transaction with the same intent, if there is one."""
-        jobs = {job.txid: job for job in self.outbox.find(script, intent)}
-        receipt = await recovery.resume(self, script, intent, step, allowed)
+        jobs = {job.txid: job for job in self.outbox.find_pending(script, intent)}
+        receipt = await recovery.resume_call(self, script, intent, step, allowed)
         if receipt is None:
             return None
-        job = jobs.get(receipt.txid) or self.outbox.under_key(script, intent)
-        return job or [*jobs.values(), *self.outbox.find(script, intent)][0], receipt
+        job = jobs.get(receipt.txid) or self.outbox.get_by_key(script, intent)
+        return job or [*jobs.values(), *self.outbox.find_pending(script, intent)][0], receipt
 
     async def take_key(self, script: bytes, intent: bytes) -> None:
         """Lock the intent's idempotency key."""
-        await send.lock_key(self, script, intent)
+        await send.lock_idempotency_key(self, script, intent)
 
     async def earlier(
         self, script: bytes, what: str, spending: OutPoint | None, once: str | None
     ) -> Receipt | None:
         """Return the receipt of an interrupted call if its transaction was published."""
-        return await recovery.earlier_receipt(self, script, what, spending, once)
+        return await recovery.find_earlier_receipt(self, script, what, spending, once)
 
     def has_paid(self, script: bytes, once: str | None) -> bool:
         """Whether a wallet has paid something with this idempotency key."""
         return recovery.has_paid(self, script, once)
 
-    async def retry(self, txid: Txid, step: Step = no_progress) -> Receipt:
+    async def retry(self, txid: Txid, step: ProgressCallback = ignore_progress) -> Receipt:
         """Finish a pending transaction."""
-        return await recovery.retry(self, txid, step)
+        return await recovery.finish_pending(self, txid, step)
 
     async def retry_while_busy(self, script: bytes, attempt: Callable[[], Awaitable[T]]) -> T:
         """Call `attempt`, and retry it while other running calls use coins of this script."""
-        return await send.waiting_for_coins(self, script, attempt)
+        return await send.retry_while_coins_locked(self, script, attempt)
 
     def in_names(self, error: QuorumNotReached, scope: Scope) -> QuorumNotReached:
         """Return the same error, with the operators' names."""
-        return signing.in_names(self, error, scope)
+        return signing.add_operator_names(self, error, scope)
 
     def named(self, text: str, scope: Scope) -> str:
         """Replace `operator 3` in a text by the operator's name."""
@@ -174,14 +174,14 @@ class OldSession(Session):
         self, psbt: Psbt, bundles: Iterable[bytes], *, of_change: bool = False
     ) -> bytes:
         """Return a PSBT's signing request."""
-        return await signing.prepared(self, psbt, bundles, of_change=of_change)
+        return await signing.prepare_request(self, psbt, bundles, of_change=of_change)
 
 
 class PaidOnce:
     """The payments that have an idempotency key."""
 
     def __init__(self, outbox: Outbox) -> None:
-        self.keep, self.get = outbox.save_key, outbox.under_key
+        self.keep, self.get = outbox.save_under_key, outbox.get_by_key
 
 
 def of(folder: OutgoingFolder, account: bytes, intent: bytes | None = None) -> list[Txid]:
@@ -213,7 +213,7 @@ class Reserved:
     def coins(self, intent: bytes = b"", *, give_up: bool = False) -> set[OutPoint]:
         """Return the coins that a new transaction with this intent must not spend."""
         locked = self.claims.locked()
-        return locked if give_up else locked | self.outbox.reserved_coins(intent, self.ledger)
+        return locked if give_up else locked | self.outbox.list_reserved_coins(intent, self.ledger)
 
     def could_give_up(self, script: bytes) -> bool:
         """Whether cancelling pending transactions would free coins of this script."""
@@ -221,21 +221,23 @@ class Reserved:
 
     def begun(self, script: bytes) -> list[Outgoing]:
         """Return the pending transactions that reserve coins of this script."""
-        pairs = self.outbox.unsettled(self.ledger)
+        pairs = self.outbox.list_unsettled(self.ledger)
         return [job for job, now in pairs if script in job.accounts and not now.displaced]
 
     def rate_above(self) -> int:
         """Return the sat/vB that a new transaction needs, so that no pending one replaces it."""
-        return coin_selection.cancel_rate(self)
+        return coin_selection.compute_cancel_fee_rate(self)
 
     def must_respend(self, intent: bytes, script: bytes) -> list[Coin]:
         """Return coins to spend, so that no earlier transaction of this intent can confirm too."""
         coins = [coin for coin in self.ledger.coins(script) if coin.outpoint not in self.coins()]
-        return coin_selection.to_respend(self, script, intent, coins, self.coins(intent))
+        return coin_selection.select_coins_to_respend(
+            self, script, intent, coins, self.coins(intent)
+        )
 
     def to_give_up(self, script: bytes) -> list[Coin]:
         """Return coins of a script to spend in order to cancel its pending transactions."""
-        return coin_selection.to_cancel(self, script)
+        return coin_selection.select_coins_to_cancel_all(self, script)
 
     def check_unspent(
         self, coins: Iterable[OutPoint], intent: bytes, *, give_up: bool = False
@@ -245,7 +247,7 @@ class Reserved:
 
     def busy(self, script: bytes) -> bool:
         """Whether another running call spends coins of this script."""
-        return coin_selection.busy(self, script)
+        return coin_selection.has_locked_coins(self, script)
 
     def replaced(self, job: Outgoing) -> bool:
         """Whether the user has spent a coin of this transaction in another transaction."""
@@ -259,7 +261,9 @@ class Reserved:
 
     def replaced_by(self, tx: Tx, made: Outgoing) -> dict[Txid, bool]:
         """Return the earlier transactions that conflict with `tx`, the signed form of `made`."""
-        return self.outbox.replaced_by(tx, self.outbox.superseded(made, tx, self.ledger))
+        return self.outbox.find_replaced_txids(
+            tx, self.outbox.find_superseded(made, tx, self.ledger)
+        )
 
     def check_alive(self, job: Outgoing) -> None:
         """Raise `Superseded` if a block conflicts with this pending transaction."""

@@ -17,7 +17,7 @@ from grail.contract.guarded import PooledApp
 from grail.contract.maps.hashes import Note
 from grail.display import Cell, Renderable
 from grail.errors import GrailError
-from grail.payments.joined import fit_hint
+from grail.payments.joined import adapt_hint_to_network
 
 if TYPE_CHECKING:
     from grail.client import typed
@@ -110,7 +110,9 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
 
     def _annotate_error(self, error: GrailError) -> None:
         error.args = (self.inner.labels.named(str(error)), *error.args[1:])
-        error.hint = fit_hint(self.inner.labels.named(error.hint), self.inner.session.file)
+        error.hint = adapt_hint_to_network(
+            self.inner.labels.named(error.hint), self.inner.session.file
+        )
 
     backup = blocking(AsyncWallet.backup, "alice.backup()")
     coins = blocking(AsyncWallet.coins, "alice.coins()")

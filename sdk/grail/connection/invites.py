@@ -22,7 +22,7 @@ from grail.display.progress import showing
 from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, TooNew, Unavailable
 from grail.node.node import Node
 from grail.node.own_node import LOGIN, NodeChain, examine, keep_login
-from grail.payments.joined import hosts_of, relisted
+from grail.payments.joined import list_operator_hosts, update_operators
 from grail.payments.session import Session
 from grail.protocol.attestation.root import Root
 from grail.protocol.founding.charter import APPS, Charter, Invite
@@ -30,7 +30,7 @@ from grail.protocol.founding.endorsements import check_endorsed
 from grail.protocol.founding.text import MAX_BYTES
 from grail.protocol.roster.state import RosterState
 from grail.quorum import files
-from grail.quorum.members import FALSE_INVITE, Member, survey
+from grail.quorum.members import FALSE_INVITE_HINT, Member, survey_members
 from grail.quorum.transport import Host, HttpTransport
 from grail.storage import network_file
 from grail.storage.network_file import ELSEWHERE, NetworkFile
@@ -163,12 +163,14 @@ async def _download_charter(invite: Invite) -> bytes:
     async def download_from(host: Host) -> None:
         async with HttpTransport([host]) as transport:
             try:
-                downloads.append(await files.fetch(invite.charter, transport, most=MAX_BYTES))
+                downloads.append(
+                    await files.download_file(invite.charter, transport, most=MAX_BYTES)
+                )
                 tasks.cancel_scope.cancel()
             except Unavailable as exc:
                 errors.append(exc.faults)
                 with contextlib.suppress(GrailError, TimeoutError):
-                    if not await files.has(invite.charter, transport, 0):
+                    if not await files.has_file(invite.charter, transport, 0):
                         urls_without_charter.append(host.url)
 
     async with anyio.create_task_group() as tasks:
@@ -203,7 +205,7 @@ async def fetch_charter(invite: Invite | str) -> Charter:
         raise
     except InvalidInput as exc:
         message = f"the invite names a file that is no charter: {exc}"
-        raise FoundingInvalid("CharterInvalid", message, hint=FALSE_INVITE) from exc
+        raise FoundingInvalid("CharterInvalid", message, hint=FALSE_INVITE_HINT) from exc
 
 
 def _make_network_file(charter: Charter, folder: Path, node_url: str, cookie: Path) -> NetworkFile:
@@ -265,7 +267,7 @@ def get_active_roster(session: Session) -> Roster:
         raise FoundingInvalid(
             "CharterDiffers",
             f"transaction {deploy} spent the charter's coin, but deploys no zkBTC with its keys",
-            hint=FALSE_INVITE,
+            hint=FALSE_INVITE_HINT,
         )
     depth = 0 if height is None else ledger.height - height + 1
     raise FoundingInvalid(
@@ -363,10 +365,10 @@ async def join_network(
         invite_hosts = _make_unpinned_hosts(
             [*urls, *(source.urls if isinstance(source, Invite) else ())]
         )
-        survey_result = await survey(
-            charter, roster, [*invite_hosts, *hosts_of(saved_operators)], HttpTransport
+        survey_result = await survey_members(
+            charter, roster, [*invite_hosts, *list_operator_hosts(saved_operators)], HttpTransport
         )
-    state = survey_result.accepted()
+    state = survey_result.require_attested_quorum()
     check_endorsed(charter, session.ledger.record.rosters[0], survey_result.endorsements)
     # The network's file comes last: a folder without it is no network.
     file = _make_network_file(
@@ -374,6 +376,6 @@ async def join_network(
     )
     write_private(file.configuration, charter.policy.to_json().encode(), lasting=True)
     write_private(folder / CHARTER_FILE, charter.serialize(), lasting=True)
-    file = relisted(replace(file, operators=saved_operators), survey_result)
+    file = update_operators(replace(file, operators=saved_operators), survey_result)
     file.save()
     return Joined(file, charter, state, survey_result.members)

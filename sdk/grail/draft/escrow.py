@@ -30,10 +30,10 @@ from grail.wallet.account import Account
 from grail.wallet.coins import Coin
 from grail.wallet.ledger import Ledger
 
-NOTE = watch.NOTE
+TERMS_PREFIX = watch.NOTE
 """The first bytes of the output that publishes an escrow's terms."""
 
-DELAY = 1_008
+DEFAULT_RECOVERY_DELAY = 1_008
 """Default number of blocks after which an owner can take back an escrow: a week."""
 
 SERVICE_MARGIN = 36
@@ -57,20 +57,25 @@ class Terms:
         check_delay(self.delay)
 
     @classmethod
-    def of(cls, account: Account, *numbers: int, delay: int = DELAY) -> Terms:
+    def of(cls, account: Account, *numbers: int, delay: int = DEFAULT_RECOVERY_DELAY) -> Terms:
         """Return the terms for an escrow of this account.
 
-        A number that identifies the owner (see `mark`) is put before `numbers`. Raises
+        A number that identifies the owner (see `compute_owner_mark`) is put before `numbers`. Raises
         `InvalidInput` if the delay is out of range.
         """
-        return cls(account.script, (mark(account.script), *numbers), delay, account.internal_key)
+        return cls(
+            account.script,
+            (compute_owner_mark(account.script), *numbers),
+            delay,
+            account.internal_key,
+        )
 
     def output(self, context: Context, contract: Contract, roster: Roster) -> TaprootOutput:
         """Return the escrow's taproot output, guarded by the operators in `roster`."""
         eid = addresses.escrow_id(context.network, bytes(contract), self.owner_script, self.numbers)
         return addresses.escrow(roster, eid, self.delay, self.user_key)
 
-    def row(self, input_index: int, output_index: int) -> Row:
+    def to_row(self, input_index: int, output_index: int) -> Row:
         """Return the entry by which a transaction declares that it settles such an escrow."""
         return Row(
             input_index,
@@ -83,33 +88,33 @@ class Terms:
 
     def note(self) -> bytes:
         """Return the script of the output that publishes the terms."""
-        told = [self.owner_script, list(self.numbers), self.delay, bytes(self.user_key)]
-        return script.op_return(NOTE, codec.encode(told))
+        fields = [self.owner_script, list(self.numbers), self.delay, bytes(self.user_key)]
+        return script.op_return(TERMS_PREFIX, codec.encode(fields))
 
     @classmethod
-    def told(cls, note: bytes) -> Terms | None:
-        """Read the terms from a script that `note` returned. Returns None for any other script."""
-        if not note.startswith(script.op_return(NOTE)):
+    def told(cls, op_return: bytes) -> Terms | None:
+        """Read the terms from a script of `note`. Returns None for any other script."""
+        if not op_return.startswith(script.op_return(TERMS_PREFIX)):
             return None
         try:
-            _, _, told = script.read(note)
-            row = codec.decode(told.data or b"")
+            _, _, push = script.read(op_return)
+            row = codec.decode(push.data or b"")
             if not isinstance(row, list):
                 return None
-            [found] = read_inputs([[], [[0, 0, *row]], [], []]).rows
+            [parsed_row] = read_inputs([[], [[0, 0, *row]], [], []]).rows
         except (ValueError, DecodeError, SpellIncorrect):
             return None
-        return cls(found.owner_script, found.terms, found.n, found.user_key)
+        return cls(parsed_row.owner_script, parsed_row.terms, parsed_row.n, parsed_row.user_key)
 
 
 def check_delay(delay: int) -> None:
     """Raise `InvalidInput` unless an escrow can have this delay in blocks."""
-    least, most = addresses.MIN_RECOVERY, addresses.MAX_RECOVERY
-    if not least <= delay <= most:
-        raise InvalidInput(f"delay of {delay} blocks, expected {least} to {most}")
+    minimum, maximum = addresses.MIN_RECOVERY, addresses.MAX_RECOVERY
+    if not minimum <= delay <= maximum:
+        raise InvalidInput(f"delay of {delay} blocks, expected {minimum} to {maximum}")
 
 
-def mark(owner_script: bytes) -> int:
+def compute_owner_mark(owner_script: bytes) -> int:
     """Return the 64 bits that identify the owner in an escrow's terms."""
     return script_fe(owner_script) & ((1 << 64) - 1)
 
@@ -135,7 +140,7 @@ class OpenEscrow:
 def draft_escrow(
     context: Context,
     contract: Contract,
-    purse: Purse,
+    funding: Purse,
     terms: Terms,
     holding: Mapping[App | Sats, int],
 ) -> Assembled:
@@ -147,37 +152,49 @@ def draft_escrow(
     draft = Draft(context)
     units = {app: amount for app, amount in holding.items() if isinstance(app, App)}
     for app, amount in units.items():
-        draft.spend_units(purse, app, amount)
+        draft.spend_units(funding, app, amount)
     output = terms.output(context, contract, context.roster)
     draft.pay(output.script_pubkey, CARRIER + holding.get(SATS, 0), units)
     draft.pay(terms.note(), 0)
-    draft.finish(purse)
+    draft.finish(funding)
     return draft.assemble()
 
 
-def open_escrows(
+def iter_open_escrows(
     context: Context,
     contract: Contract,
     tokens: set[App],
-    count: int,
+    term_count: int,
     ledger: Ledger,
     *,
-    others: Iterable[Contract] = (),
+    other_contracts: Iterable[Contract] = (),
 ) -> Iterator[OpenEscrow]:
-    """Yield an app's open escrows that hold only `tokens`, and whose terms have `count` numbers.
+    """Yield an app's open escrows that hold only `tokens` and have `term_count` numbers.
 
     An escrow that the operators would not pay out is left out, since it would stop each action that
-    takes it. They pay no guarded address of a contract in the transaction, such as the `others`.
+    takes it. They pay no guarded address of a contract in the transaction, such as the `other_contracts`.
     """
-    present = {contract, context.record.zkbtc, *(token.contract for token in tokens), *others}
-    guarded = {at for each in present for at in context.record.guarded(each, context.network)}
+    tx_contracts = {
+        contract,
+        context.record.zkbtc,
+        *(token.contract for token in tokens),
+        *other_contracts,
+    }
+    guarded_scripts = {
+        guarded_script
+        for tx_contract in tx_contracts
+        for guarded_script in context.record.guarded(tx_contract, context.network)
+    }
     coins = {coin.outpoint: coin for token in tokens for coin in ledger.holders(token)}
     for outpoint, coin in sorted(coins.items()):
         tx = ledger.ever_seen(outpoint.txid)
-        terms = None if tx is None else _told_beside(tx, outpoint.vout)
-        if terms is None or len(terms.numbers) != count or not coin.charms.keys() <= tokens:
+        terms = None if tx is None else _read_published_terms(tx, outpoint.vout)
+        if terms is None or len(terms.numbers) != term_count or not coin.charms.keys() <= tokens:
             continue
-        if terms.numbers[0] != mark(terms.owner_script) or terms.owner_script in guarded:
+        if (
+            terms.numbers[0] != compute_owner_mark(terms.owner_script)
+            or terms.owner_script in guarded_scripts
+        ):
             continue
         if coin.sats < CARRIER or not script.is_payable(TxOut(CARRIER, terms.owner_script)):
             continue
@@ -191,12 +208,12 @@ def open_escrows(
                 break
 
 
-def _told_beside(tx: Tx, vout: int) -> Terms | None:
+def _read_published_terms(tx: Tx, vout: int) -> Terms | None:
     return Terms.told(tx.outputs[vout + 1].script) if vout + 1 < len(tx.outputs) else None
 
 
 def draft_take_back(
-    context: Context, escrow: OpenEscrow, purse: Purse, account: Account
+    context: Context, escrow: OpenEscrow, funding: Purse, account: Account
 ) -> Assembled:
     """Return the transaction that gives an escrow back to its owner.
 
@@ -204,27 +221,27 @@ def draft_take_back(
     purse pays the fee. Raises `InvalidInput` before `take_back_at` or for another owner's escrow,
     and `InsufficientFunds` if the fee cannot be paid.
     """
-    coin, terms, first = escrow.coin, escrow.terms, escrow.take_back_at
+    coin, terms, unlock_height = escrow.coin, escrow.terms, escrow.take_back_at
     if account.internal_key != terms.user_key:
         raise InvalidInput(f"wallet {account.name!r} does not hold the escrow's recovery key")
-    if first is None or context.height < first:
-        when = "" if first is None else f" from height {first:,},"
+    if unlock_height is None or context.height < unlock_height:
+        height_text = "" if unlock_height is None else f" from height {unlock_height:,},"
         raise InvalidInput(
-            f"the escrow can be taken back{when} {terms.delay:,} blocks after its confirmation; "
+            f"the escrow can be taken back{height_text} {terms.delay:,} blocks after its confirmation; "
             f"the next block is {context.height:,}",
             hint=f"wait until then; the operators may settle it until {SERVICE_MARGIN} blocks "
             "before that",
         )
     leaf = escrow.output.leaf(addresses.RECOVERY)
 
-    def with_fee(fee: int) -> Assembled:
+    def build_with_fee(fee: int) -> Assembled:
         draft = Draft(context)
         witness = sizes.recovery_witness(leaf)
         draft.spends.append(Spend(coin, witness, sequence=terms.delay, recovery=leaf))
         if coin.charms:
-            draft.finish(purse)
+            draft.finish(funding)
         else:
-            draft.pay(purse.keep_at, coin.sats - fee)
+            draft.pay(funding.keep_at, coin.sats - fee)
         return draft.assemble()
 
-    return with_fee(0) if coin.charms else at_rate(with_fee, purse.rate)
+    return build_with_fee(0) if coin.charms else at_rate(build_with_fee, funding.rate)

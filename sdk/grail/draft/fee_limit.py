@@ -9,7 +9,7 @@ from grail.display import amount
 from grail.draft.assembled import Assembled
 from grail.errors import InvalidInput
 
-_ROUNDS = 8
+_MAX_FEE_ITERATIONS = 8
 
 SMALL_FEE = 10_000
 """The fee in sats that the default limit always allows: 65 sat/vB for an ordinary payment."""
@@ -35,15 +35,15 @@ class FeeLimit:
 
     def check(self, fee: int, vsize: int) -> None:
         """Raise `InvalidInput` for a fee above the limit."""
-        most = self.most
-        if most is None:
+        max_fee = self.most
+        if max_fee is None:
             share = self.paid // SHARE if self.paid else USUAL_RATE * vsize
-            most = max(SMALL_FEE, share)
-        if fee > most:
-            of = f" to pay {amount(self.paid)}" if self.paid else ""
+            max_fee = max(SMALL_FEE, share)
+        if fee > max_fee:
+            purpose = f" to pay {amount(self.paid)}" if self.paid else ""
             raise InvalidInput(
-                f"the fee is {amount(fee)}{of} ({fee / vsize:.0f} sat/vB), expected at most "
-                f"{most:,}",
+                f"the fee is {amount(fee)}{purpose} ({fee / vsize:.0f} sat/vB), expected at most "
+                f"{max_fee:,}",
                 hint=f"wait until blocks have room, or allow it: fee_limit={fee}, or --fee-limit",
             )
 
@@ -85,10 +85,10 @@ def at_rate(build: Callable[[int], Assembled], rate: int, below: int = 0) -> Ass
     if rate < 1:
         raise InvalidInput(f"fee rate of {rate} sat/vB, expected at least 1")
     fee = 0
-    for _ in range(_ROUNDS):
-        built = build(fee)
-        need = rate * built.vsize + below
-        if need <= fee:
-            return built
-        fee = need
+    for _ in range(_MAX_FEE_ITERATIONS):
+        assembled = build(fee)
+        required_fee = rate * assembled.vsize + below
+        if required_fee <= fee:
+            return assembled
+        fee = required_fee
     raise InvalidInput("no fee fits the size of this transaction", hint="try another amount")

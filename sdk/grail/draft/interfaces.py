@@ -1,4 +1,4 @@
-"""The parts of a draft that concern the apps that an app calls through an interface, or deploys.
+"""Drafts an app's calls through interfaces, and its deploys of children.
 
 The caller's circuit says which app it calls, and with what. So a wallet runs that circuit up to
 the call, then runs the callee, and gives the caller the answer as private inputs.
@@ -31,7 +31,7 @@ from grail.zk.r1cs import MODULUS
 
 
 class Opener(NamedTuple):
-    """Opens the apps that no field fixes. Each function returns an `AppOnChain`.
+    """Opens the apps that are chosen at run time. Each function returns an `AppOnChain`.
 
     - `app`: the app whose token has a number; None if there is no such app.
     - `child`: the app with a new contract, given its factory and its index among the children.
@@ -43,7 +43,7 @@ class Opener(NamedTuple):
 
 @dataclass(frozen=True)
 class Transit:
-    """An app's place in the transaction that is being drafted.
+    """An app's position in the call tree of the transaction that is being drafted.
 
     - `origin`: the transaction's first input, from which children get their ids.
     - `new`: the tokens of the children so far, by their numbers.
@@ -56,19 +56,19 @@ class Transit:
     new: dict[int, App] = field(default_factory=dict)
     callers: tuple[Contract, ...] = ()
     is_invoked: bool = False
-    tried: dict[object, Tried | None] = field(default_factory=dict, repr=False)
+    tried: dict[object, DryRunResult | None] = field(default_factory=dict, repr=False)
 
     def salt_for(self, callee: Contract) -> int:
         """Return the salt of one call. Its callee may publish it, so it must reveal no other."""
         return fe(b"salt" + self.salt.to_bytes(32) + bytes(callee))
 
     def below(self, *callers: Contract, is_invoked: bool = False) -> Transit:
-        """Return the place of an app that is reached through these further callers."""
+        """Return the position of an app that is reached through these further callers."""
         return replace(self, callers=(*self.callers, *callers), is_invoked=is_invoked)
 
 
 class Callee(NamedTuple):
-    """An `AppOnChain`, the method that is asked of it, and that method's private inputs.
+    """An `AppOnChain`, the method to call on it, and that method's private inputs.
 
     For a call through an interface, `hashed` has the start of what the call's hash covers.
     """
@@ -79,131 +79,141 @@ class Callee(NamedTuple):
     hashed: Sequence[int] = ()
 
 
-Tried = tuple[Outcome, Mapping[App | None, int]]
+DryRunResult = tuple[Outcome, Mapping[App | None, int]]
 """A callee's outcome, and what it releases. None stands for sats."""
 
-Trial = Callable[[Callee, bytes], Tried]
+DryRunner = Callable[[Callee, bytes], DryRunResult]
 """Runs a callee for a sender."""
 
 
-def callee_of(app: Any, request: Invoke | Child, outcome: Outcome) -> Callee:
-    """Return what a request of an `AppOnChain` asks for. Raises `Unsatisfied`."""
+def resolve_callee(app: Any, request: Invoke | Child, outcome: Outcome) -> Callee:
+    """Return the app, method and inputs that a request calls. Raises `Unsatisfied`."""
     route, transit = request.route, app.transit
-    *above, caller = (other_apps.at_route(app, route[:n]) for n in range(len(route) + 1))
-    below = transit.below(*(each.contract for each in (*above, caller)))
-    given = other_apps.arguments(outcome, request)
+    *outer_callers, caller = (
+        other_apps.follow_route(app, route[:depth]) for depth in range(len(route) + 1)
+    )
+    position = transit.below(*(calling_app.contract for calling_app in (*outer_callers, caller)))
+    arguments = other_apps.evaluate_arguments(outcome, request)
     if isinstance(request, Child):
-        child = _child(app, request).within(below)
-        return Callee(child, child.description.method(DEPLOY), given)
-    number = outcome.value(request.app)
-    if any(number == each.token.fe for each in below.callers):
-        _refuse(outcome, request, rules.REENTRY.format(app.shown(app.tokens[number])))
-    if (callee := app.opener.app(number)) is None:
-        _refuse(outcome, request, rules.NO_APP.format(request.what))
+        child = _open_child(app, request).within(position)
+        return Callee(child, child.description.method(DEPLOY), arguments)
+    token_number = outcome.value(request.app)
+    if any(token_number == contract.token.fe for contract in position.callers):
+        _reject_call(outcome, request, rules.REENTRY.format(app.shown(app.tokens[token_number])))
+    if (callee := app.opener.app(token_number)) is None:
+        _reject_call(outcome, request, rules.NO_APP.format(request.what))
     method = callee.description.offers.get(request.signature)
-    if method is None or len(method.parameters) != len(given):
+    if method is None or len(method.parameters) != len(arguments):
         name = app.shown(callee.contract.token)
-        _refuse(outcome, request, rules.NO_ACTION.format(name, request.signature))
+        _reject_call(outcome, request, rules.NO_ACTION.format(name, request.signature))
     salt = transit.salt_for(callee.contract)
-    private = dict(zip(method.parameters, given.values(), strict=True)) | {SALT: salt}
+    private = dict(zip(method.parameters, arguments.values(), strict=True)) | {SALT: salt}
     elements = (outcome.value(terms) for _, terms in request.arguments)
-    hashed = signature_number(request.signature), salt, *elements
-    return Callee(callee.within(replace(below, is_invoked=True)), method, private, hashed)
+    hash_prefix = signature_number(request.signature), salt, *elements
+    return Callee(callee.within(replace(position, is_invoked=True)), method, private, hash_prefix)
 
 
-def _child(app: Any, request: Child) -> Any:
-    factory = other_apps.at_route(app, request.route).description
+def _open_child(app: Any, request: Child) -> Any:
+    factory = other_apps.follow_route(app, request.route).description
     vks = factory.compiled.bundle.children
     if not 0 <= request.child < len(vks):
-        raise other_apps.contradiction(factory.name)
+        raise other_apps.make_contradiction_error(factory.name)
     contract = Contract(identity_of(app.transit.origin), vks[request.child])
     app.transit.new[contract.token.fe] = contract.token
     return app.opener.child(factory, request.child, contract)
 
 
-def _refuse(outcome: Outcome, request: Invoke, message: str) -> NoReturn:
-    way = outcome.way
-    claim = way.claim_at(request.first)
+def _reject_call(outcome: Outcome, request: Invoke, message: str) -> NoReturn:
+    path = outcome.way
+    claim = path.claim_at(request.first)
     error = unsatisfied(escaped(message), claim.file, claim.line, {})
-    error.ending = way.action.partition(".")[0], way.answers, claim.first
-    raise way.with_callers(error, request.first)
+    error.ending = path.action.partition(".")[0], path.answers, claim.first
+    raise path.with_callers(error, request.first)
 
 
-def stated_args(hashed: Sequence[int], outcome: Outcome) -> tuple[int, ...]:
-    """Return the args in which an external action states its call: zeros for a user's own."""
+def compute_call_hash_args(hash_prefix: Sequence[int], outcome: Outcome) -> tuple[int, ...]:
+    """Return the args with the hash of an external action's call; zeros if a user calls it."""
     if not outcome.way.links.offers:
         return ()
-    stated = poseidon([*hashed, *map(outcome.value, outcome.way.results)]) if hashed else 0
-    return tuple(stated >> 64 * at & (1 << 64) - 1 for at in range(EXTERNAL_ARGS))
+    call_hash = (
+        poseidon([*hash_prefix, *map(outcome.value, outcome.way.results)]) if hash_prefix else 0
+    )
+    return tuple(call_hash >> 64 * index & (1 << 64) - 1 for index in range(EXTERNAL_ARGS))
 
 
-class Others:
-    """What one call of an `AppOnChain` gets from other apps. `met` keeps that for a trace."""
+class DraftAppResolver:
+    """Supplies a call's inputs from other apps, and records them in `met` for a trace."""
 
-    def __init__(self, app: Any, foreign: Mapping[str, Coin], trial: Trial) -> None:
-        self._app, self._foreign, self._trial = app, foreign, trial
+    def __init__(self, app: Any, foreign: Mapping[str, Coin], dry_run: DryRunner) -> None:
+        self._app, self._foreign, self._dry_run = app, foreign, dry_run
         self.met = Met({}, {})
 
-    def __call__(self, way: ExecutionPath) -> tuple[Mapping[FactKey, int], Sequence[OfOther]]:
+    def __call__(self, path: ExecutionPath) -> tuple[Mapping[FactKey, int], Sequence[OfOther]]:
         """Return the facts and the maps of the apps in the fields, and the maps of children."""
-        facts, maps = other_apps.seen_by(self._app, self._foreign, way)
-        for each in way.links.requests:
-            if isinstance(each, Child) and each.accesses:
-                child = _child(self._app, each).description
-                other_apps.check_accesses(child, each.accesses, self._app.description.name)
-                maps = [*maps, OfOther(each.prefix, each.accesses, [*map(Tree, child.maps)])]
+        facts, maps = other_apps.collect_facts_and_maps(self._app, self._foreign, path)
+        for request in path.links.requests:
+            if isinstance(request, Child) and request.accesses:
+                child = _open_child(self._app, request).description
+                other_apps.check_map_accesses(child, request.accesses, self._app.description.name)
+                maps = [*maps, OfOther(request.prefix, request.accesses, [*map(Tree, child.maps)])]
         return facts, maps
 
     def answer(self, request: Invoke | Child, outcome: Outcome) -> dict[str, int]:
         """Return the private inputs that answer a request. Raises `Unsatisfied`."""
-        callee = callee_of(self._app, request, outcome)
-        found = (
-            self._created(callee.app)
+        callee = resolve_callee(self._app, request, outcome)
+        inputs = (
+            self._make_child_inputs(callee.app)
             if isinstance(request, Child)
-            else self._invoked(request, outcome, callee)
+            else self._make_invoke_inputs(request, outcome, callee)
         )
-        return {request.prefix + name: number % MODULUS for name, number in found.items()}
+        return {request.prefix + name: number % MODULUS for name, number in inputs.items()}
 
-    def _created(self, child: Any) -> dict[str, int]:
+    def _make_child_inputs(self, child: Any) -> dict[str, int]:
         token, owner = child.contract.token.fe, script_fe(child.script)
         scope = child.contract.fe, fe(child.context.network.id)
-        around = Around(token, owner, {}, {})
-        self.met.children[child.description.name] = Found(None, None, (), scope, around)
+        context = Around(token, owner, {}, {})
+        self.met.children[child.description.name] = Found(None, None, (), scope, context)
         return {"token": token, "owner": owner}
 
-    def _once(self, callee: Callee, sender: bytes) -> Tried:
-        """Try a callee only once, or the work would double with each app in a chain of calls."""
+    def _dry_run_cached(self, callee: Callee, sender: bytes) -> DryRunResult:
+        """Run a callee only once, or the work would double with each app in a chain of calls."""
         app, transit = callee.app, callee.app.transit
         key = app.contract, transit.callers, callee.method.name, *callee.private.values()
-        if (found := transit.tried.get(key)) is None:
+        if (result := transit.tried.get(key)) is None:
             if len(transit.tried) + 1 >= MAX_CONTRACTS:
                 raise InvalidInput(
                     f"the call reaches more than {MAX_CONTRACTS} apps, which no transaction holds",
                     hint="use an app that calls fewer others",
                 )
             transit.tried[key] = None
-            found = transit.tried[key] = self._trial(callee, sender)
-        return cast(Tried, found)
+            result = transit.tried[key] = self._dry_run(callee, sender)
+        return cast(DryRunResult, result)
 
-    def _invoked(self, request: Invoke, outcome: Outcome, callee: Callee) -> dict[str, int]:
-        app, way = self._app, outcome.way
+    def _make_invoke_inputs(
+        self, request: Invoke, outcome: Outcome, callee: Callee
+    ) -> dict[str, int]:
+        app, path = self._app, outcome.way
         try:
-            done, released = self._once(callee, other_apps.at_route(app, request.route).script)
+            callee_outcome, released = self._dry_run_cached(
+                callee, other_apps.follow_route(app, request.route).script
+            )
         except Unsatisfied as exc:
-            claim = way.claim_at(request.first)
-            at = f"at {place(claim.file, claim.line)}" if claim.file else f"as {request.what}"
-            exc.args = (f"{exc.args[0]}; called {escaped(at)}", *exc.args[1:])
-            raise way.with_callers(exc, request.first) from None
+            claim = path.claim_at(request.first)
+            location = f"at {place(claim.file, claim.line)}" if claim.file else f"as {request.what}"
+            exc.args = (f"{exc.args[0]}; called {escaped(location)}", *exc.args[1:])
+            raise path.with_callers(exc, request.first) from None
         tokens = [*map(outcome.value, request.tokens)]
-        gets = {None if t is None else t.fe: units for t, units in released.items() if units}
-        for token in (each for each, units in released.items() if units):
+        gets = {
+            None if token is None else token.fe: units for token, units in released.items() if units
+        }
+        for token in (token for token, units in released.items() if units):
             if not (request.has_sats if token is None else token.fe in tokens):
-                moved = "sats" if token is None else app.shown(token)
-                _refuse(outcome, request, rules.UNBOUNDED.format(request.what, moved))
-        results = [*map(done.value, done.way.results)]
+                token_name = "sats" if token is None else app.shown(token)
+                _reject_call(outcome, request, rules.UNBOUNDED.format(request.what, token_name))
+        results = [*map(callee_outcome.value, callee_outcome.way.results)]
         if len(callee.hashed) + len(results) > 16:
-            raise other_apps.contradiction(callee.app.description.name)
+            raise other_apps.make_contradiction_error(callee.app.description.name)
         self.met.apps[callee.app.contract.token.fe] = lambda _: Reply(results, gets)
-        found = {SALT: callee.private[SALT], "sats": gets.get(None, 0)}
-        found |= {f"units{at}": gets.get(token, 0) for at, token in enumerate(tokens)}
-        return found | {f"result{at}": number for at, number in enumerate(results)}
+        inputs = {SALT: callee.private[SALT], "sats": gets.get(None, 0)}
+        inputs |= {f"units{index}": gets.get(token, 0) for index, token in enumerate(tokens)}
+        return inputs | {f"result{index}": number for index, number in enumerate(results)}

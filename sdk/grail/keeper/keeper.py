@@ -21,7 +21,7 @@ from grail.keeper.backend import Backend, Log, wallet_in_use
 from grail.keeper.event_queue import EventQueue
 from grail.keeper.failures import Failure, is_outage, longer, place_of
 from grail.keeper.handlers import Handler, Subscription, check_function, name_of, warn_of_name_clash
-from grail.payments.operation import once_required
+from grail.payments.operation import require_idempotency_keys
 
 F = TypeVar("F", bound=Callable[..., object])
 
@@ -341,7 +341,10 @@ class Keeper(StaysHere, Renderable):
 
         self._current = handler
         handler.calls += 1
-        with self._backend.sending(sent, keyed), once_required(required=keyed is not None):
+        with (
+            self._backend.sending(sent, keyed),
+            require_idempotency_keys(required=keyed is not None),
+        ):
             return self._attempt(handler, function, is_last_try=is_last_try)
 
     def _attempt(

@@ -23,8 +23,8 @@ from grail.keeper.backend import Log, PaymentState, unknown_event, wallet_in_use
 from grail.keeper.failures import is_outage
 from grail.keeper.progress import ProgressFile
 from grail.payments import recovery
-from grail.payments.operation import key_of, under_key
-from grail.payments.outbox import KEEPER, Observer
+from grail.payments.operation import get_idempotency_key, make_keyed_intent
+from grail.payments.outbox import KEEPER_OBSERVER, OutboxObserver
 from grail.payments.records import Outgoing
 from grail.payments.signing import OUTDATED
 from grail.storage import file_locks
@@ -158,19 +158,19 @@ class OnChain:
         def storing(job: Outgoing) -> None:
             if self._wallet.script in job.accounts:
                 self.progress.state.pending.setdefault(str(job.txid), self.height)
-            if keyed is not None and (key := key_of(job.intent)) is not None:
+            if keyed is not None and (key := get_idempotency_key(job.intent)) is not None:
                 keyed(f"{job.accounts[0].hex()} {key}")
             self.progress.save()
 
         def broadcast(job: Outgoing, tx: Tx) -> None:
             sent(f"{job.what} {tx.txid}")
 
-        before = KEEPER.set(Observer(storing, broadcast))
+        before = KEEPER_OBSERVER.set(OutboxObserver(storing, broadcast))
         try:
             with open_payments.detach_context():
                 yield
         finally:
-            KEEPER.reset(before)
+            KEEPER_OBSERVER.reset(before)
 
     def unfinished(self) -> list[str]:
         """See `Backend.unfinished`."""
@@ -199,7 +199,7 @@ class OnChain:
         if status.displaced:  # it reserves no coin, so the loser of a race pays no fee
             return
         try:
-            await recovery.retry(session, txid)
+            await recovery.finish_pending(session, txid)
         except CoinsTaken:
             return  # another call is finishing it
         except (Refused, NodeError) as exc:
@@ -212,14 +212,14 @@ class OnChain:
             is_outdated = isinstance(exc, Refused) and exc.rule in OUTDATED
             if not is_outdated and self.height < begun_at + session.network.k:
                 raise
-            await recovery.cancel(session, self._wallet.account, job)
+            await recovery.cancel_pending(session, self._wallet.account, job)
 
     @_in_loop
     def payment(self, key: str, confirmations: int) -> PaymentState:
         """See `Backend.payment`."""
         script, _, once = key.partition(" ")
         outbox = self._session.outbox
-        job = outbox.under_key(bytes.fromhex(script), under_key(once, b""))
+        job = outbox.get_by_key(bytes.fromhex(script), make_keyed_intent(once, b""))
         if job is None:
             return "dead"
         status = outbox.status(job, self._session.ledger)

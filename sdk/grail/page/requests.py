@@ -13,7 +13,7 @@ from grail.page import forms
 from grail.page.api.network import answering, switches
 from grail.page.forms import form
 from grail.payments.flow import squares
-from grail.payments.request_log import NEEDLESS, YES, LoggedRequest
+from grail.payments.request_log import NOT_NEEDED, YES, LoggedRequest
 from grail.payments.session import Session
 from grail.thefts import gates
 from grail.views.roster_picture import NetworkGraph
@@ -147,7 +147,7 @@ def _answers(session: Session, asked: LoggedRequest) -> Html:
     ]
     amiss: dict[tuple[str, str], dict[str, bool]] = defaultdict(dict)
     for name in names:
-        said = {asked.votes.get(name), asked.signatures.get(name)} - {YES, NEEDLESS, None}
+        said = {asked.votes.get(name), asked.signatures.get(name)} - {YES, NOT_NEEDED, None}
         for each in said:
             why = session.labels.named(asked.refusals.get(name, ""))
             amiss["refused" if why else str(each), why][name] = False

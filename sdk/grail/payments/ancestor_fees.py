@@ -34,29 +34,34 @@ async def built(
     leaves out the user's unconfirmed coins if the confirmed ones are enough, and hold no further
     tokens.
     """
-    made = build(purse)
-    if own_ancestors(ledger, made):
-        confirmed = [coin for coin in purse.coins if coin.height is not None]
+    assembled = build(purse)
+    if own_ancestors(ledger, assembled):
+        confirmed_coins = [coin for coin in purse.coins if coin.height is not None]
         with contextlib.suppress(InsufficientFunds, InvalidInput):
-            other = build(replace(purse, coins=confirmed))
-            if _apps(other) <= _apps(made):
-                made, purse = other, replace(purse, coins=confirmed)
-    if all(spend.guarded is None or spend.coin.height is not None for spend in made.spends):
-        return made
-    above = ledger.unconfirmed_ancestors(made.tx)
-    vsize, paid = await size_and_fees(ledger, above)
-    below = max(purse.rate * vsize - paid, paid - made.fee if len(above) == last else 0)
-    below = min(below, made.fee if fee_limit.most is None else fee_limit.most - made.fee)
-    if below > 0:
+            confirmed_only = build(replace(purse, coins=confirmed_coins))
+            if _count_apps(confirmed_only) <= _count_apps(assembled):
+                assembled, purse = confirmed_only, replace(purse, coins=confirmed_coins)
+    if all(spend.guarded is None or spend.coin.height is not None for spend in assembled.spends):
+        return assembled
+    ancestors = ledger.unconfirmed_ancestors(assembled.tx)
+    vsize, ancestor_fees = await size_and_fees(ledger, ancestors)
+    extra_fee = max(
+        purse.rate * vsize - ancestor_fees,
+        ancestor_fees - assembled.fee if len(ancestors) == last else 0,
+    )
+    extra_fee = min(
+        extra_fee, assembled.fee if fee_limit.most is None else fee_limit.most - assembled.fee
+    )
+    if extra_fee > 0:
         with contextlib.suppress(InsufficientFunds, InvalidInput):
-            both = build(replace(purse, below=below))
-            if fee_limit.allows(both.fee, both.vsize):
-                return both
-    return made
+            with_extra_fee = build(replace(purse, below=extra_fee))
+            if fee_limit.allows(with_extra_fee.fee, with_extra_fee.vsize):
+                return with_extra_fee
+    return assembled
 
 
-def _apps(made: Assembled) -> int:
-    return 0 if made.spell is None else len(made.spell.apps)
+def _count_apps(assembled: Assembled) -> int:
+    return 0 if assembled.spell is None else len(assembled.spell.apps)
 
 
 def own_ancestors(ledger: Ledger, made: Assembled) -> int:
@@ -64,10 +69,10 @@ def own_ancestors(ledger: Ledger, made: Assembled) -> int:
 
     Returns 0 if the transaction spends no guarded coin.
     """
-    shared = [spend.coin.outpoint for spend in made.spends if spend.guarded is not None]
-    if not shared:
+    guarded_outpoints = [spend.coin.outpoint for spend in made.spends if spend.guarded is not None]
+    if not guarded_outpoints:
         return 0
-    return len(ledger.unconfirmed_ancestors(made.tx) - ledger.unconfirmed_below(shared))
+    return len(ledger.unconfirmed_ancestors(made.tx) - ledger.unconfirmed_below(guarded_outpoints))
 
 
 async def size_and_fees(ledger: Ledger, txids: Iterable[Txid]) -> tuple[int, int]:

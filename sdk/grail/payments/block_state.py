@@ -26,15 +26,17 @@ def in_block(session: Session, nft: App, at: OutPoint, *, or_own: bool = False) 
         if or_own and session.outbox.get(at.txid) is not None:
             break
         tx = session.ledger.ever_seen(at.txid)
-        spent = () if tx is None else (txin.outpoint for txin in tx.inputs)
-        before = next((each for each in spent if nft in charms_at(session, each)), None)
-        if before is None:
+        inputs = () if tx is None else (txin.outpoint for txin in tx.inputs)
+        previous = next(
+            (outpoint for outpoint in inputs if nft in charms_at(session, outpoint)), None
+        )
+        if previous is None:
             break
-        at = before
+        at = previous
     return at
 
 
 def charms_at(session: Session, at: OutPoint) -> Mapping[App, Any]:
     """Return the charms on an output, even if the output is already spent."""
-    judged = session.ledger.verdict(at.txid)
-    return {} if judged is None else judged.charms[at.vout] or {}
+    verdict = session.ledger.verdict(at.txid)
+    return {} if verdict is None else verdict.charms[at.vout] or {}

@@ -27,7 +27,7 @@ from grail.types import OutPoint
 
 FORMAT = 1
 
-_CALLS: set[str] = set()
+_RUNNING_CALLS: set[str] = set()
 """The running calls of this process that have locked coins."""
 
 
@@ -46,12 +46,13 @@ class CoinLocks:
     def by_call(self) -> list[frozenset[OutPoint]]:
         """Return the coins of each lock, the newest first. Raises the same errors as `locked`."""
         open_payments.settle_ended_calls()
-        held, known = self._read(), self._by_call
+        locks, cache = self._read_locks(), self._by_call
         # A lock never changes, so its coins are parsed only once. There can be thousands.
-        found = self._by_call = {
-            call: known.get(call) or _coins_of(call, held) for call in dict.fromkeys(held.values())
+        coins_by_call = self._by_call = {
+            call: cache.get(call) or _parse_locked_coins(call, locks)
+            for call in dict.fromkeys(locks.values())
         }
-        return [*reversed(found.values())]
+        return [*reversed(coins_by_call.values())]
 
     @contextlib.contextmanager
     def lock(self, coins: Collection[OutPoint]) -> Iterator[None]:
@@ -60,18 +61,18 @@ class CoinLocks:
         If the `with` block raises, the lock ends at once. Raises `CoinsTaken` if another call has
         locked one of the coins. In this case, none of them is locked.
         """
-        call = _new_call()
+        call = _register_call()
         try:
             with self._store.locked():
-                held = self._read()
-                _check_free(coins, held)
-                self._write(held | dict.fromkeys(map(str, coins), call))
+                locks = self._read_locks()
+                _check_unlocked(coins, locks)
+                self._write_locks(locks | dict.fromkeys(map(str, coins), call))
             self._by_call = {**self._by_call, call: frozenset(coins)}
             yield
         except BaseException:
-            self._release(call)
+            self._release_lock(call)
             raise
-        open_payments.on_call_end(partial(self._release, call))
+        open_payments.on_call_end(partial(self._release_lock, call))
 
     def shrink(self, coin: OutPoint) -> None:
         """Reduce the running call's lock that has this coin to this coin alone.
@@ -79,33 +80,35 @@ class CoinLocks:
         Use this after the lock's transaction was published, so that the file stays small during a
         long call. One coin is enough to show other calls that the transaction's call is running.
         """
-        call = _new_call()  # a new name, because readers cache the coins of each lock
+        call = _register_call()  # a new name, because readers cache the coins of each lock
         try:
             # A full disk is ignored: the whole lock then stays.
             with contextlib.suppress(Unavailable), self._store.locked():
-                held = self._read()
-                old = held.get(str(coin))
-                if old in _CALLS:
-                    others = {text: by for text, by in held.items() if by != old}
-                    self._write(others | {str(coin): call})
+                locks = self._read_locks()
+                old_call = locks.get(str(coin))
+                if old_call in _RUNNING_CALLS:
+                    other_locks = {
+                        outpoint: holder for outpoint, holder in locks.items() if holder != old_call
+                    }
+                    self._write_locks(other_locks | {str(coin): call})
         finally:
-            open_payments.on_call_end(partial(self._release, call))
+            open_payments.on_call_end(partial(self._release_lock, call))
 
-    def _release(self, call: str) -> None:
-        _CALLS.discard(call)
+    def _release_lock(self, call: str) -> None:
+        _RUNNING_CALLS.discard(call)
         # A full disk is ignored: the lock counts as ended when this process ends, at the latest.
         with contextlib.suppress(Unavailable), self._store.locked():
-            self._write(self._read())
+            self._write_locks(self._read_locks())
 
-    def _read(self) -> dict[str, str]:
+    def _read_locks(self) -> dict[str, str]:
         raw = self._store.read(CLAIMS)
         if raw is None:
             return {}
         try:
             body = json.loads(raw)
             TooNew.check(self._store.shown(CLAIMS), body["format"], FORMAT)
-            calls = {str(call): _runs(str(call)) for call in set(body["coins"].values())}
-            return {str(coin): call for coin, call in body["coins"].items() if calls[call]}
+            is_running = {str(call): _is_running(str(call)) for call in set(body["coins"].values())}
+            return {str(coin): call for coin, call in body["coins"].items() if is_running[call]}
         except TooNew:
             raise
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as exc:
@@ -114,37 +117,37 @@ class CoinLocks:
                 hint="end your programs that use this network, then delete the file",
             ) from exc
 
-    def _write(self, held: dict[str, str]) -> None:
+    def _write_locks(self, locks: dict[str, str]) -> None:
         # The file need not be synced to disk, because no call survives a loss of power.
-        if held:
-            self._store.write(CLAIMS, json.dumps({"format": FORMAT, "coins": held}).encode())
+        if locks:
+            self._store.write(CLAIMS, json.dumps({"format": FORMAT, "coins": locks}).encode())
         else:
             self._store.remove(CLAIMS)
 
 
-def _new_call() -> str:
+def _register_call() -> str:
     """Return the name for a new lock, which counts as running until it is released."""
     call = f"{os.getpid()} {start_time(os.getpid())} {secrets.token_hex(8)}"
-    _CALLS.add(call)
+    _RUNNING_CALLS.add(call)
     return call
 
 
-def _coins_of(call: str, held: Mapping[str, str]) -> frozenset[OutPoint]:
-    return frozenset(OutPoint.from_text(text) for text, by in held.items() if by == call)
+def _parse_locked_coins(call: str, locks: Mapping[str, str]) -> frozenset[OutPoint]:
+    return frozenset(OutPoint.from_text(text) for text, holder in locks.items() if holder == call)
 
 
-def _check_free(coins: Collection[OutPoint], held: Collection[str]) -> None:
-    both = [str(coin) for coin in coins if str(coin) in held]
-    if both:
+def _check_unlocked(coins: Collection[OutPoint], locks: Collection[str]) -> None:
+    locked_coins = [str(coin) for coin in coins if str(coin) in locks]
+    if locked_coins:
         raise CoinsTaken(
-            f"{both[0]} is being spent by another call of the same wallet",
+            f"{locked_coins[0]} is being spent by another call of the same wallet",
             hint="try again when the other call has finished",
         )
 
 
-def _runs(call: str) -> bool:
+def _is_running(call: str) -> bool:
     """Whether a call is running. A call of another process counts while that process runs."""
-    pid, started, _ = call.split()
+    pid, process_start, _ = call.split()
     if int(pid) == os.getpid():
-        return call in _CALLS
-    return str(start_time(int(pid))) == started
+        return call in _RUNNING_CALLS
+    return str(start_time(int(pid))) == process_start

@@ -16,8 +16,8 @@ from grail.bitcoin.tx import Tx
 from grail.draft.draft import Purse
 from grail.errors import CoinsTaken, InsufficientFunds, TooManyTokens
 from grail.payments import hints
-from grail.payments.operation import Coins, key_of
-from grail.payments.outbox import KEEPER, Outbox
+from grail.payments.operation import Coins, get_idempotency_key
+from grail.payments.outbox import KEEPER_OBSERVER, Outbox
 from grail.payments.records import Outgoing
 from grail.payments.send_context import SendContext
 from grail.payments.status import CONFIRMED, REPLACED, WAITING, ConflictSet, TxStatus
@@ -43,28 +43,30 @@ class EarlierAttempt:
     conflicts: ConflictSet
 
 
-def earlier_attempts(session: WalletState, script: bytes, intent: bytes) -> list[EarlierAttempt]:
+def find_earlier_attempts(
+    session: WalletState, script: bytes, intent: bytes
+) -> list[EarlierAttempt]:
     """Return the transactions with which a new transaction of this call must conflict.
 
     Without a key, a transaction that has paid belongs to another, equal call.
     """
     outbox, ledger = session.outbox, session.ledger
-    paid = () if key_of(intent) else (CONFIRMED, WAITING, REPLACED)
+    paid_states = () if get_idempotency_key(intent) else (CONFIRMED, WAITING, REPLACED)
     return [
-        EarlierAttempt(job, now, outbox.conflict_set(job, ledger))
-        for job in (outbox.find(script, intent) if intent else ())
-        if not (now := outbox.status(job, ledger)).dead and now.state not in paid
+        EarlierAttempt(job, status, outbox.compute_conflict_set(job, ledger))
+        for job in (outbox.find_pending(script, intent) if intent else ())
+        if not (status := outbox.status(job, ledger)).dead and status.state not in paid_states
     ]
 
 
-def check_conflicts(tx: Tx, earlier: Iterable[EarlierAttempt]) -> None:
+def check_conflicts(tx: Tx, attempts: Iterable[EarlierAttempt]) -> None:
     """Raise `Unavailable` if a chain could have both `tx` and an earlier attempt (threat S18)."""
-    for attempt in earlier:
+    for attempt in attempts:
         if not attempt.conflicts.hit_by(tx):
-            raise hints.must_wait(attempt.status)
+            raise hints.make_must_wait_error(attempt.status)
 
 
-def purse(
+def select_funding(
     session: SendContext,
     script: bytes,
     coins: Coins = Coins.USABLE,
@@ -83,26 +85,31 @@ def purse(
     - `among`: apart from `Purse.first`, include only coins at these outpoints.
     """
     outbox, ledger = session.outbox, session.ledger
-    rate = max(session.rate, cancel_rate(session)) if cancel else session.rate
+    rate = max(session.rate, compute_cancel_fee_rate(session)) if cancel else session.rate
     free, waiting, reserved = list[Coin](), list[Coin](), set[OutPoint]()
     if Coins.PRESELECTED not in coins:
         reserved = outbox.locks.locked()
-        reserved |= set() if cancel else outbox.reserved_coins(intent, ledger)
-        held = (coin for coin in session.held(script, among) if coin.outpoint not in reserved)
-        free, waiting = _split(session, script, held, coins)
-    if first := to_respend(session, script, intent, free, reserved):
-        forced = {coin.outpoint for coin in first}
-        free = [*first, *(coin for coin in free if coin.outpoint not in forced)]
-        waiting = [coin for coin in waiting if coin.outpoint not in forced]
-    return Purse(free, script, rate, waiting, first)
+        reserved |= set() if cancel else outbox.list_reserved_coins(intent, ledger)
+        wallet_coins = (
+            coin for coin in session.held(script, among) if coin.outpoint not in reserved
+        )
+        free, waiting = _partition_spendable(session, script, wallet_coins, coins)
+    if required_coins := select_coins_to_respend(session, script, intent, free, reserved):
+        required_outpoints = {coin.outpoint for coin in required_coins}
+        free = [
+            *required_coins,
+            *(coin for coin in free if coin.outpoint not in required_outpoints),
+        ]
+        waiting = [coin for coin in waiting if coin.outpoint not in required_outpoints]
+    return Purse(free, script, rate, waiting, required_coins)
 
 
 def list_at_risk(session: WalletState, *, cancel: bool = False) -> list[frozenset[OutPoint]]:
-    """Return the inputs of each payment that may still confirm, though `purse` offers its coins."""
+    """Return the inputs of each payment that may still confirm, though `select_funding` offers its coins."""
     outbox = session.outbox
     inputs = [sent.spends for sent in outbox.list_dropped(session.ledger)]
     if cancel:
-        unsettled = outbox.unsettled(session.ledger)
+        unsettled = outbox.list_unsettled(session.ledger)
         inputs += [job.coins for job, status in unsettled if not status.displaced]
     return inputs
 
@@ -130,7 +137,7 @@ def protect_payments(
     if not payments:
         return funding
     harmless = _remove_coins(funding, frozenset[OutPoint]().union(*payments))
-    if busy(session, funding.keep_at) or _can_fund(build, harmless):
+    if has_locked_coins(session, funding.keep_at) or _can_fund(build, harmless):
         return harmless
     for inputs in payments:
         smaller = _remove_coins(funding, inputs)
@@ -154,110 +161,118 @@ def _can_fund(build: Callable[[Purse], object], funding: Purse) -> bool:
     return True
 
 
-def _split(
-    session: SendContext, script: bytes, held: Iterable[Coin], allowed: Coins
+def _partition_spendable(
+    session: SendContext, script: bytes, coins: Iterable[Coin], allowed: Coins
 ) -> tuple[list[Coin], list[Coin]]:
     """Return the coins that can be spent now, and those that need a block or a merge."""
     ledger, height = session.ledger, session.ledger.height + 1
-    unconfirmed, foreign = Coins.UNCONFIRMED in allowed, Coins.FOREIGN in allowed
+    allow_unconfirmed, allow_foreign = Coins.UNCONFIRMED in allowed, Coins.FOREIGN in allowed
     free, waiting = list[Coin](), list[Coin]()
-    own, local_scripts = dict[Txid, bool](), set[bytes]()
-    for coin in held:
+    is_own_tx, local_scripts = dict[Txid, bool](), set[bytes]()
+    for coin in coins:
         txid = coin.outpoint.txid
         if coin.height is None:
-            if txid not in own:
-                own[txid] = ledger.only_by({script}, txid)  # the usual case: change
-                if not own[txid]:
+            if txid not in is_own_tx:
+                is_own_tx[txid] = ledger.only_by({script}, txid)  # the usual case: change
+                if not is_own_tx[txid]:
                     local_scripts = local_scripts or {
                         script,
                         *scripts(session.store, session.network.chain),
                     }
-                    own[txid] = ledger.only_by(local_scripts, txid)
-            coin = replace(coin, own=own[txid])  # noqa: PLW2901 -- only sets `own`
-        trusted = coin.height is not None or coin.own or foreign
-        spendable = trusted and coin.spendable(height, unconfirmed=unconfirmed)
+                    is_own_tx[txid] = ledger.only_by(local_scripts, txid)
+            coin = replace(coin, own=is_own_tx[txid])  # noqa: PLW2901 -- only sets `own`
+        trusted = coin.height is not None or coin.own or allow_foreign
+        spendable = trusted and coin.spendable(height, unconfirmed=allow_unconfirmed)
         spendable &= Coins.OLD in allowed or not coin.old
         (free if spendable else waiting).append(coin)
     return free, waiting
 
 
-def to_respend(
+def select_coins_to_respend(
     session: WalletState,
     script: bytes,
     intent: bytes,
     free: Sequence[Coin],
     reserved: set[OutPoint],
 ) -> list[Coin]:
-    """Return coins by which a new transaction conflicts with its earlier attempts, if any can."""
-    attempts = earlier_attempts(session, script, intent)
-    groups = [_conflicting(each, script, free, reserved, session.ledger) for each in attempts]
-    return _cover([exclude_at_risk(session, group) or group for group in groups])
+    """Return the coins, if any, that make a transaction conflict with its earlier attempts."""
+    attempts = find_earlier_attempts(session, script, intent)
+    groups = [
+        _find_conflicting_coins(attempt, script, free, reserved, session.ledger)
+        for attempt in attempts
+    ]
+    return _pick_covering_coins([exclude_at_risk(session, group) or group for group in groups])
 
 
-def _conflicting(
+def _find_conflicting_coins(
     attempt: EarlierAttempt,
     script: bytes,
     free: Sequence[Coin],
     reserved: set[OutPoint],
     ledger: Ledger,
 ) -> list[Coin]:
-    """Return the user's coins of which a repeat should spend one. The list may be empty.
+    """Return the user's coins of which a retry should spend one. The list may be empty.
 
     These are the attempt's own inputs. If those are gone, an input of a displaced ancestor or a
     descendant of a rival serves too. An operation that moved no charms can take only plain coins.
     """
-    inputs = _own_coins(attempt.job.coins, script, ledger)
+    inputs = _filter_own_coins(attempt.job.coins, script, ledger)
     if available := [coin for coin in inputs if coin.outpoint not in reserved]:
         return available
     moved_charms = any(
-        (checked := ledger.verdict(at.txid)) is not None and checked.charms[at.vout]
-        for at in attempt.job.coins
+        (verdict := ledger.verdict(outpoint.txid)) is not None and verdict.charms[outpoint.vout]
+        for outpoint in attempt.job.coins
     )
-    others = [coin for coin in free if coin.outpoint in attempt.conflicts]
-    return [coin for coin in others if moved_charms or not coin.charms] or inputs
+    alternatives = [coin for coin in free if coin.outpoint in attempt.conflicts]
+    return [coin for coin in alternatives if moved_charms or not coin.charms] or inputs
 
 
-def _own_coins(outpoints: Iterable[OutPoint], script: bytes, ledger: Ledger) -> list[Coin]:
+def _filter_own_coins(outpoints: Iterable[OutPoint], script: bytes, ledger: Ledger) -> list[Coin]:
     return [coin for coin in map(ledger.coin, outpoints) if coin and coin.output.script == script]
 
 
-def _cover(groups: Sequence[Sequence[Coin]]) -> list[Coin]:
-    """Return a few coins, among them one of each group that is not empty."""
-    shared = Counter(coin.outpoint for group in groups for coin in group)
-    chosen: dict[OutPoint, Coin] = {}
+def _pick_covering_coins(groups: Sequence[Sequence[Coin]]) -> list[Coin]:
+    """Return a small set of coins that includes one from each non-empty group."""
+    group_counts = Counter(coin.outpoint for group in groups for coin in group)
+    selection: dict[OutPoint, Coin] = {}
     for group in groups:
-        if group and not any(coin.outpoint in chosen for coin in group):
-            best = max(group, key=lambda c: (shared[c.outpoint], bool(c.charms), c.outpoint))
-            chosen[best.outpoint] = best
-    return list(chosen.values())
+        if group and not any(coin.outpoint in selection for coin in group):
+            best = max(
+                group,
+                key=lambda coin: (group_counts[coin.outpoint], bool(coin.charms), coin.outpoint),
+            )
+            selection[best.outpoint] = best
+    return list(selection.values())
 
 
-def to_cancel(session: WalletState, script: bytes) -> list[Coin]:
+def select_coins_to_cancel_all(session: WalletState, script: bytes) -> list[Coin]:
     """Return coins whose spending cancels a wallet's pending and dropped transactions.
 
     Peg-ins are not cancelled, because they spend no coin of the user. Raises `Unavailable` if a
     pending transaction has no rival, and the node does not know its coins.
     """
     outbox, ledger = session.outbox, session.ledger
-    groups = [_own_coins(sent.spends, script, ledger) for sent in outbox.waiting(ledger)]
-    for job, now in outbox.unsettled(ledger):
+    groups = [_filter_own_coins(record.spends, script, ledger) for record in outbox.waiting(ledger)]
+    for job, status in outbox.list_unsettled(ledger):
         if script in job.accounts:
-            if not now.displaced and not any(map(ledger.coin, job.coins)):
-                raise hints.must_wait(now)
-            groups.append(_own_coins(job.coins, script, ledger))
-    return _cover(groups)
+            if not status.displaced and not any(map(ledger.coin, job.coins)):
+                raise hints.make_must_wait_error(status)
+            groups.append(_filter_own_coins(job.coins, script, ledger))
+    return _pick_covering_coins(groups)
 
 
-def to_cancel_only(session: WalletState, script: bytes, job: Outgoing) -> list[Coin]:
+def select_coins_to_cancel_one(session: WalletState, script: bytes, job: Outgoing) -> list[Coin]:
     """Return a coin whose spending cancels `job`, and no other call's transaction, if any."""
     outbox, ledger = session.outbox, session.ledger
-    needed = outbox.reserved_coins(job.intent, ledger) if job.intent else set()
-    return _cover([_own_coins(job.coins - needed - outbox.held_for_resend(ledger), script, ledger)])
+    reserved = outbox.list_reserved_coins(job.intent, ledger) if job.intent else set()
+    return _pick_covering_coins(
+        [_filter_own_coins(job.coins - reserved - outbox.held_for_resend(ledger), script, ledger)]
+    )
 
 
-def cancel_rate(session: WalletState) -> int:
+def compute_cancel_fee_rate(session: WalletState) -> int:
     """Return the sat/vB that a transaction needs, so that no pending one can replace it."""
-    pending = session.outbox.unsettled(session.ledger)
+    pending = session.outbox.list_unsettled(session.ledger)
     return max((-(-job.fee // job.psbt.tx.vsize) for job, _ in pending), default=0)
 
 
@@ -266,17 +281,17 @@ def can_cancel(session: WalletState, script: bytes) -> bool:
 
     A keeper's call cancels none, because the user may have sent them by hand.
     """
-    if KEEPER.get() is not None:
+    if KEEPER_OBSERVER.get() is not None:
         return False
     outbox = session.outbox
-    reserved = outbox.reserved_coins(b"", session.ledger) - outbox.locks.locked()
-    return bool(_own_coins(reserved, script, session.ledger))
+    reserved = outbox.list_reserved_coins(b"", session.ledger) - outbox.locks.locked()
+    return bool(_filter_own_coins(reserved, script, session.ledger))
 
 
-def busy(session: WalletState, script: bytes) -> bool:
+def has_locked_coins(session: WalletState, script: bytes) -> bool:
     """Whether a running call spends coins of this script."""
     # The newest locks come first, because the coins of older ones are usually spent.
-    locked = (at for coins in session.outbox.locks.by_call() for at in coins)
+    locked = (outpoint for coins in session.outbox.locks.by_call() for outpoint in coins)
     return any(coin and coin.output.script == script for coin in map(session.ledger.coin, locked))
 
 
@@ -284,7 +299,7 @@ def check_unspent(
     session: WalletState, coins: Iterable[OutPoint], intent: bytes, *, cancel: bool = False
 ) -> None:
     """Raise `CoinsTaken` for a coin that another call has spent or reserved."""
-    reserved = set() if cancel else session.outbox.reserved_coins(intent, session.ledger)
+    reserved = set() if cancel else session.outbox.list_reserved_coins(intent, session.ledger)
     for coin in coins:
         if session.ledger.spender(coin) or coin in reserved:
             raise CoinsTaken(f"{coin} was just spent by another call of the same wallet")

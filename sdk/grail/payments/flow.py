@@ -78,7 +78,9 @@ class Part:
     @property
     def charmed(self) -> list[str]:
         """The coin's units and states, as text."""
-        return [what if n is None else amount(n, what) for what, n in self.charms.items()]
+        return [
+            name if units is None else amount(units, name) for name, units in self.charms.items()
+        ]
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,145 +107,168 @@ class Flow:
         from what somebody received, as in a peg-in or peg-out, the amounts are those after this
         deduction.
         """
-        before = {part.whose for part in self.spent}
-        nets = {who: self._net(who) for who in self.owners if who in before}
-        if len(nets) != 1 or VAULT in before:
-            said = self._changed(nets, before)
-            return self._became or (f"{said} after the fee" if said else "")
+        input_owners = {part.whose for part in self.spent}
+        nets = {
+            owner: self._compute_balance_change(owner)
+            for owner in self.owners
+            if owner in input_owners
+        }
+        if len(nets) != 1 or VAULT in input_owners:
+            summary = self._format_balance_changes(nets, input_owners)
+            return self._conversion_summary or (f"{summary} after the fee" if summary else "")
         fee = sum(part.sats for part in self.spent) - sum(part.sats for part in self.made)
         [net] = nets.values()
         net[SATS] += fee
-        return self._changed(nets, before)
+        return self._format_balance_changes(nets, input_owners)
 
-    def _changed(self, nets: Mapping[str, Counter[str]], before: Collection[str]) -> str:
-        """Return what signers and others paid and got. `before` are the owners of the inputs."""
-        others = dict.fromkeys(part.whose for part in self.made if part.whose not in before)
-        got = {who: text for who in others if (text := _amounts(self._net(who)))}
-        into = _total(part for part in self.made if part.locked)
-        into.subtract(_total(part for part in self.spent if part.locked))
-        said = []
-        for who, net in nets.items():
-            locked = -net & into if len(nets) == 1 else Counter[str]()
-            paid, gained = _amounts(-net - locked), _amounts(net)
-            if paid and len(nets) == 1 and list(got.values()) == [paid]:
-                back = f", and got {gained}" if gained else ""
-                return f"{who} paid {next(iter(got))} {paid}{back}"
-            did = {"paid": paid, "locked": _amounts(locked), "got": gained}
-            if does := [f"{verb} {amounts}" for verb, amounts in did.items() if amounts]:
-                said.append(f"{who} {' and '.join(does)}")
-        said += [f"{who} got {amounts}" for who, amounts in got.items()]
-        more = [f"{len(said) - MOST_SAID} others too"] if len(said) > MOST_SAID else []
-        return "; ".join([*said[:MOST_SAID], *more])
+    def _format_balance_changes(
+        self, nets: Mapping[str, Counter[str]], input_owners: Collection[str]
+    ) -> str:
+        """Return what the signers and the other parties paid and received, as text."""
+        recipients = dict.fromkeys(
+            part.whose for part in self.made if part.whose not in input_owners
+        )
+        received_by = {
+            owner: text
+            for owner in recipients
+            if (text := _format_amounts(self._compute_balance_change(owner)))
+        }
+        newly_locked = _sum_amounts(part for part in self.made if part.locked)
+        newly_locked.subtract(_sum_amounts(part for part in self.spent if part.locked))
+        clauses = []
+        for owner, net in nets.items():
+            locked = -net & newly_locked if len(nets) == 1 else Counter[str]()
+            paid, gained = _format_amounts(-net - locked), _format_amounts(net)
+            if paid and len(nets) == 1 and list(received_by.values()) == [paid]:
+                suffix = f", and got {gained}" if gained else ""
+                return f"{owner} paid {next(iter(received_by))} {paid}{suffix}"
+            amounts_by_verb = {"paid": paid, "locked": _format_amounts(locked), "got": gained}
+            if phrases := [
+                f"{verb} {amounts}" for verb, amounts in amounts_by_verb.items() if amounts
+            ]:
+                clauses.append(f"{owner} {' and '.join(phrases)}")
+        clauses += [f"{owner} got {amounts}" for owner, amounts in received_by.items()]
+        overflow = [f"{len(clauses) - MOST_SAID} others too"] if len(clauses) > MOST_SAID else []
+        return "; ".join([*clauses[:MOST_SAID], *overflow])
 
     @property
-    def _became(self) -> str:
+    def _conversion_summary(self) -> str:
         """What the operators converted a deposit into. Empty for other transactions."""
-        given = [part for part in self.spent if part.whose != VAULT]
-        taken = [part for part in self.made if part.whose not in {VAULT, NOBODY}]
-        if set(self.owners) - {QUORUM} or len(given) != 1 or len(taken) != 1:
+        inputs = [part for part in self.spent if part.whose != VAULT]
+        outputs = [part for part in self.made if part.whose not in {VAULT, NOBODY}]
+        if set(self.owners) - {QUORUM} or len(inputs) != 1 or len(outputs) != 1:
             return ""
-        return (
-            f"{given[0].whose} of {given[0].held} became, after the fee, {_amounts(_total(taken))}"
-        )
+        return f"{inputs[0].whose} of {inputs[0].held} became, after the fee, {_format_amounts(_sum_amounts(outputs))}"
 
     def gets(self, who: str, fee: int) -> dict[str, int]:
         """Return what a user gained, by token, not counting the fee. Payments are negative.
 
         If the difference in sats is only the 1,000 sats that carry a coin's charms, it is left out.
         """
-        net = self._net(who)
-        sats, carriers = net.pop(SATS, 0), self._carriers
-        own, before = carriers[who], {part.whose for part in self.spent}
-        deducted = VAULT in before or who not in before  # from a payout, as in a peg-in or peg-out
-        if not (deducted and sats in {0, own}):
+        net = self._compute_balance_change(who)
+        sats, carriers = net.pop(SATS, 0), self._carrier_changes
+        own_carrier_sats, input_owners = carriers[who], {part.whose for part in self.spent}
+        is_fee_deducted = (
+            VAULT in input_owners or who not in input_owners
+        )  # from a payout, as in a peg-in or peg-out
+        if not (is_fee_deducted and sats in {0, own_carrier_sats}):
             sats += fee
-        carries = abs(sats) == CARRIER and sats in {own, own - carriers.total()}
+        is_carrier = abs(sats) == CARRIER and sats in {
+            own_carrier_sats,
+            own_carrier_sats - carriers.total(),
+        }
         return {
-            **{what: units for what, units in sorted(net.items()) if units},
-            **({"sats": sats} if sats and not carries else {}),
+            **{token: units for token, units in sorted(net.items()) if units},
+            **({"sats": sats} if sats and not is_carrier else {}),
         }
 
     @property
-    def _carriers(self) -> Counter[str]:
+    def _carrier_changes(self) -> Counter[str]:
         """For each party, the change of its sats that only carry charms."""
-        found = Counter[str]()
+        changes = Counter[str]()
         for sign, parts in ((-1, self.spent), (1, self.made)):
             for part in parts:
                 if part.sats == CARRIER and part.charms:
-                    found[part.whose] += sign * CARRIER
-        return found
+                    changes[part.whose] += sign * CARRIER
+        return changes
 
-    def _net(self, who: str) -> Counter[str]:
-        net = _total(part for part in self.made if part.whose == who)
-        net.subtract(_total(part for part in self.spent if part.whose == who))
+    def _compute_balance_change(self, owner: str) -> Counter[str]:
+        net = _sum_amounts(part for part in self.made if part.whose == owner)
+        net.subtract(_sum_amounts(part for part in self.spent if part.whose == owner))
         return net
 
     @property
     def transfers(self) -> list[Transfer]:
         """Who gave what to whom, in the order of a route. The fee comes last."""
         nets: dict[str, Counter[str]] = {SATS: Counter()}
-        carriers = self._carriers
+        carriers = self._carrier_changes
         for sign, parts in ((-1, self.spent), (1, self.made)):
             for part in parts:
-                for what, units in _total([part]).items():
-                    nets.setdefault(what, Counter())[part.whose] += sign * units
+                for token, units in _sum_amounts([part]).items():
+                    nets.setdefault(token, Counter())[part.whose] += sign * units
         sats, fees = nets.pop(SATS), []
         if (fee := -sats.total()) > 0:
             # As in `happened`: a signer pays the fee, unless it is deducted from what he gets.
-            vault = any(part.whose == VAULT for part in self.spent)
-            signers = [who for who in self.owners if who in sats and not vault]
+            spends_vault = any(part.whose == VAULT for part in self.spent)
+            signers = [owner for owner in self.owners if owner in sats and not spends_vault]
             payer = min(signers or sats, key=sats.__getitem__)
             sats[payer] += fee
             note = "fee, deducted from the payout" if payer == VAULT else "fee"
             fees.append(Transfer(payer, MINER, SATS, fee, note, minor=True))
-        found = [each for what, net in nets.items() for each in self._moved(what, net)]
-        tied = "tied to the tokens" if found else "tied to the app's state"
-        for each in transfers.matched(SATS, sats):
-            carries = each.units in {carriers[each.taker], -carriers[each.giver]}
-            found.append(replace(each, note=tied, minor=True) if carries else each)
-        return transfers.in_order([*found, *fees], self.owners)
+        all_transfers = [
+            transfer
+            for token, net in nets.items()
+            for transfer in self._list_token_transfers(token, net)
+        ]
+        carrier_note = "tied to the tokens" if all_transfers else "tied to the app's state"
+        for transfer in transfers.matched(SATS, sats):
+            is_carrier = transfer.units in {carriers[transfer.taker], -carriers[transfer.giver]}
+            all_transfers.append(
+                replace(transfer, note=carrier_note, minor=True) if is_carrier else transfer
+            )
+        return transfers.in_order([*all_transfers, *fees], self.owners)
 
-    def _moved(self, token: str, nets: Counter[str]) -> list[Transfer]:
+    def _list_token_transfers(self, token: str, nets: Counter[str]) -> list[Transfer]:
         """The transfers of one token. New units come from the token's app, if that takes part."""
-        supply = nets.total()
+        supply_change = nets.total()
         parties = {part.whose for part in (*self.spent, *self.made) if part.kept}
         names = (VAULT,) if token == "zkBTC" else (token, f"app {token}")  # noqa: S105
         issuer = next((name for name in names if name in parties), "")
-        nobody, found = CREATED if supply > 0 else DESTROYED, []
-        for each in transfers.matched(token, {**nets, nobody: -supply}):
-            if each.giver == nobody and issuer not in {"", each.taker}:
-                found.append(replace(each, giver=issuer, note=CREATED))
-            elif each.taker == nobody and issuer not in {"", each.giver}:
-                found.append(replace(each, taker=issuer, note=DESTROYED))
+        supply_party, token_transfers = CREATED if supply_change > 0 else DESTROYED, []
+        for transfer in transfers.matched(token, {**nets, supply_party: -supply_change}):
+            if transfer.giver == supply_party and issuer not in {"", transfer.taker}:
+                token_transfers.append(replace(transfer, giver=issuer, note=CREATED))
+            elif transfer.taker == supply_party and issuer not in {"", transfer.giver}:
+                token_transfers.append(replace(transfer, taker=issuer, note=DESTROYED))
             else:
-                found.append(each)
-        return found
+                token_transfers.append(transfer)
+        return token_transfers
 
     @property
     def change(self) -> frozenset[OutPoint]:
         """The change outputs: new coins that return a part of a signer's inputs to that signer."""
         if not self.happened:
             return frozenset()
-        nets = {who: self._net(who) for who in self.owners}
+        nets = {owner: self._compute_balance_change(owner) for owner in self.owners}
         return frozenset(
             part.outpoint
             for part in self.made
             if part.whose in nets
             and None not in part.charms.values()
-            and all(nets[part.whose][what] <= 0 for what in part.charms or (SATS,))
+            and all(nets[part.whose][token] <= 0 for token in part.charms or (SATS,))
         )
 
     def rows(self) -> list[Sequence[Cell]]:
         """Return the transaction as text: a line for each coin, and a line for the signers."""
         rows: list[Sequence[Cell]] = []
         coins = [part for part in self.made if part.whose != NOBODY]
-        for what, parts in (("coin in", self.spent), ("coin out", coins)):
+        for label, parts in (("coin in", self.spent), ("coin out", coins)):
             rows += [
-                (what, f"{part.whose}{_mark(part, self.change)}: {part.held}")
+                (label, f"{part.whose}{_format_marker(part, self.change)}: {part.held}")
                 for part in parts[:MOST]
             ]
             if len(parts) > MOST:
-                rows.append((what, _rest(parts)))
+                rows.append((label, _format_remaining_coins(parts)))
         return [*rows, ("signed by", self.signed)]
 
     @property
@@ -267,18 +292,23 @@ class Flow:
         not help. `to` returns the URL that a coin and its owner link to.
         """
         fee = sum(part.sats for part in self.spent) - sum(part.sats for part in self.made)
-        paid = [Strand("fee", [amount(fee)], fee, "fee")] if fee > 0 else []
-        made = [part for part in self.made if part.whose != NOBODY]
+        fee_strands = [Strand("fee", [amount(fee)], fee, "fee")] if fee > 0 else []
+        outputs = [part for part in self.made if part.whose != NOBODY]
         change = self.change
         coins = tag(
             "details",
-            tag("summary", f"all coins: {len(self.spent):,} spent, {len(made):,} new"),
-            draw(_strands(self.spent, (), to), [*_strands(made, change, to), *paid]),
-            _key([*self.spent, *made]),
+            tag("summary", f"all coins: {len(self.spent):,} spent, {len(outputs):,} new"),
+            draw(
+                _build_strands(self.spent, (), to),
+                [*_build_strands(outputs, change, to), *fee_strands],
+            ),
+            _render_legend([*self.spent, *outputs]),
             **({"open": ""} if unfolded else {}),
         )
-        parts = {part.whose: part for part in (*self.spent, *made)}
-        drawn = transfers.draw(self.transfers, lambda who: to(parts[who]) if who in parts else "")
+        parts = {part.whose: part for part in (*self.spent, *outputs)}
+        diagram = transfers.draw(
+            self.transfers, lambda owner: to(parts[owner]) if owner in parts else ""
+        )
         unsigned = {name for name, signed in self.operators.items() if not signed}
         legend = ["hollow: not needed"] if unsigned - {*absent} else []
         legend += ["crossed out: no help"] if unsigned & {*absent} else []
@@ -287,19 +317,21 @@ class Flow:
         signed_by = (
             tag("div", "signed by ", self.signed, " ", *quorum, class_="by") if self.signed else ""
         )
-        doubt = tag("div", f"tokens not shown: {self.doubt}", class_="bad") if self.doubt else ""
-        return tag("div", drawn, coins, signed_by, doubt, class_="drawn")
+        warning = tag("div", f"tokens not shown: {self.doubt}", class_="bad") if self.doubt else ""
+        return tag("div", diagram, coins, signed_by, warning, class_="drawn")
 
 
-def _key(parts: Sequence[Part]) -> Html:
+def _render_legend(parts: Sequence[Part]) -> Html:
     """Explain the widths of the bands, and their colours if there are two."""
-    tokens = ", whatever tokens it holds" if any(part.charms for part in parts) else ""
+    token_note = ", whatever tokens it holds" if any(part.charms for part in parts) else ""
     colours = [
         *(tag("i", class_="own"), "\N{NO-BREAK SPACE}its owner spends it "),
         *(tag("i", class_="kept"), "\N{NO-BREAK SPACE}the operators guard it"),
     ]
-    kept = colours if any(part.kept for part in parts) else []
-    return tag("div", f"A band is as wide as the coin's sats{tokens}.", *kept, class_="key")
+    colour_legend = colours if any(part.kept for part in parts) else []
+    return tag(
+        "div", f"A band is as wide as the coin's sats{token_note}.", *colour_legend, class_="key"
+    )
 
 
 def squares(
@@ -312,75 +344,84 @@ def squares(
 
     `full` and `hollow` are texts for the tooltips.
     """
-    found: list[str] = []
-    for (name, signed), short in zip(operators.items(), short_names(operators), strict=True):
-        did = full if signed else hollow
-        look = {"style": "text-decoration:line-through"} if name in absent and not signed else {}
-        found += [tag("b" if signed else "i", short, title=f"{name} {did}", **look), " "]
-    return tag("span", *found, class_="quorum")
+    elements: list[str] = []
+    for (name, signed), short_name in zip(operators.items(), short_names(operators), strict=True):
+        tooltip = full if signed else hollow
+        attributes = (
+            {"style": "text-decoration:line-through"} if name in absent and not signed else {}
+        )
+        elements += [
+            tag("b" if signed else "i", short_name, title=f"{name} {tooltip}", **attributes),
+            " ",
+        ]
+    return tag("span", *elements, class_="quorum")
 
 
 def short_names(names: Collection[str]) -> list[str]:
     """Shorten names that differ only in a number: operator-01 and operator-02 become 01 and 02."""
-    found = [each for name in names if (each := re.fullmatch(r"(.*?)(\d+)", name))]
-    numbered = len(found) == len(names) and len({each[1] for each in found}) == 1
-    return [each[2] for each in found] if numbered else list(names)
+    matches = [match for name in names if (match := re.fullmatch(r"(.*?)(\d+)", name))]
+    are_numbered = len(matches) == len(names) and len({match[1] for match in matches}) == 1
+    return [match[2] for match in matches] if are_numbered else list(names)
 
 
-def _total(parts: Iterable[Part]) -> Counter[str]:
+def _sum_amounts(parts: Iterable[Part]) -> Counter[str]:
     total = Counter[str]()
     for part in parts:
         total[SATS] += part.sats
-        total.update({what: n for what, n in part.charms.items() if n is not None})
+        total.update({token: units for token, units in part.charms.items() if units is not None})
     return total
 
 
-def _amounts(net: Counter[str]) -> str:
+def _format_amounts(net: Counter[str]) -> str:
     """Return the positive amounts as text, with the tokens first."""
-    units = [amount(n, what) for what, n in sorted(net.items()) if n > 0 and what != SATS]
+    phrases = [
+        amount(count, token) for token, count in sorted(net.items()) if count > 0 and token != SATS
+    ]
     sats = net[SATS]
     if sats > 0:
-        tied = " tied to them" if len(units) == 1 and sats == CARRIER else ""
-        units.append(f"{'the ' if tied else ''}{amount(sats)}{tied}")
-    return " and ".join(filter(None, [", ".join(units[:-1]), *units[-1:]]))
+        carrier_note = " tied to them" if len(phrases) == 1 and sats == CARRIER else ""
+        phrases.append(f"{'the ' if carrier_note else ''}{amount(sats)}{carrier_note}")
+    return " and ".join(filter(None, [", ".join(phrases[:-1]), *phrases[-1:]]))
 
 
-def _mark(part: Part, change: Collection[OutPoint]) -> str:
+def _format_marker(part: Part, change: Collection[OutPoint]) -> str:
     if part.waiting:
         return " (waiting)"
     return " (locked)" if part.locked else " (change)" if part.outpoint in change else ""
 
 
-def _strands(
-    parts: Sequence[Part], change: Collection[OutPoint], to: Callable[[Part], str]
+def _build_strands(
+    parts: Sequence[Part], change: Collection[OutPoint], get_url: Callable[[Part], str]
 ) -> list[Strand]:
     """Return the coins of one side. If there are too many to draw, the last ones are combined."""
-    found = [
+    strands = [
         Strand(
-            part.whose + _mark(part, change),
-            _drawn(part),
+            part.whose + _format_marker(part, change),
+            _format_coin_label(part),
             part.sats,
             "fee" if part.whose == MINED else "kept" if part.kept else "own",
             str(part.outpoint),
-            to(part),
+            get_url(part),
         )
         for part in parts[:MOST]
     ]
     if len(parts) > MOST:
-        more = sum(part.sats for part in parts[MOST:])
-        found.append(Strand(f"{len(parts) - MOST:,} more", [amount(more)], more, "own"))
-    return found
+        remaining_sats = sum(part.sats for part in parts[MOST:])
+        strands.append(
+            Strand(f"{len(parts) - MOST:,} more", [amount(remaining_sats)], remaining_sats, "own")
+        )
+    return strands
 
 
-def _drawn(part: Part) -> list[str]:
+def _format_coin_label(part: Part) -> list[str]:
     """Return the lines of a coin's label, without the sats of a coin that only carries charms."""
-    units = [amount(n, what) for what, n in part.charms.items() if n is not None]
+    units = [amount(count, token) for token, count in part.charms.items() if count is not None]
     if part.sats == CARRIER and part.charms:
         return units or ["its state"]
     return [*units, *part.plain]
 
 
-def _rest(parts: Sequence[Part]) -> str:
+def _format_remaining_coins(parts: Sequence[Part]) -> str:
     return f"{len(parts) - MOST:,} more: {amount(sum(part.sats for part in parts[MOST:]))}"
 
 
@@ -396,9 +437,9 @@ def flow_of(
     it signed, as far as this is known.
     """
     learn_owners(labels, ledger.network.chain)
-    outputs, names = Outputs(ledger, labels), set[str]()
+    outputs, signer_names = Outputs(ledger, labels), set[str]()
     if tx.inputs[0].outpoint == COINBASE:
-        spent = [Part(COINBASE, MINED, sum(output.sats for output in tx.outputs), {})]
+        input_parts = [Part(COINBASE, MINED, sum(output.sats for output in tx.outputs), {})]
     else:
         parents = [ledger.ever_seen(txin.outpoint.txid) for txin in tx.inputs]
         prevouts = [
@@ -408,29 +449,37 @@ def flow_of(
         ]
         if len(prevouts) < len(parents):
             return None
-        guarded, spent = spent_by_quorum(tx, prevouts, ledger.record, ledger.network), []
+        guarded, input_parts = spent_by_quorum(tx, prevouts, ledger.record, ledger.network), []
         for index, (txin, prevout) in enumerate(zip(tx.inputs, prevouts, strict=True)):
-            judged = ledger.verdict(txin.outpoint.txid)
-            charms = (judged.charms[txin.outpoint.vout] if judged else None) or {}
-            by_leaf = len(txin.witness) > 1
-            escrow = by_leaf or index in guarded
-            spent.append(outputs.part(txin.outpoint, prevout, charms, escrow=escrow))
+            verdict = ledger.verdict(txin.outpoint.txid)
+            charms = (verdict.charms[txin.outpoint.vout] if verdict else None) or {}
+            is_script_path = len(txin.witness) > 1
+            escrow = is_script_path or index in guarded
+            input_parts.append(outputs.part(txin.outpoint, prevout, charms, escrow=escrow))
             if index not in guarded:
-                names.add("its owner" if by_leaf else spent[-1].whose)
+                signer_names.add("its owner" if is_script_path else input_parts[-1].whose)
             elif not operators:
-                names.add(QUORUM)
-    judged = ledger.verdict(tx.txid)
+                signer_names.add(QUORUM)
+    verdict = ledger.verdict(tx.txid)
     # Without the ledger's verdict, take the spell as it is: the sending wallet has checked it.
-    outs = _spelled(tx) if judged is None else dict(enumerate(judged.charms))
-    made = [
-        Part(at, NOBODY, output.sats, {})
+    output_charms = (
+        _read_unchecked_charms(tx) if verdict is None else dict(enumerate(verdict.charms))
+    )
+    output_parts = [
+        Part(outpoint, NOBODY, output.sats, {})
         if output.script[:1] == bytes([Op.RETURN])
-        else outputs.part(at, output, outs.get(at.vout) or {})
-        for at, output in ((tx.outpoint(index), each) for index, each in enumerate(tx.outputs))
+        else outputs.part(outpoint, output, output_charms.get(outpoint.vout) or {})
+        for outpoint, output in (
+            (tx.outpoint(index), txout) for index, txout in enumerate(tx.outputs)
+        )
     ]
-    doubt = str(judged.refusal) if judged is not None and judged.refusal is not None else ""
+    spell_error = (
+        str(verdict.refusal) if verdict is not None and verdict.refusal is not None else ""
+    )
     signers = dict(sorted(operators.items()))
-    return Flow(tuple(spent), tuple(made), tuple(sorted(names)), signers, doubt)
+    return Flow(
+        tuple(input_parts), tuple(output_parts), tuple(sorted(signer_names)), signers, spell_error
+    )
 
 
 class Outputs:
@@ -448,18 +497,20 @@ class Outputs:
             kind_of(state) and self._is_guarded(output, app.contract)
             for app, state in charms.items()
         )
-        held = named(charms, self._labels)
-        may_wait = output.script not in self._labels.owners and None not in held.values()
-        if may_wait and (payee := self._receiving.get(output.script)) is not None:
-            return Part(at, self._app_name(payee), output.sats, held, kept=True, waiting=True)
-        owner, kept = self._whose(output, charms, escrow=escrow)
-        return Part(at, owner, output.sats, held, locked, kept)
+        holdings = named(charms, self._labels)
+        may_wait = output.script not in self._labels.owners and None not in holdings.values()
+        if may_wait and (payee := self._receiving_apps.get(output.script)) is not None:
+            return Part(
+                at, self._format_app_name(payee), output.sats, holdings, kept=True, waiting=True
+            )
+        owner, is_guarded = self._find_owner(output, charms, escrow=escrow)
+        return Part(at, owner, output.sats, holdings, locked, is_guarded)
 
     @cached_property
-    def _receiving(self) -> Mapping[bytes, Contract]:
+    def _receiving_apps(self) -> Mapping[bytes, Contract]:
         return receiving_apps(self._ledger)
 
-    def _app_name(self, contract: Contract) -> str:
+    def _format_app_name(self, contract: Contract) -> str:
         """Return an app's name in a form that no wallet has, since both may have the same name."""
         name = self._labels.show(contract.token)
         return f"app {name}" if name in self._labels.owners.values() else name
@@ -467,7 +518,7 @@ class Outputs:
     def _is_guarded(self, output: TxOut, contract: Contract) -> bool:
         return output.script in self._ledger.record.guarded(contract, self._ledger.network)
 
-    def _whose(
+    def _find_owner(
         self, output: TxOut, charms: Mapping[App, Data], *, escrow: bool
     ) -> tuple[str, bool]:
         """Return an output's owner, and whether only the operators can spend it."""
@@ -478,30 +529,30 @@ class Outputs:
         zkbtc = labels.find("zkBTC").contract
         for contract in {zkbtc, *(app.contract for app in charms)}:
             if self._is_guarded(output, contract):
-                return self._app_name(contract) if charms else VAULT, True
+                return self._format_app_name(contract) if charms else VAULT, True
         if escrow:
             return ORDER if charms else DEPOSIT, True
-        return _address(output.script, self._ledger.network.chain.hrp), False
+        return _format_address(output.script, self._ledger.network.chain.hrp), False
 
 
 def named(charms: Mapping[App, Data], labels: Labels) -> dict[str, int | None]:
     """Return charms by their local names: first tokens with their units, then states with None."""
-    held: dict[str, int | None] = {}
+    holdings: dict[str, int | None] = {}
     for app, data in charms.items():
         if app.tag == TOKEN:
-            held[labels.show(app)] = data
+            holdings[labels.show(app)] = data
         else:
-            held[f"state of {labels.show(app.contract.token)}"] = None
-    return dict(sorted(held.items(), key=lambda each: (each[1] is None, each[0])))
+            holdings[f"state of {labels.show(app.contract.token)}"] = None
+    return dict(sorted(holdings.items(), key=lambda item: (item[1] is None, item[0])))
 
 
-def _spelled(tx: Tx) -> dict[int, Mapping[App, Data]]:
+def _read_unchecked_charms(tx: Tx) -> dict[int, Mapping[App, Data]]:
     """Return the charms of each output as the spell states them, without checking them."""
-    found = spell.readable(tx)
-    return dict(enumerate(found.outs)) if found else {}
+    tx_spell = spell.readable(tx)
+    return dict(enumerate(tx_spell.outs)) if tx_spell else {}
 
 
-def _address(script: bytes, hrp: str) -> str:
+def _format_address(script: bytes, hrp: str) -> str:
     try:
         return addresses.to_address(script, hrp)
     except InvalidInput:

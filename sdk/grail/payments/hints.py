@@ -11,7 +11,7 @@ from grail.display import amount, notebook, progress
 from grail.draft.assembled import Assembled
 from grail.errors import Unavailable
 from grail.payments.flow import flow_of
-from grail.payments.operation import key_of
+from grail.payments.operation import get_idempotency_key
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing
 from grail.payments.send_context import SendContext
@@ -28,7 +28,7 @@ month's call, and would pay nothing. Payments with a key (`once=`) have no such 
 RECOVERY = "recovery"
 """In receipts, the name of the transaction by which an owner takes back a deposit or an order."""
 
-GIVEN_UP = "given up"
+CANCELLATION = "given up"
 """In receipts, the name of the transaction that cancels unfinished ones."""
 
 FEE_RAISE = "fee raise"
@@ -38,7 +38,7 @@ CANCEL_HINT = (
     "wallet.give_up(), or `grail give-up`, cancels it for a fee, unless it has completed by then"
 )
 
-KEPT_HINT = (
+PENDING_HINT = (
     "no money moved yet, as far as this wallet knows, but the transaction may still complete. "
     "When enough operators answer, run wallet.retry() or `grail retry`, or make the same call "
     "again: you pay only once. A repeated call uses the price at that time"
@@ -56,47 +56,54 @@ OUTDATED_HINT = (
     "once"
 )
 
-ROOM_HINT = "wait for a block; on a devnet: net.mine(), or `grail devnet mine`"
+WAIT_FOR_BLOCK_HINT = "wait for a block; on a devnet: net.mine(), or `grail devnet mine`"
 
 
-def if_stopped(job: Outgoing) -> str:
+def format_interrupt_message(job: Outgoing) -> str:
     """Return the message for a user who presses Ctrl-C when others may have this transaction."""
-    own = any(known.final_script_witness for known in job.psbt.inputs)
-    own = own and job.what not in (RECOVERY, GIVEN_UP)  # these only bring the owner's coins back
-    called = "cancellation" if job.what == GIVEN_UP else job.what
+    can_cancel = any(psbt_input.final_script_witness for psbt_input in job.psbt.inputs)
+    can_cancel = can_cancel and job.what not in (
+        RECOVERY,
+        CANCELLATION,
+    )  # these only bring the owner's coins back
+    call_name = "cancellation" if job.what == CANCELLATION else job.what
     return (
-        f"the {called} had begun, and may still take place, even if you do nothing: "
-        f"{job.txid}. {f'{CANCEL_HINT}. ' if own else ''}To finish it, make the same call "
+        f"the {call_name} had begun, and may still take place, even if you do nothing: "
+        f"{job.txid}. {f'{CANCEL_HINT}. ' if can_cancel else ''}To finish it, make the same call "
         "again: you pay only once"
     )
 
 
-def may_complete(jobs: Iterable[Outgoing]) -> None:
+def register_in_flight(jobs: Iterable[Outgoing]) -> None:
     """Record pending transactions, to list them if the user stops the running call."""
-    open_payments.set_in_flight({str(job.txid): if_stopped(job) for job in jobs})
+    open_payments.set_in_flight({str(job.txid): format_interrupt_message(job) for job in jobs})
 
 
-def warn_of_others(session: SendContext, script: bytes, intent: bytes, built: Assembled) -> None:
+def warn_of_interrupted_calls(
+    session: SendContext, script: bytes, intent: bytes, assembled: Assembled
+) -> None:
     """Warn a wallet's owner of interrupted calls that have paid or may still pay.
 
     Otherwise, somebody who stops a swap and then makes another one instead would pay for both. And
     somebody who wants both has to know if the second one spends the coins of the first. Calls with
     the same intent are left out, because this call finishes them.
     """
-    spent = {spend.coin.outpoint for spend in built.spends}
+    spent = {spend.coin.outpoint for spend in assembled.spends}
     outbox, ledger = session.outbox, session.ledger
-    jobs, locked = outbox.find(script), outbox.locks.locked()
+    jobs, locked = outbox.find_pending(script), outbox.locks.locked()
     for job in jobs:
         if job.intent == intent or not job.coins.isdisjoint(locked):
             continue
         if outbox.pending.get(job.txid) is None:
             continue  # its call has succeeded meanwhile
-        what, now = _described(session, script, job), outbox.status(job, ledger)
-        if what == job.what or (key_of(job.intent) is None and now.depth > REPEAT_BLOCKS):
+        summary, status = _describe_pending_tx(session, script, job), outbox.status(job, ledger)
+        if summary == job.what or (
+            get_idempotency_key(job.intent) is None and status.depth > REPEAT_BLOCKS
+        ):
             continue  # it pays nothing to others, or it confirmed more than a day ago
         if ledger.is_live(job.txid):
             outcome = "it took place anyway. Get its receipt with wallet.retry(), or `grail retry`"
-        elif now.state != DROPPED:
+        elif status.state != DROPPED:
             continue  # another transaction has taken its place
         elif job.coins.isdisjoint(spent):
             outcome = f"it may still take place. {CANCEL_HINT}"
@@ -105,7 +112,9 @@ def warn_of_others(session: SendContext, script: bytes, intent: bytes, built: As
                 "the present call spends its coins, so it will not take place. Repeat the earlier "
                 "call if you want both"
             )
-        warnings.warn(f"a call was cut short before: {what}. {job.txid}: {outcome}", stacklevel=2)
+        warnings.warn(
+            f"a call was cut short before: {summary}. {job.txid}: {outcome}", stacklevel=2
+        )
 
 
 def _log_warning(text: str, show: Callable[[str], None]) -> None:
@@ -116,57 +125,59 @@ def _log_warning(text: str, show: Callable[[str], None]) -> None:
         show(text)
 
 
-def note_dropped(session: SendContext, script: bytes, built: Assembled) -> None:
-    """Say if a transaction takes the wallet's coins from a payment whose caller has a receipt."""
-    own = {each.coin.outpoint for each in built.spends if each.coin.output.script == script}
-    for sent in session.outbox.dropped_rivals(session.ledger, own):
-        if session.outbox.pending.get(sent.txid) is None:
+def notify_of_dropped_conflicts(session: SendContext, script: bytes, assembled: Assembled) -> None:
+    """Tell the user if a transaction double-spends a dropped payment that has a receipt."""
+    own_inputs = {
+        spend.coin.outpoint for spend in assembled.spends if spend.coin.output.script == script
+    }
+    for dropped in session.outbox.find_dropped_conflicts(session.ledger, own_inputs):
+        if session.outbox.pending.get(dropped.txid) is None:
             _log_warning(
-                f"the node has dropped an earlier {sent.what}, {sent.txid}, and does not take it "
+                f"the node has dropped an earlier {dropped.what}, {dropped.txid}, and does not take it "
                 "again. The present call spends its coins, so only one of the two can confirm. "
                 'Repeat the earlier call if net.fate(receipt) then says "lost"',
                 progress.say,
             )
 
 
-def note_finished(what: str, receipt: Receipt) -> None:
+def notify_call_resumed(call_name: str, receipt: Receipt) -> None:
     """Tell a user that this call finished an interrupted one, and is not a second payment."""
     _log_warning(
-        f"an equal {what} was cut short before. This call has finished it, and nothing is paid "
-        f"twice: {receipt.txid}. Make the call again if you want a second {what}",
+        f"an equal {call_name} was cut short before. This call has finished it, and nothing is paid "
+        f"twice: {receipt.txid}. Make the call again if you want a second {call_name}",
         notebook.note,
     )
 
 
-def note_repeated(what: str, receipt: Receipt) -> None:
+def notify_call_repeated(call_name: str, receipt: Receipt) -> None:
     """Tell a user that this call took the place of an equal one, and is not a second payment."""
-    earlier = ", ".join(map(str, receipt.retry_of))
+    earlier_txids = ", ".join(map(str, receipt.retry_of))
     _log_warning(
-        f"an equal {what} did not take place: {earlier}. This call, {receipt.txid}, counts as its "
-        f"retry, so only one of them pays. Make the call again if you want a second {what}. To "
+        f"an equal {call_name} did not take place: {earlier_txids}. This call, {receipt.txid}, counts as its "
+        f"retry, so only one of them pays. Make the call again if you want a second {call_name}. To "
         "keep equal calls apart, give each its own key: once=KEY or --once KEY",
         notebook.note,
     )
 
 
-def twin_first(twin: Txid, *, pending: bool) -> Unavailable:
+def make_duplicate_tx_error(duplicate: Txid, *, pending: bool) -> Unavailable:
     """Return the error for a call whose transaction would equal that of another payment."""
     remedy = (
         "Finish the earlier call by wallet.retry(), or `grail retry`, or cancel it by "
         "wallet.give_up(), or `grail give-up`"
         if pending
-        else f"The node dropped the earlier one: `grail fate {twin}` says why. Wait until the "
+        else f"The node dropped the earlier one: `grail fate {duplicate}` says why. Wait until the "
         "node has it again"
     )
     return Unavailable(
         f"another call's transaction pays the same from the same coins, and may still complete: "
-        f"{twin}. The two calls would make only one payment",
+        f"{duplicate}. The two calls would make only one payment",
         hint=f"nothing was paid now. {remedy}. Then make this call again if you "
         "still want a payment besides the earlier one",
     )
 
 
-def parent_gone(job: Outgoing) -> Unavailable:
+def make_missing_parent_error(job: Outgoing) -> Unavailable:
     """Return the error for the repeat of a payment whose unconfirmed coins have vanished."""
     return Unavailable(
         f"the {job.what} with this key is not paid: {job.txid} spends a coin of a transaction "
@@ -176,68 +187,72 @@ def parent_gone(job: Outgoing) -> Unavailable:
     )
 
 
-def must_wait(earlier: TxStatus) -> Unavailable:
+def make_must_wait_error(earlier_status: TxStatus) -> Unavailable:
     """Return the error for a repeat that cannot conflict with an earlier attempt."""
     cause, blocks = "the node does not know its coins now", 1
-    if earlier.by is not None:
-        cause = f"its rival {earlier.by} is {earlier.rival_depth} of {earlier.needed} blocks deep"
-        blocks = max(1, earlier.needed - earlier.rival_depth)
+    if earlier_status.by is not None:
+        cause = f"its rival {earlier_status.by} is {earlier_status.rival_depth} of {earlier_status.needed} blocks deep"
+        blocks = max(1, earlier_status.needed - earlier_status.rival_depth)
     return Unavailable(
-        f"an earlier call for the same payment may still complete: {earlier.txid} ({cause}). The "
+        f"an earlier call for the same payment may still complete: {earlier_status.txid} ({cause}). The "
         "wallet has no coin by which only one of the two could confirm",
         hint="nothing was paid now. Make the same call again after each block; on a devnet: "
         f"net.mine({blocks}), or `grail devnet mine {blocks}`",
     )
 
 
-def missing_bundles(session: SendContext, scripts: Iterable[bytes]) -> str:
-    """Return a hint if missing bundles hide coins at these scripts, else an empty text."""
+def format_missing_bundles_hint(session: SendContext, scripts: Iterable[bytes]) -> str:
+    """Return a hint if missing bundles hide coins at these scripts, else an empty string."""
     if not (vks := sorted(session.ledger.missing_at(scripts))):
         return ""
-    more = f" and {len(vks) - 3} more" * (len(vks) > 3)
+    suffix = f" and {len(vks) - 3} more" * (len(vks) > 3)
     return (
         "some coins cannot be checked, because no host delivers the bundle "
-        f"{', '.join(vk.hex() for vk in vks[:3])}{more} of their history. Anybody who has that "
+        f"{', '.join(vk.hex() for vk in vks[:3])}{suffix} of their history. Anybody who has that "
         "app's class can upload it: net.app(id, Class)"
     )
 
 
-def what_frees_coins(session: SendContext, script: bytes) -> str:
-    """Return a hint if other transactions reserve coins of a script, else an empty text."""
-    for sent in session.outbox.waiting(session.ledger):
-        spent = [session.ledger.coin(txin.outpoint) for txin in sent.tx.inputs]
-        held = sum(c.sats for c in spent if c is not None and c.output.script == script)
-        if held:
+def format_reserved_coins_hint(session: SendContext, script: bytes) -> str:
+    """Return a hint if other transactions reserve coins of a script, else an empty string."""
+    for dropped in session.outbox.waiting(session.ledger):
+        inputs = [session.ledger.coin(txin.outpoint) for txin in dropped.tx.inputs]
+        reserved_sats = sum(
+            coin.sats for coin in inputs if coin is not None and coin.output.script == script
+        )
+        if reserved_sats:
             return (
-                f"{amount(held)} are reserved for {sent.what} {sent.tx.txid}, which the node "
-                f"dropped: raise its fee by wallet.raise_fee({str(sent.tx.txid)!r}, "
+                f"{amount(reserved_sats)} are reserved for {dropped.what} {dropped.tx.txid}, which the node "
+                f"dropped: raise its fee by wallet.raise_fee({str(dropped.tx.txid)!r}, "
                 f"{session.rate}), or `grail raise-fee`, or wait until blocks have room"
             )
     outbox, ledger = session.outbox, session.ledger
-    reserved = outbox.locks.locked() | outbox.reserved_coins(b"", ledger)
-    held = sum(coin.sats for coin in session.ledger.coins(script) if coin.outpoint in reserved)
-    begun = " and ".join(
-        _described(session, script, job)
-        for job, now in outbox.unsettled(ledger)
-        if script in job.accounts and not now.displaced
+    reserved = outbox.locks.locked() | outbox.list_reserved_coins(b"", ledger)
+    reserved_sats = sum(
+        coin.sats for coin in session.ledger.coins(script) if coin.outpoint in reserved
     )
-    if held and begun:
+    interrupted_calls = " and ".join(
+        _describe_pending_tx(session, script, job)
+        for job, status in outbox.list_unsettled(ledger)
+        if script in job.accounts and not status.displaced
+    )
+    if reserved_sats and interrupted_calls:
         return (
-            f"{amount(held)} are reserved for an interrupted call that may still complete: "
-            f"{begun}. If you still want it, finish it by wallet.retry(), or `grail retry`; if "
+            f"{amount(reserved_sats)} are reserved for an interrupted call that may still complete: "
+            f"{interrupted_calls}. If you still want it, finish it by wallet.retry(), or `grail retry`; if "
             "not, cancel it by wallet.give_up(), or `grail give-up`, for a fee"
         )
     return (
-        f"{amount(held)} are reserved for a call that still runs: wait until it has finished"
-        if held
+        f"{amount(reserved_sats)} are reserved for a call that still runs: wait until it has finished"
+        if reserved_sats
         else ""
     )
 
 
-def _described(session: SendContext, script: bytes, job: Outgoing) -> str:
+def _describe_pending_tx(session: SendContext, script: bytes, job: Outgoing) -> str:
     """Return what a pending transaction does, and what the owner of a script would pay."""
     flow = flow_of(job.psbt.tx, session.ledger, session.labels)
-    who = session.labels.owners.get(script)
-    gets = flow.gets(who, job.fee) if flow and who else {}
-    paid = ", ".join(amount(-units, what) for what, units in gets.items() if units < 0)
-    return f"{job.what}, which pays {paid}" if paid else job.what
+    owner = session.labels.owners.get(script)
+    gets = flow.gets(owner, job.fee) if flow and owner else {}
+    payments = ", ".join(amount(-units, token) for token, units in gets.items() if units < 0)
+    return f"{job.what}, which pays {payments}" if payments else job.what

@@ -22,7 +22,7 @@ from grail.draft.fee_limit import FeeLimit
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 
-MAX_KEY = 200
+MAX_KEY_LENGTH = 200
 """Maximum number of characters in a key."""
 
 
@@ -47,15 +47,15 @@ class Coins(Flag):
     nothing that spends one."""
 
     @classmethod
-    def of(cls, *, unconfirmed: bool, foreign: bool, preselected: bool = False) -> Coins:
+    def from_flags(cls, *, unconfirmed: bool, foreign: bool, preselected: bool = False) -> Coins:
         """Return the combination of these flags."""
         flags = {cls.UNCONFIRMED: unconfirmed, cls.FOREIGN: foreign, cls.PRESELECTED: preselected}
-        return cls(sum(flag.value for flag, wanted in flags.items() if wanted))
+        return cls(sum(flag.value for flag, is_set in flags.items() if is_set))
 
 
 @dataclass(frozen=True)
 class Operation:
-    """One thing that a wallet wants done, by one transaction.
+    """A wallet's request that one transaction executes.
 
     - `name`: the kind of call, such as "payment". Receipts show it.
     - `identity`: the arguments that tell this call from others of its kind. Limits are left out.
@@ -81,35 +81,35 @@ class Operation:
     stable_name: str = field(default="", kw_only=True)
 
 
-def intent_of(what: str, details: Sequence[object], once: str | None = None) -> bytes:
+def make_intent(call_name: str, details: Sequence[object], once: str | None = None) -> bytes:
     """Return a call's intent: bytes that are equal whenever the user repeats the same call.
 
     Without `once`, the intent is the encoded call. With `once`, it is that key and the call's hash.
     Raises `InvalidInput` for an invalid key.
     """
-    call = codec.encode([what, *details])
-    return call if once is None else under_key(once, call)
+    call = codec.encode([call_name, *details])
+    return call if once is None else make_keyed_intent(once, call)
 
 
-def under_key(once: object, call: bytes) -> bytes:
-    """Return the intent of an encoded call with the idempotency key `once`. See `read_key`."""
-    return codec.encode(["once", read_key(once), sha256(call).digest()])
+def make_keyed_intent(once: object, call: bytes) -> bytes:
+    """Return the intent of an encoded call with the key `once`. See `parse_idempotency_key`."""
+    return codec.encode(["once", parse_idempotency_key(once), sha256(call).digest()])
 
 
 _NEEDS_ONCE = ContextVar("whether the running code may be repeated", default=False)
 
 
 @contextmanager
-def once_required(*, required: bool) -> Iterator[None]:
+def require_idempotency_keys(*, required: bool) -> Iterator[None]:
     """Set whether the calls of the `with` block must have idempotency keys."""
-    before = _NEEDS_ONCE.set(required)
+    token = _NEEDS_ONCE.set(required)
     try:
         yield
     finally:
-        _NEEDS_ONCE.reset(before)
+        _NEEDS_ONCE.reset(token)
 
 
-def check_has_once(once: object) -> None:
+def check_has_idempotency_key(once: object) -> None:
     """Raise `InvalidInput` for a call without a key that a keeper might repeat."""
     if once is None and _NEEDS_ONCE.get():
         raise InvalidInput(
@@ -118,31 +118,31 @@ def check_has_once(once: object) -> None:
         )
 
 
-def key_taken(key: str, by: str) -> InvalidInput:
-    """Return the error for an idempotency key that the payment `by` has used."""
+def make_key_reused_error(key: str, payment: str) -> InvalidInput:
+    """Return the error for an idempotency key that `payment` has already used."""
     return InvalidInput(
-        f"once={key!r} stands for another payment already: {by}",
+        f"once={key!r} stands for another payment already: {payment}",
         hint="nothing was paid now. Give each payment a key of its own",
     )
 
 
-def read_key(once: object) -> str:
+def parse_idempotency_key(once: object) -> str:
     """Return an idempotency key in its normal form. Raises `InvalidInput` for an invalid key.
 
     Whitespace around a key is ignored. Different Unicode forms of the same letters are one key.
     """
     key = unicodedata.normalize("NFC", pasted(once)) if isinstance(once, str) else ""
-    if not 0 < len(key) <= MAX_KEY:
+    if not 0 < len(key) <= MAX_KEY_LENGTH:
         raise InvalidInput(
-            f"once: got {as_given(once, 60)}, expected a text of 1 to {MAX_KEY} characters",
+            f"once: got {as_given(once, 60)}, expected a text of 1 to {MAX_KEY_LENGTH} characters",
             hint='choose a key that names the payment, such as once="rent-2026-12"',
         )
     return key
 
 
-def key_of(intent: bytes) -> str | None:
+def get_idempotency_key(intent: bytes) -> str | None:
     """Return the idempotency key in an intent, or None if there is none."""
-    if not intent.startswith(_BEGINS):
+    if not intent.startswith(_KEYED_INTENT_PREFIX):
         return None
     match codec.decode(intent, max_bytes=len(intent)):
         case ["once", str() as key, bytes()]:
@@ -150,4 +150,4 @@ def key_of(intent: bytes) -> str | None:
     return None
 
 
-_BEGINS = codec.encode(["once", "", b""])[:6]
+_KEYED_INTENT_PREFIX = codec.encode(["once", "", b""])[:6]

@@ -49,14 +49,14 @@ class Receipt(Renderable, Immutable):
 
     @property
     def told(self) -> str:
-        """One line about who paid and who got what. Empty if nothing changed hands."""
+        """A one-line summary of who paid and who got what. Empty if nothing changed hands."""
         return self.flow.happened if self.flow else ""
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain values, ready for JSON."""
-        return {"what": self.what, **self._transaction(), "earlier": self.earlier}
+        return {"what": self.what, **self._transaction_as_dict(), "earlier": self.earlier}
 
-    def _transaction(self) -> dict[str, Any]:
+    def _transaction_as_dict(self) -> dict[str, Any]:
         return {
             "txid": str(self.txid),
             "fee": self.fee,
@@ -84,52 +84,52 @@ class Receipt(Renderable, Immutable):
         return [("signed by", f"{self.signers} operators")] if self.signers else []
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        rows = self._transaction_rows()
-        begun = [("begun", "by an earlier call; nothing was paid twice")] * self.earlier
-        return [*rows[:1], *begun, *rows[1:]]
+        rows = self._format_transaction_rows()
+        resumed_rows = [("begun", "by an earlier call; nothing was paid twice")] * self.earlier
+        return [*rows[:1], *resumed_rows, *rows[1:]]
 
-    def _transaction_rows(self) -> list[Sequence[Cell]]:
+    def _format_transaction_rows(self) -> list[Sequence[Cell]]:
         rows: list[Sequence[Cell]] = [("txid", Id(self.txid)), *format_retry(self.retry_of)]
         if self.outlook:
-            now = self.outlook.now
-            rows.append(("final", now.finality))
-            if now.state == REPLACED and now.by:
-                rows.append(("replaced by", Id(now.by)))
+            status = self.outlook.now
+            rows.append(("final", status.finality))
+            if status.state == REPLACED and status.by:
+                rows.append(("replaced by", Id(status.by)))
             # Receivers other than the wallets that signed have to wait for a block.
-            if self.signers and now.state == WAITING:
+            if self.signers and status.state == WAITING:
                 owners = self.flow.owners if self.flow else ()
-                rows.append(("usable", " ".join(["now", *(f"by {who}" for who in owners)])))
-        raised = self.outlook.now.fee if self.outlook else None
+                rows.append(("usable", " ".join(["now", *(f"by {owner}" for owner in owners)])))
+        current_fee = self.outlook.now.fee if self.outlook else None
         fee = amount(self.fee)
-        if raised is not None and raised > self.fee:
-            fee = f"{amount(raised)}, raised from {self.fee:,}"
+        if current_fee is not None and current_fee > self.fee:
+            fee = f"{amount(current_fee)}, raised from {self.fee:,}"
         rows += [("fee", fee), ("size", f"{self.vsize:,} vB")]
         if self.constraints:
             rows.append(("constraints", f"{self.constraints:,}"))
-            rows.append(("proved in", _span(self.proving_seconds)))
+            rows.append(("proved in", _format_duration(self.proving_seconds)))
         if self.signers:
-            rows.append(("signed in", _span(self.signing_seconds)))
+            rows.append(("signed in", _format_duration(self.signing_seconds)))
         # Operators' names go into the second column, to keep the txid's line within 80 characters.
         # Each error is shown only up to the first colon, because the rest may reveal details of
         # this machine, and people share their notebooks.
-        absent = ((name, said.partition(":")[0]) for name, said in self.absent.items())
-        rows += [("no help", f"{name}: {said}") for name, said in absent]
+        absent = ((name, error.partition(":")[0]) for name, error in self.absent.items())
+        rows += [("no help", f"{name}: {error}") for name, error in absent]
         return rows
 
 
 def serialize_retry(retry_of: Sequence[Txid]) -> dict[str, list[str]]:
     """Return the JSON member for `Receipt.retry_of`. Only a retry has it."""
-    return {"retry_of": [str(each) for each in retry_of]} if retry_of else {}
+    return {"retry_of": [str(earlier_txid) for earlier_txid in retry_of]} if retry_of else {}
 
 
 def format_retry(retry_of: Sequence[Txid]) -> list[tuple[Cell, Cell]]:
     """Return the table rows for `Receipt.retry_of`."""
-    return [("retry of", Id(each)) for each in retry_of]
+    return [("retry of", Id(earlier_txid)) for earlier_txid in retry_of]
 
 
-def _id(made: App | Contract) -> str:
+def _format_id(app: App | Contract) -> str:
     """Return the id of a new token or pool. Without a name, the id is never shortened."""
-    return Id(made) if made.name else str(made)
+    return Id(app) if app.name else str(app)
 
 
 @dataclass(frozen=True, repr=False)
@@ -143,7 +143,7 @@ class Issued(Receipt):
         return {**super().as_dict(), "token": str(self.token)}
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [*super()._rows(), ("token", _id(self.token))]
+        return [*super()._rows(), ("token", _format_id(self.token))]
 
 
 @dataclass(frozen=True, repr=False)
@@ -157,10 +157,10 @@ class Opened(Receipt):
         return {**super().as_dict(), "pool": str(self.pool)}
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [*super()._rows(), ("pool", _id(self.pool))]
+        return [*super()._rows(), ("pool", _format_id(self.pool))]
 
 
-def _span(seconds: float) -> str:
+def _format_duration(seconds: float) -> str:
     return f"{seconds:.1f} s" if seconds >= 1 else f"{1000 * seconds:.0f} ms"
 
 
@@ -180,7 +180,7 @@ class Receipts(Table, list[Receipt]):
 
     def to_frame(self) -> Any:
         """Return a pandas DataFrame with a row for each transaction, and times in milliseconds."""
-        return frame_of([each.as_dict() for each in self])
+        return frame_of([receipt.as_dict() for receipt in self])
 
     def _title(self) -> str:
         return "transactions" if self else "no transactions"
@@ -190,11 +190,17 @@ class Receipts(Table, list[Receipt]):
 
     @property
     def _has_txids(self) -> bool:
-        return all(hasattr(each, "txid") for each in self)
+        return all(hasattr(receipt, "txid") for receipt in self)
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        def first(each: Receipt) -> Sequence[Cell]:
-            return Id(each.txid), each.outlook.now.verdict if each.outlook else "", each.fee
+        def format_tx_cells(receipt: Receipt) -> Sequence[Cell]:
+            return (
+                Id(receipt.txid),
+                receipt.outlook.now.verdict if receipt.outlook else "",
+                receipt.fee,
+            )
 
         has_txids = self._has_txids
-        return [(*(first(each) if has_txids else ()), each._title()) for each in self]  # noqa: SLF001 -- a class of this module
+        return [
+            (*(format_tx_cells(receipt) if has_txids else ()), receipt._title()) for receipt in self
+        ]  # noqa: SLF001 -- a class of this module

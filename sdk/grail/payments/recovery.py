@@ -11,10 +11,10 @@ from grail.draft.assembled import Assembled
 from grail.draft.draft import Draft, Purse
 from grail.errors import CoinsTaken, NodeError, QuorumNotReached, Refused, Superseded
 from grail.payments import ancestor_fees, coin_selection, hints, signing, steps
-from grail.payments.operation import Coins, key_of, under_key
+from grail.payments.operation import Coins, get_idempotency_key, make_keyed_intent
 from grail.payments.receipt import Receipt, Receipts
 from grail.payments.records import Outgoing, Sent
-from grail.payments.send_context import SendContext, Step, no_progress
+from grail.payments.send_context import ProgressCallback, SendContext, ignore_progress
 from grail.payments.status import DROPPED, REPLACED, TxStatus
 from grail.types import OutPoint, Txid
 from grail.wallet.account import Account
@@ -24,48 +24,48 @@ Allowed = Callable[[Outgoing], bool]
 """Whether a pending transaction is within the limits of this call, such as the maximum fee."""
 
 
-async def resume(
+async def resume_call(
     session: SendContext,
     script: bytes,
     intent: bytes,
-    step: Step = no_progress,
-    allowed: Allowed = lambda _: True,
+    step: ProgressCallback = ignore_progress,
+    is_allowed: Allowed = lambda _: True,
 ) -> Receipt | None:
     """Finish an earlier transaction of this call, so that a repeated call pays only once.
 
-    A transaction that is not `allowed` is finished only if it was already broadcast. Returns None
+    A transaction that is not `is_allowed` is finished only if it was already broadcast. Returns None
     if the caller has to build a new transaction. The earlier ones that could still confirm are then
-    pending (`coin_selection.earlier_attempts`). Raises the same errors as `retry`.
+    pending (`coin_selection.find_earlier_attempts`). Raises the same errors as `finish_pending`.
     """
     outbox = session.outbox
-    hints.may_complete(outbox.find(script, intent))
+    hints.register_in_flight(outbox.find_pending(script, intent))
     await session.refresh()
-    outbox.check_key(script, intent)
-    if (receipt := await _paid_under_key(session, script, intent)) is not None:
+    outbox.check_key_not_reused(script, intent)
+    if (receipt := await _find_receipt_by_key(session, script, intent)) is not None:
         return receipt
     outbox.reopen(script, intent, session.ledger)
     tried: set[Txid] = set()
-    while (job := _next_to_finish(session, script, intent, allowed, tried)) is not None:
+    while (job := _find_next_to_finish(session, script, intent, is_allowed, tried)) is not None:
         tried.add(job.txid)
         try:
-            return replace(await retry(session, job.txid, step), earlier=True)
+            return replace(await finish_pending(session, job.txid, step), earlier=True)
         except CoinsTaken:
             # Another call works on it. Without a key, this call is a second payment.
-            if key_of(intent) is not None:
+            if get_idempotency_key(intent) is not None:
                 raise
         except (Refused, NodeError) as exc:
             if not await _needs_rebuild(session, job, exc):
                 raise
-    hints.may_complete(outbox.find(script, intent))
+    hints.register_in_flight(outbox.find_pending(script, intent))
     return None
 
 
 def list_retryable(session: SendContext, script: bytes, once: str | None) -> list[Outgoing]:
     """Return the stored transactions that a call with this key may retry, the likeliest first."""
     outbox = session.outbox
-    pending = outbox.find(script)
+    pending = outbox.find_pending(script)
     if once is not None:
-        paid = outbox.under_key(script, under_key(once, b""))
+        paid = outbox.get_by_key(script, make_keyed_intent(once, b""))
         return pending if paid is None else [paid, *pending]
 
     def is_settled(job: Outgoing) -> bool:
@@ -75,74 +75,86 @@ def list_retryable(session: SendContext, script: bytes, once: str | None) -> lis
     return sorted(pending + outbox.list_unpaid(script, session.ledger), key=is_settled)
 
 
-def _next_to_finish(
-    session: SendContext, script: bytes, intent: bytes, allowed: Allowed, tried: set[Txid]
+def _find_next_to_finish(
+    session: SendContext, script: bytes, intent: bytes, is_allowed: Allowed, tried: set[Txid]
 ) -> Outgoing | None:
     """Return a pending transaction of this call that can be finished; a broadcast one first.
 
     Deletes those that are dead, or that confirmed too long ago to be meant by this call.
     """
     unsent = list[Outgoing]()
-    for job in session.outbox.find(script, intent):
-        now = session.outbox.status(job, session.ledger)
-        if now.dead or (key_of(intent) is None and now.depth > hints.REPEAT_BLOCKS):
+    for job in session.outbox.find_pending(script, intent):
+        status = session.outbox.status(job, session.ledger)
+        if status.dead or (
+            get_idempotency_key(intent) is None and status.depth > hints.REPEAT_BLOCKS
+        ):
             session.outbox.acknowledge(job.txid)
-        elif job.txid not in tried and not now.displaced:
-            if now.sent:
+        elif job.txid not in tried and not status.displaced:
+            if status.sent:
                 return job
             unsent.append(job)
-    return next(filter(allowed, unsent), None)
+    return next(filter(is_allowed, unsent), None)
 
 
-async def _needs_rebuild(session: SendContext, job: Outgoing, refusal: Refused | NodeError) -> bool:
-    """Whether a refusal calls for a new transaction, and not for another try later."""
-    if isinstance(refusal, QuorumNotReached) and refusal.rule in signing.OUTDATED:
+async def _needs_rebuild(
+    session: SendContext, job: Outgoing, rejection: Refused | NodeError
+) -> bool:
+    """Whether a rejection requires a new transaction, rather than a later retry."""
+    if isinstance(rejection, QuorumNotReached) and rejection.rule in signing.OUTDATED:
         return True
     await session.refresh()
-    now = session.outbox.status(job, session.ledger)
+    status = session.outbox.status(job, session.ledger)
     # An input can be gone without a known rival, if a stranger replaced its parent.
-    gone = type(refusal) is Refused and refusal.rule == "InputSpent"
-    return now.displaced or (gone and not now.sent)
+    is_input_spent = type(rejection) is Refused and rejection.rule == "InputSpent"
+    return status.displaced or (is_input_spent and not status.sent)
 
 
-async def _paid_under_key(session: SendContext, script: bytes, intent: bytes) -> Receipt | None:
+async def _find_receipt_by_key(
+    session: SendContext, script: bytes, intent: bytes
+) -> Receipt | None:
     """Return the receipt of the payment with this intent's key; None if it is not paid now.
 
     Raises `Unavailable` if the payment depends on somebody else's transaction that has vanished.
     """
     outbox, ledger = session.outbox, session.ledger
-    job = outbox.under_key(script, intent)
+    job = outbox.get_by_key(script, intent)
     if job is None or job.signed is None:
         return None
-    now = outbox.status(job, ledger)
-    if now.displaced:
+    status = outbox.status(job, ledger)
+    if status.displaced:
         return None
-    if not now.sent:  # the outbox had stopped sending it
+    if not status.sent:  # the outbox had stopped sending it
         foreign = tuple(job.ancestors.values())
         outbox.save(Sent(job.what, job.signed, job.fee, ledger.height, foreign=foreign))
-    if now.state == DROPPED and outbox.is_orphan(job, ledger):
-        raise hints.parent_gone(job)
-    tx, fee = await _present_version(session, job, now)
-    if outbox.find(script, job.intent):  # a call was interrupted before or after this payment
+    if status.state == DROPPED and outbox.is_orphan(job, ledger):
+        raise hints.make_missing_parent_error(job)
+    tx, fee = await _fetch_current_version(session, job, status)
+    if outbox.find_pending(
+        script, job.intent
+    ):  # a call was interrupted before or after this payment
         return replace(steps.mark_broadcast(session, job, tx, fee=fee), earlier=True)
-    return replace(steps.receipt_of(session, job, tx, fee), earlier=True)
+    return replace(steps.build_receipt(session, job, tx, fee), earlier=True)
 
 
-async def _present_version(session: SendContext, job: Outgoing, now: TxStatus) -> tuple[Tx, int]:
+async def _fetch_current_version(
+    session: SendContext, job: Outgoing, status: TxStatus
+) -> tuple[Tx, int]:
     """Return the broadcast transaction that makes the payment of `job`, and its fee."""
-    if now.state != REPLACED or now.by is None:
+    if status.state != REPLACED or status.by is None:
         return job.signed or await session.known(job.txid), job.fee
-    fee = now.fee
+    fee = status.fee
     if fee is None:
-        _, fee = await ancestor_fees.size_and_fees(session.ledger, [now.by])
-    return await session.known(now.by), fee
+        _, fee = await ancestor_fees.size_and_fees(session.ledger, [status.by])
+    return await session.known(status.by), fee
 
 
-async def retry(session: SendContext, txid: Txid, step: Step = no_progress) -> Receipt:
+async def finish_pending(
+    session: SendContext, txid: Txid, step: ProgressCallback = ignore_progress
+) -> Receipt:
     """Finish a pending transaction. This function never builds a new one.
 
     Raises `CoinsTaken` while another call works on the transaction, or if another call has just
-    finished it. Raises the same errors as `steps.sign` and `steps.broadcast`.
+    finished it. Raises the same errors as `steps.sign_transaction` and `steps.broadcast_transaction`.
     """
     outbox = session.outbox
     job = outbox.pending.get(txid)
@@ -151,67 +163,74 @@ async def retry(session: SendContext, txid: Txid, step: Step = no_progress) -> R
         if job is None:
             raise CoinsTaken(f"there is no unfinished transaction {txid} on this machine")
         await session.refresh()
-        now = outbox.status(job, session.ledger)
-        if now.sent and now.state != DROPPED:  # operators that voted may have finished it
-            tx, fee = await _present_version(session, job, now)
+        status = outbox.status(job, session.ledger)
+        if status.sent and status.state != DROPPED:  # operators that voted may have finished it
+            tx, fee = await _fetch_current_version(session, job, status)
             return steps.mark_broadcast(session, job, tx, fee=fee)
         if (sent := outbox.get(txid)) is not None:
             tx, signatures = sent.tx, None
         else:
             if job.signed is None:
-                job = replace(job, request=await signing.renewed(session, job.request))
-            tx, signatures = await steps.sign(session, job, step)
-        await steps.broadcast(session, tx, step, shared=True)
+                job = replace(job, request=await signing.renew_request(session, job.request))
+            tx, signatures = await steps.sign_transaction(session, job, step)
+        await steps.broadcast_transaction(session, tx, step, is_shared=True)
         return steps.mark_broadcast(session, job, tx, signatures)
 
 
-async def earlier_receipt(
-    session: SendContext, script: bytes, what: str, spending: OutPoint | None, once: str | None
+async def find_earlier_receipt(
+    session: SendContext, script: bytes, call_name: str, spending: OutPoint | None, once: str | None
 ) -> Receipt | None:
     """Return the receipt of an interrupted call if its transaction was broadcast, or None.
 
     The arguments are those of `AsyncWallet.earlier`.
     """
     outbox = session.outbox
-    hints.may_complete(outbox.find(script))
+    hints.register_in_flight(outbox.find_pending(script))
     await session.refresh()
-    intent = b"" if once is None else under_key(once, b"")
-    if (receipt := await _paid_under_key(session, script, intent)) is not None:
+    intent = b"" if once is None else make_keyed_intent(once, b"")
+    if (receipt := await _find_receipt_by_key(session, script, intent)) is not None:
         return receipt
-    for job in outbox.find(script):
+    for job in outbox.find_pending(script):
         # A key alone identifies its call: `what` may have an app's name, which can change.
-        if key_of(job.intent) != key_of(intent) or (once is None and job.what != what):
+        if get_idempotency_key(job.intent) != get_idempotency_key(intent) or (
+            once is None and job.what != call_name
+        ):
             continue
         if outbox.status(job, session.ledger).sent and (spending is None or spending in job.spends):
             with contextlib.suppress(CoinsTaken):
-                return replace(await retry(session, job.txid), earlier=True)
+                return replace(await finish_pending(session, job.txid), earlier=True)
     return None
 
 
 def has_paid(session: SendContext, script: bytes, once: str | None) -> bool:
     """Whether a wallet has broadcast a transaction with this idempotency key."""
-    return once is not None and session.outbox.under_key(script, under_key(once, b"")) is not None
+    return (
+        once is not None
+        and session.outbox.get_by_key(script, make_keyed_intent(once, b"")) is not None
+    )
 
 
 async def retry_all(session: SendContext, script: bytes) -> Receipts:
     """Finish all pending transactions of a script, then raise the first error, if any."""
     outbox, ledger, receipts = session.outbox, session.ledger, Receipts()
     errors = list[Refused | NodeError | Superseded]()
-    hints.may_complete(outbox.find(script))
+    hints.register_in_flight(outbox.find_pending(script))
     await session.refresh()
     # Displaced ones come last, because a finished repeat supersedes them.
-    for job in sorted(outbox.find(script), key=lambda job: outbox.status(job, ledger).displaced):
+    for job in sorted(
+        outbox.find_pending(script), key=lambda job: outbox.status(job, ledger).displaced
+    ):
         if outbox.pending.get(job.txid) is None:
             continue
-        now = outbox.status(job, ledger)
-        if now.dead:
+        status = outbox.status(job, ledger)
+        if status.dead:
             outbox.acknowledge(job.txid)
-        if now.cancelled:
+        if status.cancelled:
             continue
         try:
-            now.check()
-            paid = now.sent and now.state != DROPPED
-            receipts.append(replace(await retry(session, job.txid), earlier=paid))
+            status.check()
+            was_paid = status.sent and status.state != DROPPED
+            receipts.append(replace(await finish_pending(session, job.txid), earlier=was_paid))
         except CoinsTaken:
             continue  # another call works on it
         except (Refused, NodeError, Superseded) as exc:
@@ -230,31 +249,31 @@ async def cancel_all(
     in sat/vB, and is raised to that of the pending transactions.
     """
     script, receipts = account.script, Receipts()
-    hints.may_complete(session.outbox.find(script))
+    hints.register_in_flight(session.outbox.find_pending(script))
     await session.refresh()
-    for job in session.outbox.find(script):
+    for job in session.outbox.find_pending(script):
         if session.ledger.is_live(job.txid):
-            receipts.append(replace(await retry(session, job.txid), earlier=True))
-    if coins := coin_selection.to_cancel(session, script):
-        purse = coin_selection.purse(session, script, Coins.UNCONFIRMED, cancel=True)
-        receipts.append(await _pay_back(session, account, coins, purse, fee_rate))
+            receipts.append(replace(await finish_pending(session, job.txid), earlier=True))
+    if coins := coin_selection.select_coins_to_cancel_all(session, script):
+        funding = coin_selection.select_funding(session, script, Coins.UNCONFIRMED, cancel=True)
+        receipts.append(await _send_cancellation(session, account, coins, funding, fee_rate))
     return receipts
 
 
-async def cancel(session: SendContext, account: Account, job: Outgoing) -> None:
+async def cancel_pending(session: SendContext, account: Account, job: Outgoing) -> None:
     """Cancel one pending transaction, if it spends a coin of the account, and leave the others."""
-    if coins := coin_selection.to_cancel_only(session, account.script, job):
-        purse = coin_selection.purse(session, account.script, Coins.UNCONFIRMED)
-        await _pay_back(session, account, coins, purse, None)
+    if coins := coin_selection.select_coins_to_cancel_one(session, account.script, job):
+        funding = coin_selection.select_funding(session, account.script, Coins.UNCONFIRMED)
+        await _send_cancellation(session, account, coins, funding, None)
 
 
-async def _pay_back(
-    session: SendContext, account: Account, coins: list[Coin], purse: Purse, fee_rate: int | None
+async def _send_cancellation(
+    session: SendContext, account: Account, coins: list[Coin], funding: Purse, fee_rate: int | None
 ) -> Receipt:
-    """Spend coins of pending transactions to their owner. `purse` adds what the fee needs."""
-    purse = session.at_rate(purse, fee_rate, cancel=True)
+    """Spend coins of pending transactions to their owner. `funding` adds coins for the fee."""
+    funding = session.at_rate(funding, fee_rate, cancel=True)
 
-    def build(funding: Purse) -> Assembled:
+    def build_cancellation(funding: Purse) -> Assembled:
         draft = Draft(session.context())
         draft.spend(*coins)
         draft.keep_apart(account.script)
@@ -262,5 +281,7 @@ async def _pay_back(
         draft.fund(replace(funding, coins=[*coins, *others]))
         return draft.assemble()
 
-    built = build(coin_selection.protect_payments(session, purse, build))
-    return await steps.complete(session, hints.GIVEN_UP, built, [account], cancel=True)
+    assembled = build_cancellation(
+        coin_selection.protect_payments(session, funding, build_cancellation)
+    )
+    return await steps.run_all_steps(session, hints.CANCELLATION, assembled, [account], cancel=True)

@@ -9,7 +9,7 @@ from typing import TypeVar
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.spv import Inclusion
 from grail.bitcoin.tx import Tx
-from grail.payments.known_apps import needed_bundles
+from grail.payments.known_apps import select_needed_bundles
 from grail.protocol.charms.bundle import is_second_version, vk_of
 from grail.protocol.requests import evidence
 from grail.protocol.requests.apps import checked_with
@@ -49,22 +49,26 @@ async def request_for(
 
     Raises `NodeError` for an input that neither the chain nor the mempool has.
     """
-    known = await _known(psbt, ledger, of_change=of_change)
-    request = evidence.assemble(psbt, (), known)
+    chain = await _load_known_chain(psbt, ledger, of_change=of_change)
+    request = evidence.assemble(psbt, (), chain)
     txs = [psbt.tx, *(item.tx for item in request.evidence)]
-    needed = {*named(set(bundles), txs), *needed_bundles(ledger.bundles, txs)}
+    raw_bundles = {*named(set(bundles), txs), *select_needed_bundles(ledger.bundles, txs)}
     if lean:
-        judged = set(ancestors(known.sources(psbt.tx), known, anchored=True))
+        checked_txids = set(ancestors(chain.sources(psbt.tx), chain, anchored=True))
         unsigned = (item.tx for item in request.evidence if item.prevouts is None)
-        txs = [psbt.tx, *(tx for tx in unsigned if tx.txid in judged)]
+        txs = [psbt.tx, *(tx for tx in unsigned if tx.txid in checked_txids)]
         rules = ledger.record, ledger.network
-        used = {vk for tx in txs for vk in checked_with(tx, known.spent(tx)[0], *rules)}
-        needed = {raw for raw in needed if not is_second_version(raw) or vk_of(raw) in used}
-    items = tuple([await _as_checkable(item, psbt, ledger) for item in request.evidence])
-    return fitted(replace(request, bundles=tuple(sorted(needed)), evidence=items), known, most)
+        used_vks = {vk for tx in txs for vk in checked_with(tx, chain.spent(tx)[0], *rules)}
+        raw_bundles = {
+            raw for raw in raw_bundles if not is_second_version(raw) or vk_of(raw) in used_vks
+        }
+    items = tuple(
+        [await _strip_uncheckable_inclusion(item, psbt, ledger) for item in request.evidence]
+    )
+    return fitted(replace(request, bundles=tuple(sorted(raw_bundles)), evidence=items), chain, most)
 
 
-async def _as_checkable(item: TxEvidence, psbt: Psbt, ledger: Ledger) -> TxEvidence:
+async def _strip_uncheckable_inclusion(item: TxEvidence, psbt: Psbt, ledger: Ledger) -> TxEvidence:
     """Leave out an ancestor's inclusion if its block is below the pinned header.
 
     Enclaves would refuse that proof, and need none: the ancestor's child is in a block. So a sender
@@ -80,40 +84,40 @@ async def _as_checkable(item: TxEvidence, psbt: Psbt, ledger: Ledger) -> TxEvide
     return TxEvidence.of(item.tx)
 
 
-async def _known(psbt: Psbt, ledger: Ledger, *, of_change: bool) -> KnownChain:
+async def _load_known_chain(psbt: Psbt, ledger: Ledger, *, of_change: bool) -> KnownChain:
     fetched: dict[Txid, Tx] = {}
     proofs: dict[Txid, Inclusion | None] = {}
 
-    def transaction(txid: Txid) -> Tx | None:
+    def look_up_tx(txid: Txid) -> Tx | None:
         return fetched.get(txid) or (None if ledger.is_skipped(txid) else ledger.ever_seen(txid))
 
-    transactions = _Asked(transaction)
-    inclusions = _Asked(lambda txid: proofs.get(txid) or ledger.inclusion(txid))
-    known = KnownChain(transactions, inclusions, ledger.record, ledger.network, of_change)
-    while absent := evidence.missing(psbt, known):
+    transactions = _LazyTxidMap(look_up_tx)
+    inclusions = _LazyTxidMap(lambda txid: proofs.get(txid) or ledger.inclusion(txid))
+    chain = KnownChain(transactions, inclusions, ledger.record, ledger.network, of_change)
+    while absent := evidence.missing(psbt, chain):
         fetched |= {txid: await ledger.transaction(txid) for txid in absent}
         for txid in filter(ledger.is_skipped, absent):
             proofs[txid] = await ledger.skipped_inclusion(txid)
-    return known
+    return chain
 
 
-class _Asked(Mapping[Txid, V]):
+class _LazyTxidMap(Mapping[Txid, V]):
     """A lazy mapping by txid, which remembers each value that its function has found."""
 
-    def __init__(self, look: Callable[[Txid], V | None]) -> None:
-        self._look = look
-        self._found: dict[Txid, V] = {}
+    def __init__(self, look_up: Callable[[Txid], V | None]) -> None:
+        self._look_up = look_up
+        self._cache: dict[Txid, V] = {}
 
     def __getitem__(self, txid: Txid) -> V:
-        if txid not in self._found:
-            found = self._look(txid)
-            if found is None:
+        if txid not in self._cache:
+            value = self._look_up(txid)
+            if value is None:
                 raise KeyError(txid)
-            self._found[txid] = found
-        return self._found[txid]
+            self._cache[txid] = value
+        return self._cache[txid]
 
     def __iter__(self) -> Iterator[Txid]:
-        return iter(self._found)
+        return iter(self._cache)
 
     def __len__(self) -> int:
-        return len(self._found)
+        return len(self._cache)

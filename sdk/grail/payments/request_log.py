@@ -17,12 +17,12 @@ from grail.errors import GrailError
 from grail.quorum.report import LATE, LIED, REFUSED, RIVAL, SILENT, Report
 from grail.storage.store import ASKED, Store
 
-KEPT = 200
+MAX_LOGGED_REQUESTS = 200
 """Maximum number of requests in the log. The oldest one is deleted first."""
 
-YES, NEEDLESS = "yes", "not needed"
+YES, NOT_NEEDED = "yes", "not needed"
 
-WORDS = {LATE: NEEDLESS, SILENT: "no answer", LIED: "a false answer"}
+VERDICT_LABELS = {LATE: NOT_NEEDED, SILENT: "no answer", LIED: "a false answer"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,33 +48,38 @@ class LoggedRequest:
     shares: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
     @classmethod
-    def of(
+    def from_report(
         cls,
         report: Report,
         names: Sequence[str],
         *,
-        what: str,
+        call_name: str,
         txid: str,
         shares: Mapping[int, Sequence[bytes]] = MappingProxyType({}),
-        why: str = "",
+        failure: str = "",
     ) -> LoggedRequest:
         """Create the entry from a report. `names` has the operators' names in roster order."""
         stages: dict[str, dict[str, str]] = {"voted": {}, "signed": {}}
         refusals = {}
         for answer in report.answers:
             name = names[answer.operator]
-            said = YES if answer.verdict == answer.stage else answer.verdict
-            stages.setdefault(answer.stage, {})[name] = WORDS.get(said, said)
+            verdict = YES if answer.verdict == answer.stage else answer.verdict
+            stages.setdefault(answer.stage, {})[name] = VERDICT_LABELS.get(verdict, verdict)
             if answer.verdict in (REFUSED, RIVAL):
                 refusals[name] = answer.text
             elif answer.verdict == answer.stage:
                 refusals.pop(name, None)  # the operator agreed when it was asked again
-        signed = {names[who]: [each.hex() for each in given] for who, given in shares.items()}
-        offered = {
-            name: YES if name in signed else NEEDLESS if said == YES else said
-            for name, said in stages["signed"].items()
+        hex_shares = {
+            names[operator]: [share.hex() for share in operator_shares]
+            for operator, operator_shares in shares.items()
         }
-        return cls(what, txid, why, stages["voted"], offered, refusals, shares=signed)
+        signatures = {
+            name: YES if name in hex_shares else NOT_NEEDED if verdict == YES else verdict
+            for name, verdict in stages["signed"].items()
+        }
+        return cls(
+            call_name, txid, failure, stages["voted"], signatures, refusals, shares=hex_shares
+        )
 
 
 class RequestLog:
@@ -83,13 +88,13 @@ class RequestLog:
     def __init__(self, store: Store) -> None:
         self._store = store
 
-    def keep(self, asked: LoggedRequest) -> None:
+    def append(self, request: LoggedRequest) -> None:
         """Add a request. Errors are ignored, because a full disk must not stop a payment."""
         with suppress(GrailError):
-            name = f"{ASKED}/{round(asked.at * 1000):015}-{asked.txid[:16]}.json"
-            self._store.write(name, json.dumps(asdict(asked)).encode())
-            for old in self.names()[KEPT:]:
-                self._store.remove(f"{ASKED}/{old}")
+            name = f"{ASKED}/{round(request.at * 1000):015}-{request.txid[:16]}.json"
+            self._store.write(name, json.dumps(asdict(request)).encode())
+            for old_name in self.names()[MAX_LOGGED_REQUESTS:]:
+                self._store.remove(f"{ASKED}/{old_name}")
 
     def names(self) -> list[str]:
         """Return the names of the logged requests, the newest first. `get` takes these names."""
@@ -97,8 +102,8 @@ class RequestLog:
 
     def about(self, txid: str) -> LoggedRequest | None:
         """Return the newest request for a transaction, or None if this machine sent none."""
-        found = (name for name in self.names() if name.endswith(f"-{txid[:16]}.json"))
-        return next(filter(None, map(self.get, found)), None)
+        matching_names = (name for name in self.names() if name.endswith(f"-{txid[:16]}.json"))
+        return next(filter(None, map(self.get, matching_names)), None)
 
     def get(self, name: str) -> LoggedRequest | None:
         """Return a request, or None if it was deleted or is damaged."""

@@ -2,7 +2,7 @@
 
     send -> _in_turn -> _rebuilding_if_overtaken -> waiting_for_coins -> _attempt
 
-Each wrapper handles one kind of retry. `_attempt` has the steps.
+Each wrapper handles one kind of retry. `_attempt_send` has the steps.
 """
 
 from __future__ import annotations
@@ -34,18 +34,18 @@ from grail.payments import ancestor_fees, coin_selection, hints, recovery, split
 from grail.payments.operation import (
     Coins,
     Operation,
-    check_has_once,
-    intent_of,
-    key_of,
-    once_required,
+    check_has_idempotency_key,
+    get_idempotency_key,
+    make_intent,
+    require_idempotency_keys,
 )
-from grail.payments.outbox import key_hash
+from grail.payments.outbox import hash_idempotency_key
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing, request_of
-from grail.payments.send_context import SendContext, Step
+from grail.payments.send_context import ProgressCallback, SendContext
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
-from grail.quorum.pool_queue import Ready, Turn
+from grail.quorum.pool_queue import ReadyWaiter, Turn
 from grail.types import OutPoint, Txid
 from grail.wallet.account import Account
 from grail.wallet.names import Labels
@@ -74,7 +74,7 @@ NODE_PAUSE = 0.02
 
 BLOCK_PAUSE = 0.1
 
-CONFLICTS = frozenset({"InputSpent", "OutpointTaken"})
+CONFLICT_RULES = frozenset({"InputSpent", "OutpointTaken"})
 """The refusals by which hosts report a rival in a block, or in their mempools."""
 
 NEW_BLOCK = "a new block"
@@ -96,14 +96,14 @@ P = TypeVar("P", bound=Payer)
 
 
 def with_shortlist(wallet: P, shortlist: Shortlist) -> P:
-    """Return a copy that lists the wallet only if the shortlist's largest coin cannot pay."""
-    other = copy.copy(wallet)
-    other.shortlist = shortlist
-    return other
+    """Return a wallet copy that lists all coins only if the shortlist's largest cannot pay."""
+    wallet_copy = copy.copy(wallet)
+    wallet_copy.shortlist = shortlist
+    return wallet_copy
 
 
 @dataclass
-class _Call:
+class _SendCall:
     """One call of `send`, and what its attempts have learned."""
 
     session: Session
@@ -111,14 +111,14 @@ class _Call:
     shortlist: Shortlist | None
     operation: Operation
     intent: bytes
-    step: Step
-    shown: bool = False
+    step: ProgressCallback
+    show_progress: bool = False
     fee_rate: int | None = None
     cancel: bool = False  # whether the coins of other pending transactions may be spent
     warned: bool = False
-    made: set[Txid] = field(default_factory=set)  # the transactions of its own attempts
+    attempt_txids: set[Txid] = field(default_factory=set)  # the transactions of its own attempts
 
-    def allows(self, job: Outgoing) -> bool:
+    def is_within_limits(self, job: Outgoing) -> bool:
         """Whether an earlier transaction is within the limits of this call."""
         try:
             self.check_limits()
@@ -130,20 +130,22 @@ class _Call:
     def is_repeat(self) -> bool:
         """Whether an earlier call with the same intent has stored a transaction."""
         outbox, script = self.session.outbox, self.account.script
-        return bool(outbox.find(script, self.intent) or outbox.under_key(script, self.intent))
+        return bool(
+            outbox.find_pending(script, self.intent) or outbox.get_by_key(script, self.intent)
+        )
 
     def adopt_stored_intent(self) -> None:
         """Continue under the stored intent, if this call retries one of version 0.7.0 or older.
 
         Those versions put the app's local name into the intent. A record has that name in `what`.
         """
-        if not self.operation.stable_name or self.made:
+        if not self.operation.stable_name or self.attempt_txids:
             return
-        once = key_of(self.intent)
+        once = get_idempotency_key(self.intent)
         for job in recovery.list_retryable(self.session, self.account.script, once):
             if job.intent == self.intent:
                 return
-            if job.intent == intent_of(job.what, self.operation.identity, once):
+            if job.intent == make_intent(job.what, self.operation.identity, once):
                 self.intent = job.intent
                 # A rebuilt transaction keeps the name too, so that the next retry matches it.
                 self.operation = replace(self.operation, name=job.what)
@@ -156,9 +158,9 @@ class _Call:
 
 @dataclass(frozen=True)
 class _Overtaken:
-    """The result of an attempt that lost: to a rival's txid, or to a new block."""
+    """The result of an attempt that lost to a conflicting transaction or a new block."""
 
-    by: str
+    winner: str
 
 
 async def send(
@@ -179,75 +181,79 @@ async def send(
     `fee_rate` is in sat/vB; see `Session.fee_rate`. An earlier transaction keeps its own rate.
     """
     session, account, fee_rate = wallet.session, wallet.account, limit(fee_rate, "sat/vB")
-    check_has_once(once)
-    intent = intent_of(operation.stable_name or operation.name, operation.identity, once)
-    await lock_key(session, account.script, intent)
+    check_has_idempotency_key(once)
+    intent = make_intent(operation.stable_name or operation.name, operation.identity, once)
+    await lock_idempotency_key(session, account.script, intent)
     with showing(operation.name, STEPS, shown=wallet.shown) as step:
-        call = _Call(
+        call = _SendCall(
             session, account, wallet.shortlist, operation, intent, step, wallet.shown, fee_rate
         )
         deadline = anyio.current_time() + patience
         try:
-            return await _carry_out(call, patience)
+            return await _execute_call(call, patience)
         except TooManyTokens as exc:
             # Operators accept the new coins only after a block.
             needs_block = Coins.UNCONFIRMED not in operation.coins
             if needs_block and not (patience or session.automine):
                 raise
-            other = partial(send, wallet, fee_rate=fee_rate)
-            purse = session.purse(account.script, unconfirmed=True, fee_rate=fee_rate)
-            with once_required(required=False):  # a split pays nobody else
-                splits, left = await splitting.set_apart(
-                    session, exc, operation.fee_limit, other, purse
+            send_split = partial(send, wallet, fee_rate=fee_rate)
+            funding = session.purse(account.script, unconfirmed=True, fee_rate=fee_rate)
+            with require_idempotency_keys(required=False):  # a split pays nobody else
+                splits, remaining_limit = await splitting.split_off_tokens(
+                    session, exc, operation.fee_limit, send_split, funding
                 )
-        call.operation = replace(call.operation, fee_limit=left)
-        await _confirmed(call, splits if needs_block else (), deadline)
-        return await _carry_out(call, max(0, deadline - anyio.current_time()))
+        call.operation = replace(call.operation, fee_limit=remaining_limit)
+        await _wait_for_confirmations(call, splits if needs_block else (), deadline)
+        return await _execute_call(call, max(0, deadline - anyio.current_time()))
 
 
-async def _carry_out(call: _Call, patience: float) -> Receipt:
+async def _execute_call(call: _SendCall, max_wait: float) -> Receipt:
     if (app := call.operation.app) is None:
-        return await _rebuilding_if_overtaken(call)
-    return await _in_turn(call, [app, *call.operation.other_apps], patience)
+        return await _send_with_rebuilds(call)
+    return await _queue_and_send(call, [app, *call.operation.other_apps], max_wait)
 
 
-async def _confirmed(call: _Call, receipts: Sequence[Receipt], deadline: float) -> None:
+async def _wait_for_confirmations(
+    call: _SendCall, receipts: Sequence[Receipt], deadline: float
+) -> None:
     """Refresh until blocks have these transactions. Raises `ChainFull` at the deadline."""
     session = call.session
     await session.refresh()
     for receipt in receipts:
         while not session.ledger.confirmations(receipt.txid):
             call.step("wait for a block")
-            if not await _next_block(session, session.ledger.height, deadline):
+            if not await _wait_for_new_block(session, session.ledger.height, deadline):
                 raise ChainFull(
                     f"{call.operation.name} not done: its tokens got coins of their own in "
                     f"{receipt.txid}, and no block has that yet",
-                    hint=hints.ROOM_HINT,
+                    hint=hints.WAIT_FOR_BLOCK_HINT,
                 )
             await session.refresh()
 
 
-async def _in_turn(call: _Call, apps: Sequence[Contract], patience: float) -> Receipt:
+async def _queue_and_send(call: _SendCall, apps: Sequence[Contract], max_wait: float) -> Receipt:
     """Queue for the apps' coins, and queue again after a block if an unconfirmed chain is full.
 
     A proof is for one coin of an app. Without turns, others would often spend that coin first.
     """
-    session, deadline = call.session, anyio.current_time() + patience
-    full: tuple[ChainFull, int] | None = None
+    session, deadline = call.session, anyio.current_time() + max_wait
+    last_failure: tuple[ChainFull, int] | None = None
 
-    async def has_room() -> None:
-        if full is not None and not await _next_block(session, full[1], deadline):
-            raise full[0]
-        if len(apps) > 1 and patience:
+    async def wait_for_capacity() -> None:
+        if last_failure is not None and not await _wait_for_new_block(
+            session, last_failure[1], deadline
+        ):
+            raise last_failure[0]
+        if len(apps) > 1 and max_wait:
             call.adopt_stored_intent()
             if not call.is_repeat:
-                await _wait_to_join(call, apps, deadline)
+                await _wait_for_joint_capacity(call, apps, deadline)
 
     while True:
         try:
-            async with _turns(session, apps, has_room) as turns:
-                await _catch_up(session, [turn.last for turn in turns if turn.last])
-                receipt = await _rebuilding_if_overtaken(call)
+            async with _acquire_turns(session, apps, wait_for_capacity) as turns:
+                await _wait_for_previous_turns(session, [turn.last for turn in turns if turn.last])
+                receipt = await _send_with_rebuilds(call)
                 for turn in turns:
                     turn.txid = str(receipt.txid)
                 return receipt
@@ -255,11 +261,13 @@ async def _in_turn(call: _Call, apps: Sequence[Contract], patience: float) -> Re
             call.step("wait for a block")
             if anyio.current_time() >= deadline:
                 raise
-            full = exc, session.ledger.height
+            last_failure = exc, session.ledger.height
 
 
-async def _wait_to_join(call: _Call, apps: Sequence[Contract], deadline: float) -> None:
-    """Wait until the apps' chains have room for one transaction of all, or until the deadline.
+async def _wait_for_joint_capacity(
+    call: _SendCall, apps: Sequence[Contract], deadline: float
+) -> None:
+    """Wait until one transaction of all apps fits the ancestor limit, or until the deadline.
 
     The call keeps its places at the front of the queues meanwhile. From the back, it would find the
     chains filled again by the apps' other users after each block.
@@ -267,16 +275,16 @@ async def _wait_to_join(call: _Call, apps: Sequence[Contract], deadline: float) 
     while True:
         await call.session.refresh()
         try:
-            return steps.check_join(call.session, apps)
+            return steps.check_joint_capacity(call.session, apps)
         except ChainFull:
             call.step("wait for a block")
-            if not await _next_block(call.session, call.session.ledger.height, deadline):
+            if not await _wait_for_new_block(call.session, call.session.ledger.height, deadline):
                 return None
 
 
 @asynccontextmanager
-async def _turns(
-    session: SendContext, apps: Sequence[Contract], ready: Ready
+async def _acquire_turns(
+    session: SendContext, apps: Sequence[Contract], ready: ReadyWaiter
 ) -> AsyncIterator[list[Turn]]:
     """Wait for `ready` and for the turns. A call of several apps queues during that wait."""
     if len(apps) > 1:
@@ -288,13 +296,13 @@ async def _turns(
             yield [turn]
 
 
-async def _rebuilding_if_overtaken(call: _Call) -> Receipt:
+async def _send_with_rebuilds(call: _SendCall) -> Receipt:
     """Build the transaction again if somebody else was faster, or if it must cancel others."""
     session, script, winner = call.session, call.account.script, ""
-    faster = "new blocks"
+    competitors = "new blocks"
     for _ in range(REBASES + 1):
         try:
-            outcome = await waiting_for_coins(session, script, partial(_attempt, call))
+            outcome = await retry_while_coins_locked(session, script, partial(_attempt_send, call))
         except InsufficientFunds:
             # The owner of the pending transactions now wants another payment with their coins.
             may_cancel = Coins.UNCONFIRMED in call.operation.coins and not call.cancel
@@ -304,16 +312,16 @@ async def _rebuilding_if_overtaken(call: _Call) -> Receipt:
             continue
         if isinstance(outcome, Receipt):
             return outcome
-        winner = outcome.by
-        faster = faster if winner == NEW_BLOCK else "others"
+        winner = outcome.winner
+        competitors = competitors if winner == NEW_BLOCK else "others"
     raise Refused(
         "StaleTip",
-        f"{faster} were faster {REBASES + 1} times; the last attempt lost to {winner}",
+        f"{competitors} were faster {REBASES + 1} times; the last attempt lost to {winner}",
         hint="try again: this call had no effect",
     )
 
 
-async def waiting_for_coins(
+async def retry_while_coins_locked(
     session: SendContext, script: bytes, attempt: Callable[[], Awaitable[T]]
 ) -> T:
     """Call `attempt`, and retry it while other running calls use coins of this script.
@@ -322,163 +330,187 @@ async def waiting_for_coins(
     """
     deadline = anyio.current_time() + BUSY_SECONDS
     while True:
-        busy = coin_selection.busy(session, script)
+        is_busy = coin_selection.has_locked_coins(session, script)
         try:
             return await attempt()
         except (CoinsTaken, InsufficientFunds) as exc:
-            busy = busy or isinstance(exc, CoinsTaken) or coin_selection.busy(session, script)
-            if not busy or anyio.current_time() >= deadline:
-                exc.hint = hints.what_frees_coins(session, script) or exc.hint
+            is_busy = (
+                is_busy
+                or isinstance(exc, CoinsTaken)
+                or coin_selection.has_locked_coins(session, script)
+            )
+            if not is_busy or anyio.current_time() >= deadline:
+                exc.hint = hints.format_reserved_coins_hint(session, script) or exc.hint
                 record = session.ledger.record
                 scripts = (script, *record.guarded(record.zkbtc, session.network))
-                if hidden := hints.missing_bundles(session, scripts):
-                    exc.hint = f"{exc.hint}. Besides, {hidden}" if exc.hint else hidden
+                if bundles_hint := hints.format_missing_bundles_hint(session, scripts):
+                    exc.hint = f"{exc.hint}. Besides, {bundles_hint}" if exc.hint else bundles_hint
                 raise
         await anyio.sleep(BUSY_PAUSE)
         await session.refresh()
 
 
-async def _attempt(call: _Call) -> Receipt | _Overtaken:
+async def _attempt_send(call: _SendCall) -> Receipt | _Overtaken:
     """Finish an earlier transaction of the call, or take a new one through all steps."""
     call.adopt_stored_intent()
     session, account, intent, step = call.session, call.account, call.intent, call.step
     name, fee_limit = call.operation.name, call.operation.fee_limit
-    if receipt := await recovery.resume(session, account.script, intent, step, call.allows):
-        if key_of(intent) is None:
-            hints.note_finished(name, receipt)
+    if receipt := await recovery.resume_call(
+        session, account.script, intent, step, call.is_within_limits
+    ):
+        if get_idempotency_key(intent) is None:
+            hints.notify_call_resumed(name, receipt)
         return receipt
-    built, job = await _build(call), None
+    assembled, job = await _build_transaction(call), None
     try:
-        async with steps.reserve(session, built, intent, fee_limit, cancel=call.cancel):
-            job = await steps.prove(
-                session, name, built, [account], intent=intent, step=step, shown=call.shown
+        async with steps.reserve_coins(session, assembled, intent, fee_limit, cancel=call.cancel):
+            job = await steps.prove_transaction(
+                session,
+                name,
+                assembled,
+                [account],
+                intent=intent,
+                step=step,
+                show_progress=call.show_progress,
             )
-            call.made.add(job.txid)
-            await steps.store(session, job)
-            tx, signatures = await steps.sign(session, job, step)
-            await steps.broadcast(session, tx, step, shared=signatures is not None)
-            return steps.mark_broadcast(session, job, tx, signatures, attempts=call.made)
-    except (Refused, NodeError) as refusal:
-        return await _overtaken(session, job or _unproven(built), refusal)
+            call.attempt_txids.add(job.txid)
+            await steps.store_pending(session, job)
+            tx, signatures = await steps.sign_transaction(session, job, step)
+            await steps.broadcast_transaction(session, tx, step, is_shared=signatures is not None)
+            return steps.mark_broadcast(session, job, tx, signatures, attempts=call.attempt_txids)
+    except (Refused, NodeError) as rejection:
+        return await _find_race_winner(session, job or _make_unproven_record(assembled), rejection)
 
 
-async def _build(call: _Call) -> Assembled:
+async def _build_transaction(call: _SendCall) -> Assembled:
     """Build a transaction that conflicts with all earlier attempts of the call."""
     session, operation, script = call.session, call.operation, call.account.script
     call.check_limits()
     if operation.app is not None and operation.other_apps:
-        steps.check_join(session, [operation.app, *operation.other_apps])
+        steps.check_joint_capacity(session, [operation.app, *operation.other_apps])
     call.step("build")
-    ledger, last = session.ledger, session.configuration.max_unconfirmed
-    earlier = coin_selection.earlier_attempts(session, script, call.intent)
+    ledger, max_unconfirmed = session.ledger, session.configuration.max_unconfirmed
+    earlier_attempts = coin_selection.find_earlier_attempts(session, script, call.intent)
 
-    def select(among: Sequence[OutPoint] | None = None) -> Purse:
-        coins = coin_selection.purse(
+    def select_funding(among: Sequence[OutPoint] | None = None) -> Purse:
+        coins = coin_selection.select_funding(
             session, script, operation.coins, call.intent, cancel=call.cancel, among=among
         )
         return session.at_rate(coins, call.fee_rate, cancel=call.cancel)
 
-    built = None
+    assembled = None
     if (
         call.shortlist is not None
-        and not earlier
+        and not earlier_attempts
         and not coin_selection.list_at_risk(session, cancel=call.cancel)
     ):
         with suppress(InsufficientFunds):
-            purse = select(among=call.shortlist.largest(ledger))
-            built = await ancestor_fees.built(
-                ledger, operation.build, purse, operation.fee_limit, last
+            funding = select_funding(among=call.shortlist.largest(ledger))
+            assembled = await ancestor_fees.built(
+                ledger, operation.build, funding, operation.fee_limit, max_unconfirmed
             )
-    if built is None:
-        purse = select()
+    if assembled is None:
+        funding = select_funding()
         if call.shortlist is not None:
-            call.shortlist.fill(purse.coins)
-        purse = coin_selection.protect_payments(session, purse, operation.build, cancel=call.cancel)
-        built = await ancestor_fees.built(ledger, operation.build, purse, operation.fee_limit, last)
-    coin_selection.check_conflicts(built.tx, earlier)
-    await _check_no_twin(session, built.tx, [attempt.job.txid for attempt in earlier])
+            call.shortlist.fill(funding.coins)
+        funding = coin_selection.protect_payments(
+            session, funding, operation.build, cancel=call.cancel
+        )
+        assembled = await ancestor_fees.built(
+            ledger, operation.build, funding, operation.fee_limit, max_unconfirmed
+        )
+    coin_selection.check_conflicts(assembled.tx, earlier_attempts)
+    await _check_no_duplicate(
+        session, assembled.tx, [attempt.job.txid for attempt in earlier_attempts]
+    )
     if operation.chosen is not None:
-        operation.chosen(built)
+        operation.chosen(assembled)
     if not call.warned:
         call.warned = True
-        hints.warn_of_others(session, script, call.intent, built)
-    hints.note_dropped(session, script, built)
-    return built
+        hints.warn_of_interrupted_calls(session, script, call.intent, assembled)
+    hints.notify_of_dropped_conflicts(session, script, assembled)
+    return assembled
 
 
-async def _check_no_twin(session: SendContext, tx: Tx, attempts: list[Txid]) -> None:
+async def _check_no_duplicate(session: SendContext, tx: Tx, attempts: list[Txid]) -> None:
     """Raise `Unavailable` if two calls would get receipts for one payment."""
     outbox = session.outbox
-    if (twin := outbox.twin(tx, attempts, session.ledger)) is None:
+    if (duplicate := outbox.find_duplicate(tx, attempts, session.ledger)) is None:
         return
     # If the twin's call still runs or has just paid, these steps raise `CoinsTaken`.
     coins = [txin.outpoint for txin in tx.inputs]
     with outbox.reserve(coins):
         await session.refresh()
         coin_selection.check_unspent(session, coins, b"", cancel=True)
-        raise hints.twin_first(twin, pending=outbox.pending.get(twin) is not None)
+        raise hints.make_duplicate_tx_error(
+            duplicate, pending=outbox.pending.get(duplicate) is not None
+        )
 
 
-def _unproven(built: Assembled) -> Outgoing:
-    """Return a record without proofs, by which the rivals of a draft can be looked up."""
-    return Outgoing("", request_of(built.tx), built.fee)
+def _make_unproven_record(assembled: Assembled) -> Outgoing:
+    """Return a record without proofs, for looking up the conflicts of a draft."""
+    return Outgoing("", request_of(assembled.tx), assembled.fee)
 
 
-async def _overtaken(
-    session: SendContext, job: Outgoing, refusal: Refused | NodeError
+async def _find_race_winner(
+    session: SendContext, job: Outgoing, rejection: Refused | NodeError
 ) -> _Overtaken:
-    """Return what has overtaken a refused transaction. Raises `refusal` if nothing has.
+    """Return what a rejected transaction lost to. Raises `rejection` if it lost no race.
 
     The operators may know the rival before this wallet's node does.
     """
-    if isinstance(refusal, QuorumNotReached) and refusal.rule not in CONFLICTS:
-        if refusal.rule != "HeightStale":
-            raise refusal
+    if isinstance(rejection, QuorumNotReached) and rejection.rule not in CONFLICT_RULES:
+        if rejection.rule != "HeightStale":
+            raise rejection
         return _Overtaken(NEW_BLOCK)
-    named = refusal.got if isinstance(refusal, Refused) and refusal.rule == "OutpointTaken" else ""
-    deadline = anyio.current_time() + (RIVAL_SECONDS if named else 0.0)
+    reported_txid = (
+        rejection.got
+        if isinstance(rejection, Refused) and rejection.rule == "OutpointTaken"
+        else ""
+    )
+    deadline = anyio.current_time() + (RIVAL_SECONDS if reported_txid else 0.0)
     while True:
         await session.refresh()
-        if (rival := session.outbox.status(job, session.ledger).by) is not None:
-            return _Overtaken(named or str(rival))
+        if (conflicting_txid := session.outbox.status(job, session.ledger).by) is not None:
+            return _Overtaken(reported_txid or str(conflicting_txid))
         if anyio.current_time() >= deadline:
-            if named:
-                refusal.hint = (
-                    f"the operators chose {named}, but this wallet's node does not have it. Wait "
+            if reported_txid:
+                rejection.hint = (
+                    f"the operators chose {reported_txid}, but this wallet's node does not have it. Wait "
                     "for a block, then make the same call again: you pay only once"
                 )
-            raise refusal
+            raise rejection
         await anyio.sleep(NODE_PAUSE)
 
 
-async def lock_key(session: SendContext, script: bytes, intent: bytes) -> None:
+async def lock_idempotency_key(session: SendContext, script: bytes, intent: bytes) -> None:
     """Lock the intent's idempotency key, if any. Waits while another call holds that lock."""
-    key = key_of(intent)
+    key = get_idempotency_key(intent)
     if key is None:
         return
 
-    async def lock() -> None:
+    async def acquire_lock() -> None:
         # It is a lock on a coin that cannot exist, and lasts until the running call returns.
-        with session.outbox.reserve([OutPoint(Txid(key_hash(script, key)), 0)]):
+        with session.outbox.reserve([OutPoint(Txid(hash_idempotency_key(script, key)), 0)]):
             pass
 
-    await waiting_for_coins(session, script, lock)
+    await retry_while_coins_locked(session, script, acquire_lock)
 
 
-async def _catch_up(session: SendContext, last: Sequence[str]) -> None:
+async def _wait_for_previous_turns(session: SendContext, txids: Sequence[str]) -> None:
     """Refresh until the node has the transactions of the previous turns, or for a short time."""
     deadline = anyio.current_time() + LAST_TURN_SECONDS
     while True:
         await session.refresh()
-        if all(session.ledger.is_live(Txid.from_hex(txid)) for txid in last):
+        if all(session.ledger.is_live(Txid.from_hex(txid)) for txid in txids):
             return
         if anyio.current_time() >= deadline:
             return
         await anyio.sleep(NODE_PAUSE)
 
 
-async def _next_block(session: SendContext, height: int, deadline: float) -> bool:
-    """Wait for another newest block than that at `height`. Returns False if none comes in time."""
+async def _wait_for_new_block(session: SendContext, height: int, deadline: float) -> bool:
+    """Wait until the tip is no longer the block at `height`. Returns False on timeout."""
     tip = await session.node.getbestblockhash()
     if await session.node.getblockcount() != height:
         return True

@@ -1,4 +1,4 @@
-"""What the send path needs of a session, which imports the send path and so cannot be named."""
+"""The part of `Session` that the send path uses, as a protocol to avoid an import cycle."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from grail.protocol.requests.configuration import Configuration
 from grail.protocol.rounds.messages import Scope
 from grail.quorum.asking import Limits, Slow
 from grail.quorum.client import Collected
-from grail.quorum.pool_queue import Ready, Turn
+from grail.quorum.pool_queue import ReadyWaiter, Turn
 from grail.quorum.transport import HostTransport
 from grail.storage.network_file import NetworkFile
 from grail.storage.store import Store
@@ -31,12 +31,12 @@ from grail.wallet.coins import Coin
 from grail.wallet.ledger import Ledger
 from grail.wallet.names import Labels
 
-Step = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 """Tells the progress bar which step begins."""
 
 
-def no_progress(_step: str) -> None:
-    """The `Step` of a call without a progress bar."""
+def ignore_progress(_step: str) -> None:
+    """The `ProgressCallback` of a call without a progress bar."""
 
 
 class SendContext(Protocol):
@@ -76,7 +76,7 @@ class SendContext(Protocol):
         """Return the coins at a script that no dropped transaction needs."""
 
     def at_rate(self, purse: Purse, fee_rate: int | None, *, cancel: bool = False) -> Purse:
-        """Return a purse that pays the user's fee rate."""
+        """Return the funding with the user's fee rate."""
 
     def outlook(self, txid: Txid) -> LiveStatus:
         """Return a transaction's live status."""
@@ -88,7 +88,7 @@ class SendContext(Protocol):
         """Wait for a turn to use an app."""
 
     def turns(
-        self, contracts: Sequence[Contract], ready: Ready
+        self, contracts: Sequence[Contract], ready: ReadyWaiter
     ) -> AbstractAsyncContextManager[list[Turn]]:
         """Wait for a turn at each of these apps."""
 

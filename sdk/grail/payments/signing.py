@@ -13,7 +13,7 @@ from grail.bitcoin.psbt import Psbt
 from grail.draft.assembled import Assembled
 from grail.errors import GrailError, Incorrect, NodeError, QuorumNotReached, Refused
 from grail.node import clusters
-from grail.payments.known_apps import needed_bundles
+from grail.payments.known_apps import select_needed_bundles
 from grail.payments.request_evidence import request_for
 from grail.payments.request_log import LoggedRequest
 from grail.payments.send_context import SendContext
@@ -53,20 +53,24 @@ TAKEOVER = frozenset({"QuorumNotReached", "ParentUnsafe"})
 cannot check unconfirmed transactions before it has learned who the operators are."""
 
 
-async def request(session: SendContext, proven: Assembled, *accounts: Account) -> bytes:
+async def build_signing_request(
+    session: SendContext, proven: Assembled, *accounts: Account
+) -> bytes:
     """Return the signing request for a proven transaction: PSBT, bundles and evidence."""
     previous = {
         txin.outpoint.txid: await session.ledger.transaction(txin.outpoint.txid)
         for txin in proven.tx.inputs
     }
     psbt = proven.psbt(previous, *accounts)
-    return await prepared(session, psbt, needed_bundles(proven.bundles, [proven.tx]))
+    return await prepare_request(session, psbt, select_needed_bundles(proven.bundles, [proven.tx]))
 
 
-async def sign(session: SendContext, request: bytes, what: str = "") -> Collected:
-    """Let the operators sign a request. `what` describes it in the log of requests.
+async def collect_signatures(
+    session: SendContext, request: bytes, call_name: str = ""
+) -> Collected:
+    """Get the operators' signatures for a request. `call_name` labels it in the log.
 
-    Retries with a `renewed` request while operators have not seen the newest block, during a
+    Retries with a `renew_request` request while operators have not seen the newest block, during a
     failover to another zone, and once if hosts have moved. Raises `Refused` or `QuorumNotReached`.
 
     Enclaves of earlier versions also demand the ancestors of change outputs (see `KnownChain`).
@@ -78,7 +82,7 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
     Enclaves of 0.5 refuse a request with a bundle of version 2, even if only an anchor names it.
     If the quorum needs such an enclave, it gets a `lean` request (see `request_for`).
     """
-    started, switches, has_looked, lean = anyio.current_time(), 0, False, False
+    started, switches, has_searched_hosts, lean = anyio.current_time(), 0, False, False
     while True:
         if is_first_format(session.ledger.record):
             raise QuorumNotReached(
@@ -89,106 +93,133 @@ async def sign(session: SendContext, request: bytes, what: str = "") -> Collecte
             )
         scope, job = session.scope(), SigningJob.read(session.network, request)
         report, names = Report(), [session.file.name_of(key) for key in scope.keys]
-        log_entry = partial(LoggedRequest.of, report, names, what=what, txid=str(job.proposal.txid))
+        log_entry = partial(
+            LoggedRequest.from_report,
+            report,
+            names,
+            call_name=call_name,
+            txid=str(job.proposal.txid),
+        )
         try:
-            collected = await collect(
+            signatures = await collect(
                 job,
                 session.network,
                 scope,
                 session.ranked(scope.keys),
                 limits=session.limits,
                 publish=session.publish,
-                renew=partial(renewed, session, of_change=bool(switches % 2), lean=lean),
+                renew=partial(renew_request, session, of_change=bool(switches % 2), lean=lean),
                 report=report,
                 slow=session.slow,
             )
         except QuorumNotReached as exc:
             if not lean and report.refusing("BundleMismatch"):
                 lean = True
-                request = await renewed(session, request, of_change=bool(switches % 2), lean=lean)
+                request = await renew_request(
+                    session, request, of_change=bool(switches % 2), lean=lean
+                )
                 continue
             rule = exc.rule
-            if rule == "ParentUnsafe" and _denies_an_anchor(session, request, report):
+            if rule == "ParentUnsafe" and _has_rejected_anchor(session, request, report):
                 rule = "ViewStale"
             may_switch = not switches or rule in {"QuorumNotReached", *BEHIND}
             if may_switch and report.refusing("HistoryMissing"):
                 rule = "HistoryMissing"  # few enclaves are old, but the quorum needs them
             switches += rule == "HistoryMissing"
             first_switch = rule == "HistoryMissing" and switches == 1
-            if not first_switch and anyio.current_time() >= started + _patience(session, rule):
-                if rule == "QuorumNotReached" and not has_looked and await session.find_operators():
-                    has_looked = True
+            if not first_switch and anyio.current_time() >= started + _get_retry_seconds(
+                session, rule
+            ):
+                if (
+                    rule == "QuorumNotReached"
+                    and not has_searched_hosts
+                    and await session.find_operators()
+                ):
+                    has_searched_hosts = True
                     continue
-                error = in_names(session, exc, scope)
-                session.request_log.keep(log_entry(why=str(error)))
+                error = add_operator_names(session, exc, scope)
+                session.request_log.append(log_entry(why=str(error)))
                 raise error from exc
             pause = LAG_PAUSE if rule in BEHIND else TAKEOVER_PAUSE
         except Refused as exc:
-            session.request_log.keep(log_entry(why=str(exc)))
+            session.request_log.append(log_entry(why=str(exc)))
             if exc.rule == "OutpointTaken":
-                await _fetch_rival(session, scope, report, exc.got)
+                await _fetch_conflicting_tx(session, scope, report, exc.got)
             raise
         else:
-            shares = {scope.keys.index(key): given for key, given in collected.shares.items()}
-            session.request_log.keep(log_entry(shares=shares))
-            return replace(collected, seconds=anyio.current_time() - started)
+            shares = {
+                scope.keys.index(key): signer_shares
+                for key, signer_shares in signatures.shares.items()
+            }
+            session.request_log.append(log_entry(shares=shares))
+            return replace(signatures, seconds=anyio.current_time() - started)
         await anyio.sleep(pause)
         await session.refresh()
-        request = await renewed(session, request, of_change=bool(switches % 2), lean=lean)
+        request = await renew_request(session, request, of_change=bool(switches % 2), lean=lean)
 
 
-def _denies_an_anchor(session: SendContext, request: bytes, report: Report) -> bool:
+def _has_rejected_anchor(session: SendContext, request: bytes, report: Report) -> bool:
     """Return whether operators have refused a parent that their own quorum has signed.
 
     An enclave does so just after a restart, until it has read the rosters on the chain again.
     """
-    refused = {answer.got for answer in report.latest.values() if answer.verdict == REFUSED}
+    rejected_txids = {answer.got for answer in report.latest.values() if answer.verdict == REFUSED}
     for item in SigningRequest.parse(request).evidence:
-        if item.prevouts is not None and str(item.tx.txid) in refused:
+        if item.prevouts is not None and str(item.tx.txid) in rejected_txids:
             with contextlib.suppress(Incorrect):
                 check_anchor(item.tx, item.prevouts, session.ledger.record, session.ledger.network)
                 return True
     return False
 
 
-async def _fetch_rival(session: SendContext, scope: Scope, report: Report, rival: str) -> None:
-    """Give this wallet's node a rival that it has missed, from the hosts that have named it.
+async def _fetch_conflicting_tx(
+    session: SendContext, scope: Scope, report: Report, txid: str
+) -> None:
+    """Fetch a conflicting transaction that the node missed from the hosts that reported it.
 
     One of the asked hosts is honest. All are asked, since another may show the rival alone, and
     hide the transactions that build on it.
     """
     with contextlib.suppress(GrailError):
-        await session.node.getmempoolentry(Txid.from_hex(rival))
+        await session.node.getmempoolentry(Txid.from_hex(txid))
         return
-    naming = [at for at, a in report.latest.items() if a.verdict == REFUSED and a.got == rival]
-    for operator in naming[: scope.spare + 1]:
+    reporters = [
+        index
+        for index, answer in report.latest.items()
+        if answer.verdict == REFUSED and answer.got == txid
+    ]
+    for operator in reporters[: scope.spare + 1]:
         with contextlib.suppress(GrailError), anyio.move_on_after(session.limits.opener):
-            body = clusters.ask(Txid.from_hex(rival))
-            asking = session.ranked(scope.keys).post(operator, clusters.PATH, body)
-            await clusters.take(session.node, await asking)
+            body = clusters.ask(Txid.from_hex(txid))
+            response = session.ranked(scope.keys).post(operator, clusters.PATH, body)
+            await clusters.take(session.node, await response)
 
 
-def _patience(session: SendContext, rule: str) -> float:
-    """Return for how many seconds to retry after a refusal by this rule."""
+def _get_retry_seconds(session: SendContext, rule: str) -> float:
+    """Return for how many seconds to retry after a rejection by this rule."""
     if session.file.replicated and rule in {*BEHIND, *TAKEOVER}:
         return TAKEOVER_SECONDS
     return LAG_SECONDS if rule in BEHIND else 0
 
 
-async def renewed(
+async def renew_request(
     session: SendContext, request: bytes, *, of_change: bool = False, lean: bool = False
 ) -> bytes:
     """Return the same request, with its ancestors and Merkle proofs from the present chain."""
-    before = SigningRequest.parse(request)
+    old_request = SigningRequest.parse(request)
     try:
-        return await prepared(
-            session, Psbt.parse(before.psbt), before.bundles, of_change=of_change, lean=lean
+        return await prepare_request(
+            session,
+            Psbt.parse(old_request.psbt),
+            old_request.bundles,
+            of_change=of_change,
+            lean=lean,
         )
     except NodeError:
         return request  # a parent is gone: the operators will refuse the request, and say why
 
 
-async def prepared(
+async def prepare_request(
     session: SendContext,
     psbt: Psbt,
     bundles: Iterable[bytes],
@@ -207,9 +238,13 @@ async def prepared(
     return request.serialize()
 
 
-def in_names(session: SendContext, error: QuorumNotReached, scope: Scope) -> QuorumNotReached:
+def add_operator_names(
+    session: SendContext, error: QuorumNotReached, scope: Scope
+) -> QuorumNotReached:
     """Return the same error, with the operators' names from the network's file."""
-    named = partial(session.file.named, keys=scope.keys)
-    replies = {named(operator): named(reply) for operator, reply in error.replies.items()}
-    detail = named(error.detail)
+    insert_names = partial(session.file.named, keys=scope.keys)
+    replies = {
+        insert_names(operator): insert_names(reply) for operator, reply in error.replies.items()
+    }
+    detail = insert_names(error.detail)
     return QuorumNotReached(error.rule, detail, replies=replies, hint=error.hint)

@@ -17,56 +17,66 @@ from grail.payments.receipt import Receipt
 from grail.payments.session import Session
 from grail.types import OutPoint
 
-WHAT = "tokens set apart"
+OPERATION_NAME = "tokens set apart"
 
-UNASKED = 2
+MAX_UNCAPPED_SPLITS = 2
 """Number of coins that a call without a fee limit sets apart even for more than `SMALL_FEE`."""
 
 
-async def set_apart(
+async def split_off_tokens(
     session: Session,
     error: TooManyTokens,
     fee_limit: FeeLimit,
     send: Callable[[Operation], Awaitable[Receipt]],
-    usable: Purse,
+    usable_funding: Purse,
 ) -> tuple[list[Receipt], FeeLimit]:
-    """Send a transaction for each coin that `error` names, which gives its tokens their own coins.
+    """Split each coin that `error` names, so that the call's tokens get their own coins.
 
     These are calls of their own, so a later error of the user's call does not say that it has paid.
     Strangers' gifts decide how many there are, so the user's `fee_limit` holds for their sum.
     Returns their receipts, and the rest of the limit. Raises `InvalidInput` before it sends any, if
-    their fees with the `usable` coins exceed the limit; without one, see `UNASKED`.
+    their fees with the `usable_funding` coins exceed the limit; without one, see `MAX_UNCAPPED_SPLITS`.
     """
 
-    def build(at: OutPoint, purse: Purse) -> Assembled:
+    def build_split(outpoint: OutPoint, funding: Purse) -> Assembled:
         draft = Draft(session.context())
-        draft.spend(*(coin for coin in purse.coins if coin.outpoint == at))
+        draft.spend(*(coin for coin in funding.coins if coin.outpoint == outpoint))
         if not draft.spends:  # another call was faster
             raise error
-        draft.spend_first(purse)
-        draft.keep_apart(purse.keep_at, needed=set(error.tokens) & set(draft.surplus()))
-        draft.fund(purse)
+        draft.spend_first(funding)
+        draft.keep_apart(funding.keep_at, needed=set(error.tokens) & set(draft.surplus()))
+        draft.fund(funding)
         return draft.assemble()
 
     names = " and ".join(map(session.labels.show, error.tokens))
-    most = fee_limit.most
-    cap = SMALL_FEE if most is None and len(error.coins) > UNASKED else most
-    if cap is not None and (need := sum(build(at, usable).fee for at in error.coins)) > cap:
+    max_fee = fee_limit.most
+    cap = SMALL_FEE if max_fee is None and len(error.coins) > MAX_UNCAPPED_SPLITS else max_fee
+    if (
+        cap is not None
+        and (
+            total_fee := sum(build_split(outpoint, usable_funding).fee for outpoint in error.coins)
+        )
+        > cap
+    ):
         raise InvalidInput(
             f"the coins with this wallet's {names} hold many other tokens, and taking {names} out "
-            f"of them costs {amount(need)}, expected at most {cap:,}",
+            f"of them costs {amount(total_fee)}, expected at most {cap:,}",
             hint="nothing was paid. Use fewer units, or allow this fee and the call's own with "
             "fee_limit=, or --fee-limit",
         ) from error
-    receipts, ended = list[Receipt](), CallContext()
-    ended.acknowledged = True
-    for at in error.coins:
+    receipts, finished_call = list[Receipt](), CallContext()
+    finished_call.acknowledged = True
+    for outpoint in error.coins:
         split = Operation(
-            WHAT, [at.serialize()], partial(build, at), FeeLimit(most), coins=Coins.UNCONFIRMED
+            OPERATION_NAME,
+            [outpoint.serialize()],
+            partial(build_split, outpoint),
+            FeeLimit(max_fee),
+            coins=Coins.UNCONFIRMED,
         )
-        with use_context(ended), call_context():
+        with use_context(finished_call), call_context():
             receipts.append(await send(split))
-        most = None if most is None else max(most - receipts[-1].fee, 0)
+        max_fee = None if max_fee is None else max(max_fee - receipts[-1].fee, 0)
     fees = amount(sum(receipt.fee for receipt in receipts))
     notebook.note(f"first took {names} out of a coin with many other tokens, for a fee of {fees}")
-    return receipts, replace(fee_limit, most=most)
+    return receipts, replace(fee_limit, most=max_fee)

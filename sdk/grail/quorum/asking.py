@@ -1,4 +1,4 @@
-"""Asks several operators in parallel, and verifies the signatures of their refusals.
+"""Sends a request to operators in parallel, and verifies their signed rejections.
 
 The caller verifies all other answers. A `Report` records what each operator answered, or that an
 operator did not answer. An operator is given by its index in the roster, the list of operators.
@@ -87,9 +87,9 @@ class Operators:
     report: Report = field(default_factory=Report)
     chance: Random = field(default_factory=SystemRandom, repr=False)
     slow: Slow = field(default_factory=Slow, repr=False)
-    _accused: dict[int, set[int]] = field(default_factory=dict, repr=False)
+    _accusers: dict[int, set[int]] = field(default_factory=dict, repr=False)
     """For each operator that others reported as expelled, the operators that reported it."""
-    _waiting: dict[int, str] = field(default_factory=dict, repr=False)
+    _mempool_conflicts: dict[int, str] = field(default_factory=dict, repr=False)
     """For each host whose last answer named a rival in its mempool, the rival's txid."""
 
     @property
@@ -101,11 +101,15 @@ class Operators:
         true.
         """
         spare = self.scope.spare
-        return [at for at in range(self.scope.n) if len(self._accused.get(at, ())) <= spare]
+        return [
+            operator
+            for operator in range(self.scope.n)
+            if len(self._accusers.get(operator, ())) <= spare
+        ]
 
-    def apart(self) -> Operators:
+    def with_new_report(self) -> Operators:
         """Return the same operators, with a separate record of answers for another request."""
-        return replace(self, report=Report(), _waiting={})
+        return replace(self, report=Report(), _mempool_conflicts={})
 
     async def ask(
         self,
@@ -126,56 +130,58 @@ class Operators:
         - `hopeless` tells whether to give up. It gets the number of operators yet to answer.
         - `patient` tells whether slow operators get the full time to answer.
         """
-        asked = self.members if operators is None else operators
-        unheard = set(asked)
+        recipients = self.members if operators is None else operators
+        pending = set(recipients)
 
-        def take(operator: int, said: Reply | GrailError, seconds: float) -> bool:
-            unheard.discard(operator)
-            asked_it = frame_for(frame, operator)
-            verdict, text, enough = self._judge(stage, asked_it, heard, operator, said)
-            got = getattr(getattr(said, "refusal", said), "got", "")
+        def record_answer(operator: int, reply: Reply | GrailError, seconds: float) -> bool:
+            pending.discard(operator)
+            request = frame_for(frame, operator)
+            verdict, text, should_stop = self._classify_answer(
+                stage, request, heard, operator, reply
+            )
+            got = getattr(getattr(reply, "refusal", reply), "got", "")
             self.report.add(stage, operator, verdict, text, seconds, got=got)
-            return enough or (hopeless is not None and hopeless(len(unheard)))
+            return should_stop or (hopeless is not None and hopeless(len(pending)))
 
         await ask_all(
             self.transport,
-            asked,
+            recipients,
             frame,
-            take,
+            record_answer,
             seconds=seconds or self.limits.answer,
             tries=self.limits.tries,
             straggler=self.limits.straggler,
             patient=patient,
         )
-        for operator in sorted(unheard - self.report.latest.keys()):
+        for operator in sorted(pending - self.report.latest.keys()):
             self.report.add(stage, operator, LATE, "the others were enough", 0.0)
 
-    def _judge(
-        self, stage: str, frame: Frame, heard: Heard, operator: int, said: Reply | GrailError
+    def _classify_answer(
+        self, stage: str, frame: Frame, on_reply: Heard, operator: int, reply: Reply | GrailError
     ) -> tuple[str, str, bool]:
         """Return the verdict on an answer, an explanation, and whether to stop asking."""
-        self._waiting.pop(operator, None)
-        if isinstance(said, DecodeError):
-            return LIED, f"unreadable answer: {said}", False
-        if isinstance(said, Refused):
-            if said.rule == "OutpointTaken":
-                self._waiting[operator] = said.got
-            return REFUSED, str(said), False
-        if isinstance(said, GrailError):
-            return SILENT, str(said), False
+        self._mempool_conflicts.pop(operator, None)
+        if isinstance(reply, DecodeError):
+            return LIED, f"unreadable answer: {reply}", False
+        if isinstance(reply, Refused):
+            if reply.rule == "OutpointTaken":
+                self._mempool_conflicts[operator] = reply.got
+            return REFUSED, str(reply), False
+        if isinstance(reply, GrailError):
+            return SILENT, str(reply), False
         try:
             verdict, text = stage, ""
-            if said.refusal is not None:
+            if reply.refusal is not None:
                 key = self.scope.keys[operator]
-                said.refusal.verify(self.scope.network, key, frame.subject)
-                verdict, text = REFUSED, str(said.refusal.error())
-                if said.blocker is not None:
-                    verdict, text = RIVAL, said.blocker.rule
-                if said.refusal.rule == "MemberExpelled":
-                    for name in said.refusal.got.split():
+                reply.refusal.verify(self.scope.network, key, frame.subject)
+                verdict, text = REFUSED, str(reply.refusal.error())
+                if reply.blocker is not None:
+                    verdict, text = RIVAL, reply.blocker.rule
+                if reply.refusal.rule == "MemberExpelled":
+                    for name in reply.refusal.got.split():
                         if name.isdecimal() and len(name) < 4:
-                            self._accused.setdefault(int(name), set()).add(operator)
-            return verdict, text, heard(operator, said)
+                            self._accusers.setdefault(int(name), set()).add(operator)
+            return verdict, text, on_reply(operator, reply)
         except Refused as exc:
             return REFUSED, f"{exc.rule}: {exc.detail}", False
         except (Incorrect, InvalidInput) as exc:
@@ -183,29 +189,31 @@ class Operators:
 
     def too_few_left(self, *rules: str) -> bool:
         """Whether so many operators refused by these rules that fewer than a quorum remain."""
-        told = sum(self.report.refusing(rule) for rule in rules)
-        return told > self.scope.n - self.scope.quorum
+        rejections = sum(self.report.refusing(rule) for rule in rules)
+        return rejections > self.scope.n - self.scope.quorum
 
-    def waiting_rival(self) -> str | None:
-        """Return the txid of a rival in the hosts' mempools, if the other hosts are no quorum."""
-        if len(self._waiting) <= self.scope.spare:
+    def find_mempool_conflict(self) -> str | None:
+        """Return a conflicting txid in hosts' mempools, if the other hosts are no quorum."""
+        if len(self._mempool_conflicts) <= self.scope.spare:
             return None
-        return Counter(self._waiting.values()).most_common(1)[0][0]
+        return Counter(self._mempool_conflicts.values()).most_common(1)[0][0]
 
     async def pause(self, attempt: int) -> None:
         """Sleep before the next attempt: exponential back-off with random jitter."""
-        longest = min(self.limits.base * 2.0 ** min(attempt, 20), self.limits.cap)
-        await anyio.sleep(longest * self.chance.random())
+        max_pause = min(self.limits.base * 2.0 ** min(attempt, 20), self.limits.cap)
+        await anyio.sleep(max_pause * self.chance.random())
 
     def next_round(self, number: int) -> int:
         """Return the next round whose opener did not fail or refuse when it was last asked.
 
         The opener of round r is operator r mod n. If every opener failed, returns `number` + 1.
         """
-        last = self.report.latest.values()
-        useless = {a.operator for a in last if a.verdict in {SILENT, REFUSED}}
+        last_answers = self.report.latest.values()
+        failed_operators = {
+            answer.operator for answer in last_answers if answer.verdict in {SILENT, REFUSED}
+        }
         for candidate in range(number + 1, number + 1 + self.scope.n):
-            if candidate % self.scope.n not in useless:
+            if candidate % self.scope.n not in failed_operators:
                 return candidate
         return number + 1
 
@@ -227,34 +235,34 @@ async def ask_all(
     answer.
     """
     started = anyio.current_time()
-    done = False
+    is_done = False
     async with anyio.create_task_group() as group:
 
-        async def one(operator: int) -> None:
-            nonlocal done
-            said: Reply | GrailError
+        async def ask_operator(operator: int) -> None:
+            nonlocal is_done
+            reply: Reply | GrailError
             for _ in range(tries):
                 try:
                     with anyio.fail_after(seconds):
-                        said = await transport.ask(operator, frame_for(frame, operator))
+                        reply = await transport.ask(operator, frame_for(frame, operator))
                 except TimeoutError:
-                    said = Unavailable(f"no answer in {seconds:g} s")
+                    reply = Unavailable(f"no answer in {seconds:g} s")
                 except GrailError as exc:
-                    said = exc
-                if not isinstance(said, Unavailable):
+                    reply = exc
+                if not isinstance(reply, Unavailable):
                     break
-            if done:
+            if is_done:
                 return
             now = anyio.current_time()
-            if take(operator, said, now - started):
-                done = True
+            if take(operator, reply, now - started):
+                is_done = True
                 group.cancel_scope.cancel()
             elif patient is not None and not patient():
                 scope = group.cancel_scope
                 scope.deadline = min(scope.deadline, now + straggler)
 
         for operator in operators:
-            group.start_soon(one, operator)
+            group.start_soon(ask_operator, operator)
 
 
 def frame_for(frames: Frames, operator: int) -> Frame:

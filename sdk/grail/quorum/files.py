@@ -23,7 +23,7 @@ from grail.protocol.requests.files import MAX_FILE, PIECE, UPLOAD_ID, Upload
 from grail.quorum.transport import HostTransport
 from grail.storage.hashed_files import HashedFiles, user_files
 
-SECONDS = (3.0, 30.0)
+PIECE_TIMEOUTS = (3.0, 30.0)
 """Timeout for a host's piece, at first and after it has timed out once. The second serves a user
 whose own connection is slow."""
 
@@ -45,11 +45,11 @@ class _Download:
     def seconds_left(self) -> float:
         """The time that the rest of the file is expected to take, at this host's speed so far."""
         if self.size is None:
-            return GUESSED_PIECES * SECONDS[self.timeouts]
+            return GUESSED_PIECES * PIECE_TIMEOUTS[self.timeouts]
         return self.seconds * (self.size - len(self.data)) / len(self.data)
 
 
-async def fetch(
+async def download_file(
     digest: bytes,
     hosts: HostTransport,
     *,
@@ -67,51 +67,58 @@ async def fetch(
     cache = cache or user_files()
     if (raw := await anyio.to_thread.run_sync(cache.get, digest)) is not None:
         return raw
-    left = [_Download(host) for host in range(len(hosts.hosts))]
-    SystemRandom().shuffle(left)  # spreads the load
-    faults: dict[int, str] = {}
+    downloads = [_Download(host) for host in range(len(hosts.hosts))]
+    SystemRandom().shuffle(downloads)  # spreads the load
+    errors: dict[int, str] = {}
     with transferring(what, shown=shown) as progress:
-        while left:
+        while downloads:
             # Chosen anew for each piece, since a host may send every piece just in time.
-            download = min(left, key=lambda each: each.seconds_left)
+            download = min(downloads, key=lambda candidate: candidate.seconds_left)
             try:
-                raw = await _next_piece(download, digest, hosts, most=most, progress=progress)
+                raw = await _download_next_piece(
+                    download, digest, hosts, max_bytes=most, progress=progress
+                )
             except TimeoutError:
-                faults[download.host] = f"no piece within {SECONDS[download.timeouts]:g} s"
+                errors[download.host] = f"no piece within {PIECE_TIMEOUTS[download.timeouts]:g} s"
                 download.timeouts += 1
-                if download.timeouts == len(SECONDS):
-                    left.remove(download)
+                if download.timeouts == len(PIECE_TIMEOUTS):
+                    downloads.remove(download)
             except GrailError as exc:
-                faults[download.host] = str(exc)
-                left.remove(download)
+                errors[download.host] = str(exc)
+                downloads.remove(download)
             else:
                 if raw is not None:
                     with contextlib.suppress(GrailError):
                         await anyio.to_thread.run_sync(cache.put, raw)
                     return raw
     error = Unavailable(
-        f"no operator's host delivers {what} (SHA-256 {digest.hex()}): {told(hosts, faults)}",
+        f"no operator's host delivers {what} (SHA-256 {digest.hex()}): {format_host_errors(hosts, errors)}",
         hint="try again later",
     )
-    error.faults = told(hosts, faults)
+    error.faults = format_host_errors(hosts, errors)
     raise error
 
 
-async def _next_piece(
-    download: _Download, digest: bytes, hosts: HostTransport, *, most: int, progress: Transferred
+async def _download_next_piece(
+    download: _Download,
+    digest: bytes,
+    hosts: HostTransport,
+    *,
+    max_bytes: int,
+    progress: Transferred,
 ) -> bytes | None:
     """Get one more piece from a host. Returns the checked file once it is complete."""
-    data, begun = download.data, monotonic()
+    data, started = download.data, monotonic()
     try:
-        with anyio.fail_after(SECONDS[download.timeouts]):
+        with anyio.fail_after(PIECE_TIMEOUTS[download.timeouts]):
             body = await hosts.post(download.host, files.ASK, files.ask(digest, len(data)))
     finally:
-        download.seconds += monotonic() - begun
+        download.seconds += monotonic() - started
     piece = files.read_answer(body, len(data))
     if piece is None:
         raise Unavailable("it does not have the file")
-    if piece.size > most:
-        raise TooLarge(f"it announces {piece.size:,} bytes, expected at most {most:,}")
+    if piece.size > max_bytes:
+        raise TooLarge(f"it announces {piece.size:,} bytes, expected at most {max_bytes:,}")
     if download.size not in (None, piece.size):
         raise Incorrect(f"it announces {download.size:,} bytes, and then {piece.size:,}")
     download.size = piece.size
@@ -124,32 +131,35 @@ async def _next_piece(
     return bytes(data)
 
 
-def told(hosts: HostTransport, faults: dict[int, str]) -> str:
-    """Return the hosts' faults as one line. Hosts with the same fault are named together."""
+def format_host_errors(hosts: HostTransport, errors: dict[int, str]) -> str:
+    """Return the hosts' errors as one line. Hosts with the same error are named together."""
     urls: dict[str, list[str]] = {}
-    for host, fault in sorted(faults.items()):
+    for host, error in sorted(errors.items()):
         url = hosts.hosts[host].url
-        urls.setdefault(fault.removeprefix(f"host {url}: "), []).append(url)
-    return "; ".join(f"{', '.join(each)}: {fault}" for fault, each in urls.items()) or "no host"
+        urls.setdefault(error.removeprefix(f"host {url}: "), []).append(url)
+    return (
+        "; ".join(f"{', '.join(host_urls)}: {error}" for error, host_urls in urls.items())
+        or "no host"
+    )
 
 
-async def has(digest: bytes, hosts: HostTransport, host: int) -> bool:
+async def has_file(digest: bytes, hosts: HostTransport, host: int) -> bool:
     """Whether a host says that it has a file. Raises `GrailError` and `TimeoutError`."""
-    with anyio.fail_after(SECONDS[-1]):
+    with anyio.fail_after(PIECE_TIMEOUTS[-1]):
         body = await hosts.post(host, files.ASK, files.ask(digest, MAX_FILE))
     return files.read_answer(body, MAX_FILE) is not None
 
 
-async def send(
-    vk: bytes, raw: bytes, hosts: HostTransport, host: int, sent: Callable[[int], None]
+async def upload_proving_key(
+    vk: bytes, raw: bytes, hosts: HostTransport, host: int, on_piece_sent: Callable[[int], None]
 ) -> None:
     """Upload a proving key of the app with this vk to a host that has the app's bundle.
 
-    `sent` gets the length of each piece. Raises `GrailError` and `TimeoutError`.
+    `on_piece_sent` gets the length of each piece. Raises `GrailError` and `TimeoutError`.
     """
     id_, digest = secrets.token_bytes(UPLOAD_ID), hashlib.sha256(raw).digest()
     for offset in range(0, len(raw), PIECE):
         upload = Upload(id_, vk, digest, len(raw), offset, raw[offset : offset + PIECE])
-        with anyio.fail_after(SECONDS[-1]):
+        with anyio.fail_after(PIECE_TIMEOUTS[-1]):
             await hosts.post(host, files.KEEP, files.keep(upload))
-        sent(len(upload.data))
+        on_piece_sent(len(upload.data))

@@ -74,103 +74,118 @@ async def sign_together(
     Raises `QuorumNotReached` if too few operators answer or sign.
     """
     scope = operators.scope
-    out: set[int] = set()
+    excluded: set[int] = set()
     slow: set[int] = set()
-    warned: set[int] = set()
-    last = {operator for operator, key in enumerate(scope.keys) if key in operators.slow}
-    if len(last) > scope.spare:
-        last.clear()  # there is no quorum without them
+    retried: set[int] = set()
+    last_resort = {operator for operator, key in enumerate(scope.keys) if key in operators.slow}
+    if len(last_resort) > scope.spare:
+        last_resort.clear()  # there is no quorum without them
     while True:
-        offers = await _offers(operators, job, decision, out | slow, last)
+        offers = await _collect_offers(operators, job, decision, excluded | slow, last_resort)
         if isinstance(offers, dict) and len(offers) < scope.quorum and slow:
-            warned |= slow
+            retried |= slow
             slow.clear()  # ask the slow signers again, because the others are no quorum
-            offers = await _offers(operators, job, decision, out, last)
+            offers = await _collect_offers(operators, job, decision, excluded, last_resort)
         if isinstance(offers, Overtaken):
             return offers
         if len(offers) < scope.quorum:
             raise operators.report.failure("signed", len(offers), scope.quorum)
-        by_turn = sorted(offers, key=lambda operator: (operator in last, operator))
-        signers = sorted(by_turn[: scope.quorum])
+        by_preference = sorted(offers, key=lambda operator: (operator in last_resort, operator))
+        signers = sorted(by_preference[: scope.quorum])
         group = offers[signers[0]].group
         commits = [offers[operator].commit for operator in signers]
-        shares = await _shares(operators, job, commits)
+        shares = await _collect_shares(operators, job, commits)
         silent = set(signers) - shares.keys()
         for operator in silent:
             operators.slow.add(scope.keys[operator])
-        package, wrong = package_of(commits), set[int]()
+        package, invalid_signers = package_of(commits), set[int]()
         if not silent:
             try:
-                made = await anyio.to_thread.run_sync(_signatures, job, group, package, shares)
+                signatures = await anyio.to_thread.run_sync(
+                    _aggregate_signatures, job, group, package, shares
+                )
             except PartInvalid as exc:
                 if not exc.seats:
                     raise
-                wrong = {seat - 1 for seat in exc.seats}
+                invalid_signers = {seat - 1 for seat in exc.seats}
             else:
-                return GroupSigned(made, dict(sorted(shares.items())), decision)
+                return GroupSigned(signatures, dict(sorted(shares.items())), decision)
         # Check each share only if the shares together give no valid signature.
-        wrong |= await anyio.to_thread.run_sync(_wrong, job, group, package, shares)
-        for operator in sorted(wrong):
+        invalid_signers |= await anyio.to_thread.run_sync(
+            _find_invalid_signers, job, group, package, shares
+        )
+        for operator in sorted(invalid_signers):
             operators.report.add("signed", operator, LIED, "its signature share is invalid", 0.0)
-        out |= wrong | (silent & warned)
-        slow |= silent - warned
-        if len(out) > scope.spare:
-            raise operators.report.failure("signed", len(shares) - len(wrong), scope.quorum)
+        excluded |= invalid_signers | (silent & retried)
+        slow |= silent - retried
+        if len(excluded) > scope.spare:
+            raise operators.report.failure(
+                "signed", len(shares) - len(invalid_signers), scope.quorum
+            )
 
 
-async def _offers(
+async def _collect_offers(
     operators: Operators,
     job: SigningJob,
     decision: Decision,
-    without: Collection[int],
-    last: Collection[int],
+    excluded: Collection[int],
+    last_resort: Collection[int],
 ) -> dict[int, Offer] | Overtaken:
     """Return one offer of each operator, all for the same dealing of the key.
 
-    The result may have fewer offers than a quorum. `last` are slow operators. If a quorum needs
+    The result may have fewer offers than a quorum. `last_resort` are slow operators. If a quorum needs
     their offers, this function waits a little longer for offers of the other operators.
     """
     scope = operators.scope
-    asked = [operator for operator in operators.members if operator not in without]
-    found: dict[int, tuple[Offer, ...]] = {}
-    behind: set[int] = set()
-    above: dict[int, int] = {}
-    outstanding = [len(asked)]
+    recipients = [operator for operator in operators.members if operator not in excluded]
+    offers_by_operator: dict[int, tuple[Offer, ...]] = {}
+    lagging: set[int] = set()
+    promised_rounds: dict[int, int] = {}
+    outstanding = [len(recipients)]
 
-    def heard(operator: int, reply: Reply) -> bool:
+    def on_reply(operator: int, reply: Reply) -> bool:
         if reply.refusal is None:
             offers = read_offers(reply.body, scope.n)
             # Leave out only the bad offers, because other offers of the same operator may be good.
-            found[operator] = _good_offers(operators, job, decision, operator, offers)
+            offers_by_operator[operator] = _filter_valid_offers(
+                operators, job, decision, operator, offers
+            )
         elif reply.refusal.rule == "ViewBehind":
-            behind.add(operator)
+            lagging.add(operator)
         elif reply.blocker is not None:
-            above[operator] = reply.blocker.promised
-        return len(_agreeing(found).keys() - last) >= scope.quorum
+            promised_rounds[operator] = reply.blocker.promised
+        return (
+            len(_select_majority_dealing(offers_by_operator).keys() - last_resort) >= scope.quorum
+        )
 
-    def left(unheard: int) -> bool:
-        outstanding[0] = unheard
-        return bool(above) and len(found) + len(behind) + unheard < scope.quorum
+    def is_hopeless(pending: int) -> bool:
+        outstanding[0] = pending
+        return (
+            bool(promised_rounds)
+            and len(offers_by_operator) + len(lagging) + pending < scope.quorum
+        )
 
-    def patient() -> bool:
-        possible = len(found) + outstanding[0] >= scope.quorum
-        return possible and len(found) + len(behind) < scope.quorum
+    def should_keep_waiting() -> bool:
+        can_reach_quorum = len(offers_by_operator) + outstanding[0] >= scope.quorum
+        return can_reach_quorum and len(offers_by_operator) + len(lagging) < scope.quorum
 
     frame = commit_frame(decision.votes, job.proposal.body)
     for attempt in range(BEHIND_ROUNDS):
-        behind.clear()
-        outstanding[0] = len(asked)
-        await operators.ask("signed", frame, heard, asked, hopeless=left, patient=patient)
-        if len(_agreeing(found)) >= scope.quorum or not behind:
+        lagging.clear()
+        outstanding[0] = len(recipients)
+        await operators.ask(
+            "signed", frame, on_reply, recipients, hopeless=is_hopeless, patient=should_keep_waiting
+        )
+        if len(_select_majority_dealing(offers_by_operator)) >= scope.quorum or not lagging:
             break
         await operators.pause(attempt)
-    agreeing = _agreeing(found)
-    if above and len(agreeing) < scope.quorum:
-        return Overtaken(max(above.values()))
+    agreeing = _select_majority_dealing(offers_by_operator)
+    if promised_rounds and len(agreeing) < scope.quorum:
+        return Overtaken(max(promised_rounds.values()))
     return agreeing
 
 
-def _good_offers(
+def _filter_valid_offers(
     operators: Operators,
     job: SigningJob,
     decision: Decision,
@@ -178,16 +193,16 @@ def _good_offers(
     offers: Sequence[Offer],
 ) -> tuple[Offer, ...]:
     """Return the good offers. Raises `SignatureInvalid` if there are only bad ones."""
-    good, bad = [], None
+    valid_offers, error = [], None
     for offer in offers:
         try:
             _check_offer(operators, job, decision, operator, offer)
-            good.append(offer)
+            valid_offers.append(offer)
         except Incorrect as exc:
-            bad = exc
-    if bad is not None and not good:
-        raise bad
-    return tuple(good)
+            error = exc
+    if error is not None and not valid_offers:
+        raise error
+    return tuple(valid_offers)
 
 
 def _check_offer(
@@ -200,8 +215,8 @@ def _check_offer(
     """
     commit, proposal, scope = offer.commit, job.proposal, operators.scope
     commit.verify(scope)
-    said = commit.head.sender, commit.round, commit.family, commit.outpoints
-    if said != (operator, decision.round, proposal.family, proposal.outpoints):
+    claimed = commit.head.sender, commit.round, commit.family, commit.outpoints
+    if claimed != (operator, decision.round, proposal.family, proposal.outpoints):
         raise SignatureInvalid("commit: it is from another operator, or for another ballot")
     if offer.group.key != scope.internal_key or len(commit.nonces) != len(job.roots):
         raise SignatureInvalid("commit: it is for another group key, or lacks nonces for an input")
@@ -211,73 +226,86 @@ def _check_offer(
         raise SignatureInvalid("commit: a nonce commitment is not two points of the curve")
 
 
-def _agreeing(offers: Mapping[int, Sequence[Offer]]) -> dict[int, Offer]:
+def _select_majority_dealing(offers: Mapping[int, Sequence[Offer]]) -> dict[int, Offer]:
     """Return one offer of each operator, all for the dealing that most operators name.
 
     Shares of different dealings cannot be combined. A few liars cannot change which dealing most
     operators name.
     """
-    named = [{offer.commit.dealing: (who, offer) for offer in each} for who, each in offers.items()]
-    names = Counter(name for each in named for name in each)
-    if not names:
+    offers_by_dealing = [
+        {offer.commit.dealing: (operator, offer) for offer in operator_offers}
+        for operator, operator_offers in offers.items()
+    ]
+    counts = Counter(
+        dealing for operator_offers in offers_by_dealing for dealing in operator_offers
+    )
+    if not counts:
         return {}
-    ((most, _),) = names.most_common(1)
-    return dict(each[most] for each in named if most in each)
+    ((commonest, _),) = counts.most_common(1)
+    return dict(
+        operator_offers[commonest]
+        for operator_offers in offers_by_dealing
+        if commonest in operator_offers
+    )
 
 
-async def _shares(
+async def _collect_shares(
     operators: Operators, job: SigningJob, commits: Sequence[Commit]
 ) -> dict[int, tuple[bytes, ...]]:
-    found: dict[int, tuple[bytes, ...]] = {}
+    shares_by_operator: dict[int, tuple[bytes, ...]] = {}
 
-    def heard(operator: int, reply: Reply) -> bool:
+    def on_reply(operator: int, reply: Reply) -> bool:
         if reply.refusal is None:
             shares = read_shares(reply.body)
             if len(shares) != len(job.roots):
                 raise SignatureInvalid("shares: expected one signature share for every input")
-            found[operator] = shares
-        return len(found) == len(commits)
+            shares_by_operator[operator] = shares
+        return len(shares_by_operator) == len(commits)
 
     signers = [commit.head.sender for commit in commits]
     frame = share_frame(commits, job.proposal.body)
     # All signers answered a moment ago, so a short timeout is enough.
-    await operators.ask("signed", frame, heard, signers, seconds=operators.limits.opener)
-    return found
+    await operators.ask("signed", frame, on_reply, signers, seconds=operators.limits.opener)
+    return shares_by_operator
 
 
-def _questions(job: SigningJob, package: Package) -> Sequence[tuple[int, dict[int, bytes]]]:
+def _group_commitments_by_input(
+    job: SigningJob, package: Package
+) -> Sequence[tuple[int, dict[int, bytes]]]:
     """Return each input's index, with the signers' commitments for this input."""
     return [
-        (index, {seat: commitments[place] for seat, commitments in package.items()})
-        for place, index in enumerate(sorted(job.roots))
+        (index, {seat: commitments[position] for seat, commitments in package.items()})
+        for position, index in enumerate(sorted(job.roots))
     ]
 
 
-def _wrong(
+def _find_invalid_signers(
     job: SigningJob, group: GroupKey, package: Package, shares: dict[int, tuple[bytes, ...]]
 ) -> set[int]:
-    found = set()
-    for operator, given in shares.items():
-        for share, (index, commitments) in zip(given, _questions(job, package), strict=True):
+    invalid_signers = set()
+    for operator, signer_shares in shares.items():
+        for share, (index, commitments) in zip(
+            signer_shares, _group_commitments_by_input(job, package), strict=True
+        ):
             digest, root = job.digests[index], job.roots[index]
             try:
                 frost.check_share(group, operator + 1, share, commitments, digest, root)
             except Incorrect:
-                found.add(operator)
+                invalid_signers.add(operator)
                 break
-    return found
+    return invalid_signers
 
 
-def _signatures(
+def _aggregate_signatures(
     job: SigningJob, group: GroupKey, package: Package, shares: dict[int, tuple[bytes, ...]]
 ) -> dict[int, bytes]:
     return {
         index: frost.aggregate(
             group,
-            {operator + 1: given[place] for operator, given in shares.items()},
+            {operator + 1: signer_shares[position] for operator, signer_shares in shares.items()},
             commitments,
             job.digests[index],
             job.roots[index],
         )
-        for place, (index, commitments) in enumerate(_questions(job, package))
+        for position, (index, commitments) in enumerate(_group_commitments_by_input(job, package))
     }

@@ -39,115 +39,125 @@ from grail.types import XOnlyKey
 from grail.wire import read
 
 
-async def keep(asking: Operators, entry: Entry) -> int:
+async def store_entry(operators: Operators, entry: Entry) -> int:
     """Ask the operators to store an entry. Returns how many of them did."""
-    kept = set[int]()
+    stored_by = set[int]()
 
-    def heard(operator: int, reply: Reply) -> bool:
+    def on_reply(operator: int, reply: Reply) -> bool:
         if reply.refusal is None:
-            kept.add(operator)
-        return len(kept) == asking.scope.n
+            stored_by.add(operator)
+        return len(stored_by) == operators.scope.n
 
-    quorum, frame = asking.scope.quorum, Frame(KEYSTORE_PUT, entry.serialize())
-    await asking.ask("stored the entry", frame, heard, patient=lambda: len(kept) < quorum)
-    _require(asking, "stored the entry", len(kept))
-    return len(kept)
+    quorum, frame = operators.scope.quorum, Frame(KEYSTORE_PUT, entry.serialize())
+    await operators.ask(
+        "stored the entry", frame, on_reply, patient=lambda: len(stored_by) < quorum
+    )
+    _require_quorum(operators, "stored the entry", len(stored_by))
+    return len(stored_by)
 
 
-async def newest(asking: Operators, owner: XOnlyKey) -> Entry | None:
+async def fetch_newest_entry(operators: Operators, owner: XOnlyKey) -> Entry | None:
     """Return the newest entry of this owner that an operator has, or None."""
-    found, answered = list[Entry](), set[int]()
+    entries, responders = list[Entry](), set[int]()
 
-    def heard(operator: int, reply: Reply) -> bool:
-        answered.add(operator)
+    def on_reply(operator: int, reply: Reply) -> bool:
+        responders.add(operator)
         if reply.refusal is None and reply.body is not None:
             entry = read(Entry, reply.body, "entry")
             if entry.owner != owner:
                 raise Incorrect("the entry belongs to another owner")
-            entry.check(asking.scope.network)
-            found.append(entry)
-        return len(answered) == asking.scope.n
+            entry.check(operators.scope.network)
+            entries.append(entry)
+        return len(responders) == operators.scope.n
 
-    quorum, frame = asking.scope.quorum, Frame(KEYSTORE_GET, bytes(owner))
-    await asking.ask("answered the lookup", frame, heard, patient=lambda: len(answered) < quorum)
-    if not found:
-        _require(asking, "answered the lookup", len(answered))
-    return max(found, key=lambda entry: entry.rank, default=None)
+    quorum, frame = operators.scope.quorum, Frame(KEYSTORE_GET, bytes(owner))
+    await operators.ask(
+        "answered the lookup", frame, on_reply, patient=lambda: len(responders) < quorum
+    )
+    if not entries:
+        _require_quorum(operators, "answered the lookup", len(responders))
+    return max(entries, key=lambda entry: entry.rank, default=None)
 
 
 @dataclass(frozen=True)
-class Opening:
+class DecryptionRequest:
     """A request to decrypt an entry. All keys except `group` are generated for this request.
 
     - `group`: the public key of which each operator holds a secret share.
     - `keys`: the one-time keys of the operators that answered, by their index in the roster.
     """
 
-    asking: Operators
+    operators: Operators
     group: XOnlyKey
     keys: Mapping[int, bytes]
     reader: KeyPair = field(default_factory=KeyPair.generate)
     reply: ReceivingKey = field(default_factory=ReceivingKey.generate)
 
     @classmethod
-    async def begin(cls, asking: Operators, group: XOnlyKey) -> Self:
+    async def begin(cls, operators: Operators, group: XOnlyKey) -> Self:
         """Ask the operators for their one-time keys."""
-        found = dict[int, bytes]()
+        keys = dict[int, bytes]()
 
-        def heard(operator: int, reply: Reply) -> bool:
+        def on_reply(operator: int, reply: Reply) -> bool:
             if reply.refusal is None:
-                made = OneTimeKey.from_fields(reply.body)
-                digest = one_time_digest(asking.scope.network, made.key)
-                verify(asking.scope.keys[operator], digest, made.signature)
-                check_key(made.key)
-                found[operator] = made.key
-            return len(found) == asking.scope.n
+                one_time_key = OneTimeKey.from_fields(reply.body)
+                digest = one_time_digest(operators.scope.network, one_time_key.key)
+                verify(operators.scope.keys[operator], digest, one_time_key.signature)
+                check_key(one_time_key.key)
+                keys[operator] = one_time_key.key
+            return len(keys) == operators.scope.n
 
-        quorum, frame = asking.scope.quorum, Frame(KEYSTORE_ASK)
-        await asking.ask("answered", frame, heard, patient=lambda: len(found) < quorum)
-        _require(asking, "answered", len(found))
-        return cls(asking, group, found)
+        quorum, frame = operators.scope.quorum, Frame(KEYSTORE_ASK)
+        await operators.ask("answered", frame, on_reply, patient=lambda: len(keys) < quorum)
+        _require_quorum(operators, "answered", len(keys))
+        return cls(operators, group, keys)
 
     @property
-    def _asked(self) -> tuple[bytes, ...]:
+    def _one_time_keys(self) -> tuple[bytes, ...]:
         return tuple(self.keys.values())
 
     @property
     def challenge(self) -> bytes:
         """The bytes that a passkey has to sign, or that an attestation document has to contain."""
-        network = self.asking.scope.network
-        return challenge(network, self.reader.public, self.reply.public, self._asked)
+        network = self.operators.scope.network
+        return challenge(network, self.reader.public, self.reply.public, self._one_time_keys)
 
-    async def opened(self, entry: Entry, answer: Answer | None, document: bytes | None) -> bytes:
+    async def recover_secret(
+        self, entry: Entry, answer: Answer | None, document: bytes | None
+    ) -> bytes:
         """Combine the operators' answers into the secret that decrypts the entry, and return it."""
-        quorum, found = self.asking.scope.quorum, dict[GroupKey, dict[int, bytes]]()
+        quorum, parts_by_dealing = self.operators.scope.quorum, dict[GroupKey, dict[int, bytes]]()
 
-        def heard(operator: int, answered: Reply) -> bool:
-            if answered.refusal is None:
-                for dealing, part in self._parts(operator, entry.owner, answered):
-                    found.setdefault(dealing, {})[operator + 1] = part
-            return any(len(parts) >= quorum for parts in found.values())
+        def on_reply(operator: int, reply: Reply) -> bool:
+            if reply.refusal is None:
+                for dealing, part in self._verify_parts(operator, entry.owner, reply):
+                    parts_by_dealing.setdefault(dealing, {})[operator + 1] = part
+            return any(len(parts) >= quorum for parts in parts_by_dealing.values())
 
-        question = packed(Question(entry, self._asked, self.reply.public, answer, document))
-        about = Purpose("question", self.asking.scope.network)
-        sealed = {
-            operator: Frame(KEYSTORE_OPEN, seal(question, self.reader, key, about).serialize())
+        request = packed(Question(entry, self._one_time_keys, self.reply.public, answer, document))
+        purpose = Purpose("question", self.operators.scope.network)
+        frames = {
+            operator: Frame(KEYSTORE_OPEN, seal(request, self.reader, key, purpose).serialize())
             for operator, key in self.keys.items()
         }
-        await self.asking.ask("helped to open it", sealed, heard, sealed.keys())
-        dealing = max(found, key=lambda each: len(found[each]), default=None)
-        parts = {} if dealing is None else found[dealing]
-        _require(self.asking, "helped to open it", len(parts))
+        await self.operators.ask("helped to open it", frames, on_reply, frames.keys())
+        dealing = max(
+            parts_by_dealing, key=lambda candidate: len(parts_by_dealing[candidate]), default=None
+        )
+        parts = {} if dealing is None else parts_by_dealing[dealing]
+        _require_quorum(self.operators, "helped to open it", len(parts))
         assert dealing is not None
         return frost.joined(dealing, parts)
 
-    def _parts(self, operator: int, owner: XOnlyKey, reply: Reply) -> list[tuple[GroupKey, bytes]]:
+    def _verify_parts(
+        self, operator: int, owner: XOnlyKey, reply: Reply
+    ) -> list[tuple[GroupKey, bytes]]:
         """Return an operator's verified parts of the secret, one for each of its key shares."""
-        scope, said = self.asking.scope, read(Sealed, reply.body, "parts")
-        if said.sender != scope.keys[operator]:
+        scope, sealed = self.operators.scope, read(Sealed, reply.body, "parts")
+        if sealed.sender != scope.keys[operator]:
             raise Incorrect("the answer is from another sender than this operator")
-        about = Purpose("parts", scope.network, self.keys[operator])
-        parts = read_parts(self.reply.open(said, about))
+        purpose = Purpose("parts", scope.network, self.keys[operator])
+        parts = read_parts(self.reply.open(sealed, purpose))
         for dealing, part in parts:
             if (dealing.key, dealing.quorum) != (self.group, scope.quorum):
                 raise Incorrect(
@@ -157,6 +167,6 @@ class Opening:
         return list(parts)
 
 
-def _require(asking: Operators, stage: str, good: int) -> None:
-    if good < asking.scope.quorum:
-        raise asking.report.failure(stage, good, asking.scope.quorum)
+def _require_quorum(operators: Operators, stage: str, good_answers: int) -> None:
+    if good_answers < operators.scope.quorum:
+        raise operators.report.failure(stage, good_answers, operators.scope.quorum)

@@ -47,16 +47,16 @@ from grail.types import XOnlyKey
 ATTESTED: Final = "attested"
 SILENT: Final = "silent"
 
-PATIENCE = 15.0
+SURVEY_TIMEOUT = 15.0
 """Maximum number of seconds for a survey."""
 
-GRACE = 2.0
+GRACE_SECONDS = 2.0
 """Seconds that the other members get, once a quorum is attested."""
 
 MAX_CARDS: Final = 8
 """Maximum number of one member's cards whose hosts a survey asks."""
 
-FALSE_INVITE: Final = "do not use this invite: ask an operator whom you trust for the invite"
+FALSE_INVITE_HINT: Final = "do not use this invite: ask an operator whom you trust for the invite"
 
 
 @dataclass(frozen=True)
@@ -97,95 +97,97 @@ class Survey:
     endorsements: tuple[Endorsements, ...] = ()
 
     @property
-    def attested(self) -> int:
+    def attested_count(self) -> int:
         """The number of members that passed all checks."""
-        return sum(each.verdict == ATTESTED for each in self.members)
+        return sum(member.verdict == ATTESTED for member in self.members)
 
-    def accepted(self) -> RosterState:
+    def require_attested_quorum(self) -> RosterState:
         """Return the roster's text, if a quorum is attested.
 
         Raises `FoundingInvalid` with the name of the check that most members failed, or
         `QuorumNotReached` if the others are only silent, or `Unavailable` if no host answers.
         """
-        if self.state is not None and self.attested >= self.roster.quorum:
+        if self.state is not None and self.attested_count >= self.roster.quorum:
             return self.state
         if not self.has_notices:
             raise Unavailable(
                 "no host of this network answers with a notice",
                 hint="check your connection, or ask an operator for a newer invite",
             )
-        count = f"{self.attested} of {len(self.members)} operators are attested"
-        count += f", and {self.roster.quorum} are needed"
-        faulty = [each for each in self.members if each.verdict not in (ATTESTED, SILENT)]
+        tally = f"{self.attested_count} of {len(self.members)} operators are attested"
+        tally += f", and {self.roster.quorum} are needed"
+        faulty = [member for member in self.members if member.verdict not in (ATTESTED, SILENT)]
         if faulty:
-            rule = Counter(each.verdict for each in faulty).most_common(1)[0][0]
-            named = [each for each in faulty if each.verdict == rule]
+            rule = Counter(member.verdict for member in faulty).most_common(1)[0][0]
+            violators = [member for member in faulty if member.verdict == rule]
             raise FoundingInvalid(
                 rule,
-                f"{', '.join(each.name for each in named)}: {named[0].detail}; {count}",
-                got=f"{self.attested} attested",
+                f"{', '.join(member.name for member in violators)}: {violators[0].detail}; {tally}",
+                got=f"{self.attested_count} attested",
                 expected=f"at least {self.roster.quorum}",
-                hint=FALSE_INVITE
+                hint=FALSE_INVITE_HINT
                 if rule == "CharterDiffers"
                 else "do not use this network until its operators have mended this",
             )
-        if not any(each.card for each in self.members):
+        if not any(member.card for member in self.members):
             raise FoundingInvalid(
                 "CharterDiffers",
                 "the hosts' notices are not those of the operators that the chain names",
-                hint=f"get a newer invite if the operators have changed. Otherwise {FALSE_INVITE}",
+                hint=f"get a newer invite if the operators have changed. Otherwise {FALSE_INVITE_HINT}",
             )
-        replies = {each.name: each.told for each in self.members}
-        silent = [each for each in self.members if each.verdict == SILENT]
+        replies = {member.name: member.told for member in self.members}
+        silent = [member for member in self.members if member.verdict == SILENT]
         raise QuorumNotReached(
             "QuorumNotReached",
-            f"{count}; silent: {', '.join(each.name for each in silent)} ({silent[0].detail})",
+            f"{tally}; silent: {', '.join(member.name for member in silent)} ({silent[0].detail})",
             replies=replies,
             hint="try again when more operators are up, or ask one of them for a newer invite",
         )
 
 
-def host_of(card: Card) -> Host:
+def get_card_host(card: Card) -> Host:
     """Return the host of a card, which must show the card's certificate."""
     return Host(card.url, certificate=card.certificate)
 
 
-def attested_build(
+def verify_attested_build(
     document: bytes, nonce: bytes, key: XOnlyKey, charter: Charter, state: RosterState
 ) -> Image:
     """Return the build in a member's answer to `attest`. Raises `RuleBroken`."""
-    builds = tuple(Measurement(dict(zip(MEASURED, each, strict=True))) for each in state.images)
+    builds = tuple(Measurement(dict(zip(MEASURED, image, strict=True))) for image in state.images)
     claim = Claim(charter.policy.network.id, charter.policy.digest, key)
     try:
-        found = challenge.verified(
+        attestation = challenge.verified(
             document, nonce, Policy(Root(charter.attesting.root), builds), claim
         )
     except AttestationInvalid as exc:
         if exc.rule != "PcrUnaccepted":
             raise
-        said = f"the roster does not accept the enclave's build ({exc.detail}: got {exc.got[:12]})"
-        raise FoundingInvalid("BuildWrong", said, got=exc.got, expected=exc.expected) from exc
-    if found.pcrs.get(pcr.CONFIGURATION) != pcr.measured(charter.policy.to_json().encode()):
+        message = (
+            f"the roster does not accept the enclave's build ({exc.detail}: got {exc.got[:12]})"
+        )
+        raise FoundingInvalid("BuildWrong", message, got=exc.got, expected=exc.expected) from exc
+    if attestation.pcrs.get(pcr.CONFIGURATION) != pcr.measured(charter.policy.to_json().encode()):
         raise FoundingInvalid(
             "ConfigurationWrong", "the enclave has measured another configuration"
         )
-    return tuple(found.pcrs[index] for index in MEASURED)
+    return tuple(attestation.pcrs[index] for index in MEASURED)
 
 
 class _Findings:
-    """What the hosts have shown so far. It does no I/O."""
+    """The notices and attestations that the hosts have sent so far. It does no I/O."""
 
     def __init__(self, charter: Charter, roster: Roster) -> None:
         self._charter, self._roster = charter, roster
         self.state: RosterState | None = None
-        self.newest: dict[XOnlyKey, Notice] = {}
+        self.newest_notices: dict[XOnlyKey, Notice] = {}
         self._has_notices = False
         self._seen: set[Notice] = set()
         self._false_notices: dict[XOnlyKey, tuple[str, str]] = {}
         self._documents: dict[tuple[XOnlyKey, Card], tuple[bytes, bytes]] = {}
         self._answers: dict[tuple[XOnlyKey, Card], Image | GrailError] = {}
 
-    def take_notice(self, notice: Notice, url: str) -> None:
+    def add_notice(self, notice: Notice, url: str) -> None:
         """Keep a notice that the host at `url` gave, if it is a member's newest valid one."""
         self._has_notices = True
         key = notice.enclave
@@ -195,55 +197,59 @@ class _Findings:
         try:
             notice.check(notice.charter, self._charter.policy.network.id)
         except GrailError:
-            said = f"{url} gave a card for this seat that the seat's enclave has not signed"
-            self._false_notices.setdefault(key, ("CardSwapped", said))
+            message = f"{url} gave a card for this seat that the seat's enclave has not signed"
+            self._false_notices.setdefault(key, ("CardSwapped", message))
             return
         if notice.charter != self._charter.digest:
             self._false_notices[key] = "CharterDiffers", "the enclave vouches for another charter"
-        elif key not in self.newest or self.newest[key].serial < notice.serial:
-            self.newest[key] = notice
+        elif key not in self.newest_notices or self.newest_notices[key].serial < notice.serial:
+            self.newest_notices[key] = notice
 
-    def take_text(self, state: RosterState | None) -> None:
+    def add_roster_text(self, state: RosterState | None) -> None:
         """Keep a roster's text, if it is the one that the chain names."""
         if state is not None and state.roster == self._roster:
             self.state = state
-            self._verify()
+            self._verify_documents()
 
-    def take_document(self, key: XOnlyKey, card: Card, document: bytes, nonce: bytes) -> None:
+    def add_document(self, key: XOnlyKey, card: Card, document: bytes, nonce: bytes) -> None:
         """Keep the answer of a card's host. It is verified as soon as the builds are known."""
         self._documents[key, card] = document, nonce
-        self._verify()
+        self._verify_documents()
 
-    def take_silence(self, key: XOnlyKey, card: Card, why: GrailError) -> None:
-        """Note why a card's host showed no document."""
-        self._answers[key, card] = why
+    def record_failure(self, key: XOnlyKey, card: Card, error: GrailError) -> None:
+        """Record why a card's host sent no attestation document."""
+        self._answers[key, card] = error
 
-    def _verify(self) -> None:
+    def _verify_documents(self) -> None:
         while self.state is not None and self._documents:
-            (key, card), shown = self._documents.popitem()
+            (key, card), document_and_nonce = self._documents.popitem()
             try:
-                self._answers[key, card] = attested_build(*shown, key, self._charter, self.state)
+                self._answers[key, card] = verify_attested_build(
+                    *document_and_nonce, key, self._charter, self.state
+                )
             except RuleBroken as exc:
                 self._answers[key, card] = exc
 
     @property
     def is_complete(self) -> bool:
         """Whether there is an answer from the host of each member's newest card."""
-        cards = [(key, notice.card) for key, notice in self.newest.items()]
+        cards = [(key, notice.card) for key, notice in self.newest_notices.items()]
         return len(cards) == len(self._roster.keys) and all(c in self._answers for c in cards)
 
-    def survey(self) -> Survey:
+    def to_survey(self) -> Survey:
         """Return the verdicts as of now."""
-        members = tuple(map(self._member, self._roster.keys))
-        endorsements = tuple(notice.endorsements for notice in self.newest.values())
+        members = tuple(map(self._assess_member, self._roster.keys))
+        endorsements = tuple(notice.endorsements for notice in self.newest_notices.values())
         return Survey(self._roster, self.state, members, self._has_notices, endorsements)
 
-    def _member(self, key: XOnlyKey) -> Member:
-        owners = {} if self.state is None else {s.key: s.owner for s in self.state.seats}
-        if key not in self.newest:
-            why = self._false_notices.get(key, (SILENT, "no host gave a notice of this seat"))
-            return Member(key, owners.get(key, str(key)[:12]), None, *why)
-        card = self.newest[key].card
+    def _assess_member(self, key: XOnlyKey) -> Member:
+        owners = {} if self.state is None else {seat.key: seat.owner for seat in self.state.seats}
+        if key not in self.newest_notices:
+            verdict_and_detail = self._false_notices.get(
+                key, (SILENT, "no host gave a notice of this seat")
+            )
+            return Member(key, owners.get(key, str(key)[:12]), None, *verdict_and_detail)
+        card = self.newest_notices[key].card
         name, answer = owners.get(key, card.name), self._answers.get((key, card))
         if name != card.name:
             return Member(key, name, None, "CardSwapped", f"the seat has the card of {card.name}")
@@ -253,73 +259,73 @@ class _Findings:
             return Member(key, name, card, answer.rule, one_line(answer.detail[:200]))
         if (key, card) in self._documents:
             return Member(key, name, card, SILENT, "no host showed the text of the chain's roster")
-        said = str(answer or "no answer in time").removeprefix(f"host {card.url}: ")
-        return Member(key, name, card, SILENT, one_line(said[:200]))
+        reason = str(answer or "no answer in time").removeprefix(f"host {card.url}: ")
+        return Member(key, name, card, SILENT, one_line(reason[:200]))
 
 
-class _Asking:
+class _HostCrawler:
     """Asks hosts for notices, and follows each member's newest card to its host."""
 
-    def __init__(self, found: _Findings, connect: Connect, tasks: TaskGroup) -> None:
-        self._found, self._connect, self._tasks = found, connect, tasks
+    def __init__(self, findings: _Findings, connect: Connect, tasks: TaskGroup) -> None:
+        self._findings, self._connect, self._tasks = findings, connect, tasks
         self._visited: dict[XOnlyKey, set[Card]] = {}
         self.transports: list[HostTransport] = []
 
-    def _reach(self, host: Host) -> HostTransport:
+    def _open_transport(self, host: Host) -> HostTransport:
         self.transports.append(self._connect([host]))
         return self.transports[-1]
 
-    async def gather(self, host: Host) -> None:
-        """Take a host's notices."""
+    async def crawl_host(self, host: Host) -> None:
+        """Fetch a host's notices, and follow their cards. Errors are ignored."""
         with contextlib.suppress(GrailError):
-            await self._notices(self._reach(host), host.url)
+            await self._follow_notices(self._open_transport(host), host.url)
 
-    async def _notices(self, transport: HostTransport, url: str) -> None:
-        for notice in await notices.ask(transport, 0):
-            self._found.take_notice(notice, url)
-        for key, notice in self._found.newest.items():
+    async def _follow_notices(self, transport: HostTransport, url: str) -> None:
+        for notice in await notices.fetch_notices(transport, 0):
+            self._findings.add_notice(notice, url)
+        for key, notice in self._findings.newest_notices.items():
             visited = self._visited.setdefault(key, set())
             if notice.card not in visited and len(visited) < MAX_CARDS:
                 visited.add(notice.card)
-                self._tasks.start_soon(self._visit, key, notice.card)
+                self._tasks.start_soon(self._attest_member, key, notice.card)
 
-    async def _visit(self, key: XOnlyKey, card: Card) -> None:
+    async def _attest_member(self, key: XOnlyKey, card: Card) -> None:
         nonce = secrets.token_bytes(NONCE_BYTES)
         try:
-            transport = self._reach(host_of(card))
-            await self._notices(transport, card.url)
-            if self._found.state is None:
+            transport = self._open_transport(get_card_host(card))
+            await self._follow_notices(transport, card.url)
+            if self._findings.state is None:
                 with contextlib.suppress(GrailError):  # another member may show the text
                     view = await transport.ask(0, Frame(ROSTER_VIEW))
-                    self._found.take_text(RosterShown.from_fields(view.unwrap()).state)
+                    self._findings.add_roster_text(RosterShown.from_fields(view.unwrap()).state)
             document = (await transport.ask(0, Frame(ATTEST, nonce))).blob()
         except GrailError as exc:
-            self._found.take_silence(key, card, exc)
+            self._findings.record_failure(key, card, exc)
         else:
-            self._found.take_document(key, card, document, nonce)
-        scope, so_far = self._tasks.cancel_scope, self._found.survey()
-        if so_far.attested >= so_far.roster.quorum:
-            rest = 0 if self._found.is_complete else GRACE
-            scope.deadline = min(scope.deadline, anyio.current_time() + rest)
+            self._findings.add_document(key, card, document, nonce)
+        scope, partial_survey = self._tasks.cancel_scope, self._findings.to_survey()
+        if partial_survey.attested_count >= partial_survey.roster.quorum:
+            seconds_left = 0 if self._findings.is_complete else GRACE_SECONDS
+            scope.deadline = min(scope.deadline, anyio.current_time() + seconds_left)
 
 
-async def survey(
+async def survey_members(
     charter: Charter, roster: Roster, hosts: Iterable[Host], connect: Connect
 ) -> Survey:
-    """Check each member of a roster that the user's own node has shown. Never raises.
+    """Check each member of a roster that was read from the user's own node. Never raises.
 
     Notices come from `hosts`, from the charter's founders, and from the members that are found.
     """
-    found = _Findings(charter, roster)
+    findings = _Findings(charter, roster)
     tasks = anyio.create_task_group()
-    asking = _Asking(found, connect, tasks)
+    crawler = _HostCrawler(findings, connect, tasks)
     try:
         async with tasks:
-            tasks.cancel_scope.deadline = anyio.current_time() + PATIENCE
-            for host in dict.fromkeys([*hosts, *map(host_of, charter.cards)]):
-                tasks.start_soon(asking.gather, host)
+            tasks.cancel_scope.deadline = anyio.current_time() + SURVEY_TIMEOUT
+            for host in dict.fromkeys([*hosts, *map(get_card_host, charter.cards)]):
+                tasks.start_soon(crawler.crawl_host, host)
     finally:
         with anyio.CancelScope(shield=True):
-            for transport in asking.transports:
+            for transport in crawler.transports:
                 await transport.aclose()
-    return found.survey()
+    return findings.to_survey()

@@ -20,33 +20,39 @@ from grail.wire import Max, read
 
 ROUTE: Final = "notices"
 
-Listed = Annotated[tuple[Annotated[bytes, Max(MAX_NOTICE)], ...], Max(2 * MAX_OPERATORS)]
+RawNotices = Annotated[tuple[Annotated[bytes, Max(MAX_NOTICE)], ...], Max(2 * MAX_OPERATORS)]
 
 
-def packed(notices: Iterable[Notice]) -> bytes:
+def encode_notices(notices: Iterable[Notice]) -> bytes:
     """Return the body of a request or an answer."""
     return encode([notice.serialize() for notice in notices])
 
 
-def unpacked(body: bytes) -> list[Notice]:
-    """Read a body, and leave out what is no notice. Nothing is checked. Raises `DecodeError`."""
-    found = []
-    for raw in read(Listed, decode(body), "notices"):
+def decode_notices(body: bytes) -> list[Notice]:
+    """Decode a body, skipping malformed notices. Nothing is verified. Raises `DecodeError`."""
+    notices = []
+    for raw in read(RawNotices, decode(body), "notices"):
         with contextlib.suppress(GrailError):
-            found.append(Notice.parse(raw))
-    return found
+            notices.append(Notice.parse(raw))
+    return notices
 
 
-def valid(notices: Iterable[Notice], charter: Charter) -> list[Notice]:
+def filter_valid_notices(notices: Iterable[Notice], charter: Charter) -> list[Notice]:
     """Return the notices that pass `Notice.check` for this charter."""
-    found = []
+    valid_notices = []
     for notice in notices:
         with contextlib.suppress(GrailError):
             notice.check(charter.digest, charter.policy.network.id)
-            found.append(notice)
-    return found
+            valid_notices.append(notice)
+    return valid_notices
 
 
-async def ask(transport: HostTransport, place: int, own: Notice | None = None) -> list[Notice]:
+async def fetch_notices(
+    transport: HostTransport, host_index: int, own_notice: Notice | None = None
+) -> list[Notice]:
     """Return a host's notices, unchecked. Raises `Unavailable`, `Refused` or `DecodeError`."""
-    return unpacked(await transport.post(place, ROUTE, packed([] if own is None else [own])))
+    return decode_notices(
+        await transport.post(
+            host_index, ROUTE, encode_notices([] if own_notice is None else [own_notice])
+        )
+    )

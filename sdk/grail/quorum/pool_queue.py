@@ -1,4 +1,4 @@
-"""Queues for pools. A pool is the one output with an app's state, which each user has to spend.
+"""Queues for an app's main UTXO (its "pool"), which holds its state and each call has to spend.
 
 The host of one operator keeps the queue of a pool. A hash of the pool's contract (its guard id)
 selects that host. If the host is down, the wallet asks the next one.
@@ -43,7 +43,7 @@ TXID = re.compile(r"[0-9a-f]{64}")
 Newest = Callable[[], Awaitable[object]]
 """Returns a pool's newest output, which changes with each use of the pool."""
 
-Ready = Callable[[], Awaitable[None]]
+ReadyWaiter = Callable[[], Awaitable[None]]
 """Returns when the wallet can use a turn."""
 
 ASKED = 3
@@ -52,7 +52,7 @@ ASKED = 3
 
 @dataclass
 class Turn:
-    """A wallet's turn at a pool.
+    """A wallet's turn to spend an app's main UTXO.
 
     - `last`: txid of the transaction from the previous turn, as the host reports it.
     - `txid`: txid of the transaction from this turn. The caller sets it.
@@ -71,15 +71,15 @@ class Turns:
 
     @contextlib.asynccontextmanager
     async def turn(self, what: bytes, newest: Newest) -> AsyncIterator[Turn]:
-        """Wait for a turn at the pool with this guard id, and keep it during the `with` block."""
-        async with self.turns({what: newest}) as [turn]:
+        """Wait for a turn at the app with this guard id, and keep it during the `with` block."""
+        async with self.acquire_turns({what: newest}) as [turn]:
             yield turn
 
     @contextlib.asynccontextmanager
-    async def turns(
-        self, pools: Mapping[bytes, Newest], ready: Ready | None = None
+    async def acquire_turns(
+        self, queues: Mapping[bytes, Newest], ready: ReadyWaiter | None = None
     ) -> AsyncIterator[list[Turn]]:
-        """Wait for a turn at each pool, by guard id, and keep all during the `with` block.
+        """Wait for a turn at each app, by guard id, and keep all during the `with` block.
 
         A wallet that held one turn while it queued for the next would stall the first pool. So it
         first waits in all queues at once with parked tickets, which let others pass at the front.
@@ -87,19 +87,21 @@ class Turns:
         in the order of the guard ids, so no two of them wait for each other.
         """
         async with contextlib.AsyncExitStack() as stack:
-            places = [_Place(self.transport, self.slow, *pool) for pool in sorted(pools.items())]
+            places = [
+                _QueuePlace(self.transport, self.slow, *queue) for queue in sorted(queues.items())
+            ]
             for place in places:
                 stack.push_async_callback(place.leave)
             if len(places) > 1:
-                await _all([place.wait(parked=True) for place in places])
+                await _gather_or_cancel([place.wait_for_front(parked=True) for place in places])
             if ready is not None:
                 await ready()
             for place in places:
-                await place.wait(parked=False)
+                await place.wait_for_front(parked=False)
             yield [place.turn for place in places]
 
 
-async def _all(waits: list[Awaitable[None]]) -> None:
+async def _gather_or_cancel(waits: list[Awaitable[None]]) -> None:
     """Await all at once. An error cancels the others, and is not wrapped in an exception group."""
     tasks = [asyncio.ensure_future(wait) for wait in waits]
     try:
@@ -110,70 +112,76 @@ async def _all(waits: list[Awaitable[None]]) -> None:
 
 
 @dataclass
-class _Place:
-    """A wallet's place in the queue of one pool. `ticket` is empty if no host gave it a place."""
+class _QueuePlace:
+    """A wallet's place in the queue of one app. `ticket` is empty if no host gave it a place."""
 
     transport: HostTransport
     slow: Slow
-    what: bytes
-    newest: Newest
+    guard_id: bytes
+    fetch_main_utxo: Newest
     turn: Turn = field(default_factory=Turn)
     operator: int = 0
     ticket: str = ""
-    _alive: asyncio.Task[None] | None = None
+    _keepalive_task: asyncio.Task[None] | None = None
 
-    async def wait(self, *, parked: bool) -> None:
+    async def wait_for_front(self, *, parked: bool) -> None:
         """Wait until the ticket is at the front, and keep it there until `leave`."""
-        if self._alive is not None:
-            self._alive.cancel()
+        if self._keepalive_task is not None:
+            self._keepalive_task.cancel()
         hosts = self.transport.hosts
-        first = self.operator if self.ticket else int.from_bytes(self.what[:8], "big") % len(hosts)
+        first = (
+            self.operator if self.ticket else int.from_bytes(self.guard_id[:8], "big") % len(hosts)
+        )
         order = [*range(first, len(hosts)), *range(first)]
         if self.ticket and hosts[first] in self.slow:
             return  # the parked ticket has waited too long already
-        for operator in [each for each in order if hosts[each] not in self.slow][:ASKED]:
+        for operator in [index for index in order if hosts[index] not in self.slow][:ASKED]:
             self.operator = operator
-            await self._queue(parked=parked)
+            await self._wait_in_host_queue(parked=parked)
             if self.ticket:
-                self._alive = asyncio.create_task(self._stay(parked=parked))
+                self._keepalive_task = asyncio.create_task(self._send_keepalives(parked=parked))
                 return
 
     async def leave(self) -> None:
         """Give up the place, and report the transaction of its turn."""
-        if self._alive is not None:
-            self._alive.cancel()
+        if self._keepalive_task is not None:
+            self._keepalive_task.cancel()
         if self.ticket:
-            told = {"what": self.what.hex(), "ticket": self.ticket, "txid": self.turn.txid}
+            request = {"what": self.guard_id.hex(), "ticket": self.ticket, "txid": self.turn.txid}
             with anyio.CancelScope(shield=True), contextlib.suppress(GrailError, TimeoutError):
                 with anyio.fail_after(ANSWER_SECONDS):
-                    await self.transport.tell(self.operator, "turn/done", told)
+                    await self.transport.tell(self.operator, "turn/done", request)
 
-    def _asked(self, *, parked: bool) -> dict[str, str | bool]:
-        asked: dict[str, str | bool] = {"what": self.what.hex(), "ticket": self.ticket}
-        return {**asked, "parked": True} if parked else asked  # earlier hosts refuse this field
+    def _build_request(self, *, parked: bool) -> dict[str, str | bool]:
+        request: dict[str, str | bool] = {"what": self.guard_id.hex(), "ticket": self.ticket}
+        return {**request, "parked": True} if parked else request  # earlier hosts refuse this field
 
-    async def _stay(self, *, parked: bool) -> None:
+    async def _send_keepalives(self, *, parked: bool) -> None:
         """Report regularly that the place is still in use. Otherwise the host gives it away."""
-        asked = {**self._asked(parked=parked), "stays": True}
+        request = {**self._build_request(parked=parked), "stays": True}
         while True:
             await asyncio.sleep(STAY_SECONDS)
             with contextlib.suppress(GrailError):
-                said = await self.transport.tell(self.operator, "turn", asked)
-                if said.get("ticket") != asked["ticket"]:
+                reply = await self.transport.tell(self.operator, "turn", request)
+                if reply.get("ticket") != request["ticket"]:
                     return
 
-    async def _queue(self, *, parked: bool) -> None:
+    async def _wait_in_host_queue(self, *, parked: bool) -> None:
         """Wait in one host's queue. The ticket is empty afterwards if the host failed."""
         host = self.transport.hosts[self.operator]
-        seen: object = None
-        look = anyio.current_time()
-        last_call = look + QUEUE_SECONDS
-        while anyio.current_time() < last_call:
+        main_utxo: object = None
+        next_check = anyio.current_time()
+        deadline = next_check + QUEUE_SECONDS
+        while anyio.current_time() < deadline:
             try:
                 with anyio.fail_after(ANSWER_SECONDS):
-                    asked = self._asked(parked=parked)
-                    said = await self.transport.tell(self.operator, "turn", asked)
-                ticket, ahead, last = str(said["ticket"]), int(said["ahead"]), str(said["last"])
+                    request = self._build_request(parked=parked)
+                    reply = await self.transport.tell(self.operator, "turn", request)
+                ticket, ahead, last_txid = (
+                    str(reply["ticket"]),
+                    int(reply["ahead"]),
+                    str(reply["last"]),
+                )
             except (
                 GrailError,
                 KeyError,
@@ -186,13 +194,13 @@ class _Place:
                     self.slow.add(host)
                 self.ticket = self.turn.last = ""
                 return
-            self.ticket, self.turn.last = ticket, last if TXID.fullmatch(last) else ""
+            self.ticket, self.turn.last = ticket, last_txid if TXID.fullmatch(last_txid) else ""
             if ahead <= 0:
                 return
-            if anyio.current_time() >= look:
-                before, seen = seen, await self.newest()
-                if seen == before:
+            if anyio.current_time() >= next_check:
+                previous_utxo, main_utxo = main_utxo, await self.fetch_main_utxo()
+                if main_utxo == previous_utxo:
                     break
-                look = anyio.current_time() + STUCK_SECONDS
+                next_check = anyio.current_time() + STUCK_SECONDS
             await anyio.sleep(PAUSE)
         self.slow.add(host)  # the turn did not come in time

@@ -52,13 +52,13 @@ class Promises:
         """Add a promise. The caller has verified its signature. Raises `Incorrect` or `Refused`."""
         if told.promise.outpoints != self.wanted.outpoints:
             raise SignatureInvalid("promise: the promise is for other outpoints")
-        if len(told.decisions) != len({each.lock for each in told.promise.told} - {None}):
+        if len(told.decisions) != len({entry.lock for entry in told.promise.told} - {None}):
             raise SignatureInvalid(
                 "promise: the attached decisions are not those that the promise names"
             )
-        shown = self._shown(told)
-        check_locks(self.scope, told.promise, shown)
-        self._decisions.update(shown)
+        decisions = self._verify_decisions(told)
+        check_locks(self.scope, told.promise, decisions)
+        self._decisions.update(decisions)
         self.promised[operator] = told
 
     def refuse(self, operator: int, blocker: Blocker) -> None:
@@ -73,9 +73,9 @@ class Promises:
 
         With `doubted`, a promise counts even if it names a decision that cannot be verified here.
         """
-        promises = {at: each.promise for at, each in self.promised.items()}
-        believed = promises if doubted else _believed(promises, self.scope)
-        return allowing(believed, self._decisions, self.wanted.family, self.stops)
+        promises = {operator: answer.promise for operator, answer in self.promised.items()}
+        credible = promises if doubted else _filter_credible_promises(promises, self.scope)
+        return allowing(credible, self._decisions, self.wanted.family, self.stops)
 
     def patient(self) -> bool:
         """Whether operators that have not answered yet get the full time to answer.
@@ -83,9 +83,11 @@ class Promises:
         They get it until a quorum has promised. After that, they get it only while a rival blocks
         the vote, and so few operators name this rival that they may all be liars.
         """
-        counted, quorum = len(self.allowing()), self.scope.quorum
-        others = len(self.promised) - counted
-        return len(self.promised) < quorum or (counted < quorum and others <= self.scope.spare)
+        allowing_count, quorum = len(self.allowing()), self.scope.quorum
+        blocking_count = len(self.promised) - allowing_count
+        return len(self.promised) < quorum or (
+            allowing_count < quorum and blocking_count <= self.scope.spare
+        )
 
     def hopeless(self, unheard: int) -> bool:
         """Whether to stop waiting for the `unheard` operators that have not answered yet.
@@ -98,8 +100,8 @@ class Promises:
         if len(self.promised) + unheard >= quorum:
             return False
         possible = len(self.promised) + len(self.late | self.lagging.keys())
-        convincing = len(self.promised) > self.scope.spare and possible >= quorum
-        return possible + unheard < quorum or convincing
+        can_convince = len(self.promised) > self.scope.spare and possible >= quorum
+        return possible + unheard < quorum or can_convince
 
     def to_convince(self) -> tuple[int, ...]:
         """Return the operators that may still promise once they see the others' promises."""
@@ -110,7 +112,7 @@ class Promises:
     @property
     def evidence(self) -> Evidence:
         """The promises so far, as evidence for other operators."""
-        return Evidence(tuple(each.promise for each in self.promised.values()))
+        return Evidence(tuple(answer.promise for answer in self.promised.values()))
 
     @property
     def alive(self) -> int:
@@ -122,76 +124,87 @@ class Promises:
         return len(self.promised.keys() | self.refused) + self._unheard
 
     def rival(self) -> tuple[Decision, list[int]] | None:
-        """Return the highest decision for another transaction, and the operators that locked it.
+        """Return the highest decision for a conflicting transaction, and who has locked it.
 
         Returns None if there is no such decision, or if fewer operators than a quorum have
         promised.
         """
-        every = [each.promise for each in self.promised.values()]
-        found = highest_rival(every, self._decisions, self.wanted.family, self.stops)
-        if found is None or len(every) < self.scope.quorum:
+        promises = [answer.promise for answer in self.promised.values()]
+        decision = highest_rival(promises, self._decisions, self.wanted.family, self.stops)
+        if decision is None or len(promises) < self.scope.quorum:
             return None
-        return found, self._holders(found)
+        return decision, self._find_lock_holders(decision)
 
-    def lapsed(self, decision: Decision) -> bool:
+    def has_lapsed(self, decision: Decision) -> bool:
         """Whether a block has come since a decision, by the heights in the promises."""
-        promises = (each.promise for each in self.promised.values())
+        promises = (answer.promise for answer in self.promised.values())
         return decision.lapsed(self.scope, reported_height(promises, self.scope.spare))
 
-    def binds(self, decision: Decision) -> bool:
-        """Whether an honest operator may hold this decision as a lock that blocks rivals.
+    def is_binding(self, decision: Decision) -> bool:
+        """Whether an honest operator may hold this decision as a lock that blocks conflicts.
 
         An enclave names no lapsed lock. But a liar may, and so does an enclave of release 0.3.
         """
-        return not self.lapsed(decision) or len(self._holders(decision)) > self.scope.spare
+        return (
+            not self.has_lapsed(decision)
+            or len(self._find_lock_holders(decision)) > self.scope.spare
+        )
 
-    def locked(self) -> bool:
+    def has_own_lock(self) -> bool:
         """Whether the promises name a binding lock for the wanted transaction itself."""
-        own = (each for each in self._decisions.values() if each.family == self.wanted.family)
-        return any(map(self.binds, own))
+        own_decisions = (
+            decision
+            for decision in self._decisions.values()
+            if decision.family == self.wanted.family
+        )
+        return any(map(self.is_binding, own_decisions))
 
-    def _holders(self, decision: Decision) -> list[int]:
+    def _find_lock_holders(self, decision: Decision) -> list[int]:
         return [
             operator
-            for operator, each in self.promised.items()
-            if any(told.lock == decision.name for told in each.promise.told)
+            for operator, answer in self.promised.items()
+            if any(entry.lock == decision.name for entry in answer.promise.told)
         ]
 
-    def _shown(self, promised: Promised) -> dict[LockName, Decision]:
+    def _verify_decisions(self, promised: Promised) -> dict[LockName, Decision]:
         """Return the decisions in a promise, verified as far as a client can.
 
         A client cannot verify decisions of earlier rosters (sets of operators). Enclaves verify
         those decisions, and the present roster votes again on their transactions before it signs
         them.
         """
-        found = {}
+        decisions = {}
         for votes in promised.decisions:
             if not votes:
                 continue
-            first, about = votes[0], voted_for(votes[0])
+            first, proposal = votes[0], voted_for(votes[0])
             if first.head.roster == self.scope.roster:
-                decision = check_decision(self.scope, votes, about)
+                decision = check_decision(self.scope, votes, proposal)
             else:
-                earlier = self.scope.epoch - 1
-                decision = Decision(earlier, first.round, first.family, first.outpoints, votes)
-            found[decision.name] = decision
-        return found
+                earlier_epoch = self.scope.epoch - 1
+                decision = Decision(
+                    earlier_epoch, first.round, first.family, first.outpoints, votes
+                )
+            decisions[decision.name] = decision
+        return decisions
 
 
-def _believed(promises: Mapping[int, Promise], scope: Scope) -> dict[int, Promise]:
+def _filter_credible_promises(promises: Mapping[int, Promise], scope: Scope) -> dict[int, Promise]:
     """Leave out the promises that may name a decision which does not exist.
 
     A coordinator cannot verify a decision of an earlier roster, and enclaves refuse a whole set of
     promises if one promise names a false decision. So a decision of an earlier roster counts only
     if enough operators name it that at least one of them is honest.
     """
-    locks = {at: {told.lock for told in promise.told} for at, promise in promises.items()}
-    named = Counter(lock for each in locks.values() for lock in each)
+    locks = {
+        operator: {entry.lock for entry in promise.told} for operator, promise in promises.items()
+    }
+    lock_counts = Counter(lock for operator_locks in locks.values() for lock in operator_locks)
     return {
-        at: promise
-        for at, promise in promises.items()
+        operator: promise
+        for operator, promise in promises.items()
         if all(
-            lock is None or lock.roster == scope.roster or named[lock] > scope.spare
-            for lock in locks[at]
+            lock is None or lock.roster == scope.roster or lock_counts[lock] > scope.spare
+            for lock in locks[operator]
         )
     }

@@ -33,7 +33,7 @@ class Transport(Protocol):
     """Sends frames to operators."""
 
     async def ask(self, operator: int, frame: Frame) -> Reply:
-        """Return an operator's reply to a frame. A refusal is returned as a reply too, unverified.
+        """Return an operator's reply to a frame. A rejection is returned too, unverified.
 
         Raises `Unavailable` if there is no answer, `Refused` if the host does not pass on the
         frame, and `DecodeError` if the reply cannot be read.
@@ -126,7 +126,7 @@ class HttpTransport:
     async def ask(self, operator: int, frame: Frame) -> Reply:
         """Send the frame to /v1/<kind>. Raises `Unavailable`, `Refused` or `DecodeError`."""
         host = self.hosts[operator]
-        response = await self._post(host, frame.kind, frame.raw, CBOR)
+        response = await self._send_post(host, frame.kind, frame.raw, CBOR)
         if response.headers.get("content-type", "").partition(";")[0] != CBOR:
             raise DecodeError(f"host {host.url}: the answer is not CBOR")
         return Reply.parse(response.body, frame.kind)
@@ -136,31 +136,31 @@ class HttpTransport:
     ) -> dict[str, Any]:
         """Send JSON to a host, and return its answer. Raises the same errors as `ask`."""
         host = self.hosts[operator]
-        raw = (await self._post(host, path, json.dumps(dict(body)).encode(), JSON)).body
+        raw = (await self._send_post(host, path, json.dumps(dict(body)).encode(), JSON)).body
         try:
-            said = json.loads(raw[:MAX_PROBLEM])
+            answer = json.loads(raw[:MAX_PROBLEM])
         except (ValueError, RecursionError) as exc:
             raise DecodeError(f"host {host.url}: the answer is not JSON") from exc
-        if not isinstance(said, dict):
+        if not isinstance(answer, dict):
             raise DecodeError(f"host {host.url}: the answer is not a JSON object")
-        return said
+        return answer
 
     async def post(self, operator: int, path: str, body: bytes) -> bytes:
         """Send CBOR to a host, and return its answer. Raises the same errors as `ask`."""
-        return (await self._post(self.hosts[operator], path, body, CBOR)).body
+        return (await self._send_post(self.hosts[operator], path, body, CBOR)).body
 
-    async def _post(self, host: Host, path: str, body: bytes, kind: str) -> Response:
+    async def _send_post(self, host: Host, path: str, body: bytes, content_type: str) -> Response:
         if host.url == NOBODY.url:
             raise Unavailable("the URL of an operator's host is not known")
         response = await self._http.post(
             f"host {host.url}",
             f"{host.url}/v1/{path}",
             body,
-            content_type=kind,
+            content_type=content_type,
             authorization=host.token and f"Bearer {host.token}",
             seconds=self._timeout,
             max_bytes=MAX_FRAME,
-            tls=_tls(host),
+            tls=_get_tls_context(host),
         )
         if response.status != HTTPStatus.OK:
             raise host_refusal(host.url, response.status, response.body)
@@ -177,7 +177,7 @@ class HttpTransport:
         await self.aclose()
 
 
-def _tls(host: Host) -> ssl.SSLContext | None:
+def _get_tls_context(host: Host) -> ssl.SSLContext | None:
     from grail.http import pinned, unchecked
 
     if host.certificate:
@@ -186,15 +186,18 @@ def _tls(host: Host) -> ssl.SSLContext | None:
 
 
 def host_refusal(url: str, status: int, raw: bytes) -> GrailError:
-    """Return the error for a refusal by the host itself, which no enclave has signed."""
+    """Return the error for a rejection by the host itself, which no enclave has signed."""
     try:
-        said = json.loads(raw[:MAX_PROBLEM])
-        error, message = one_line(str(said["error"])[:60]), one_line(str(said["message"])[:500])
+        problem = json.loads(raw[:MAX_PROBLEM])
+        error, message = (
+            one_line(str(problem["error"])[:60]),
+            one_line(str(problem["message"])[:500]),
+        )
     except (ValueError, KeyError, TypeError, RecursionError):
         return Unavailable(f"host {url}: HTTP {status}")
     if status == HTTPStatus.CONFLICT:
-        return Refused(error, message, got=one_line(str(said.get("got", ""))[:200]))
-    hint = one_line(str(said.get("hint", ""))[:200])
+        return Refused(error, message, got=one_line(str(problem.get("got", ""))[:200]))
+    hint = one_line(str(problem.get("hint", ""))[:200])
     is_quota = status == HTTPStatus.TOO_MANY_REQUESTS  # other hints are for the host's operator
     return Unavailable(
         f"host {url}: HTTP {status}: {error}: {message}", hint=hint if is_quota else ""

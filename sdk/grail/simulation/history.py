@@ -76,7 +76,7 @@ def logged(state: AppState, at: int) -> Logged:
 class SimulatedEvent(Simulated, AppEvent):
     """An action in a simulation's history. It has no txid."""
 
-    def _transaction(self) -> dict[str, Any]:
+    def _transaction_as_dict(self) -> dict[str, Any]:
         return {}
 
 

@@ -9,7 +9,12 @@ from typing import Any, TypeVar
 from grail.calls import block_hooks
 from grail.contract.abi.message_shape import SIGNATURE
 from grail.contract.call import DEPLOY
-from grail.payments.operation import check_has_once, key_taken, once_required, read_key
+from grail.payments.operation import (
+    check_has_idempotency_key,
+    make_key_reused_error,
+    parse_idempotency_key,
+    require_idempotency_keys,
+)
 from grail.simulation.arguments import Owned
 from grail.simulation.changes import HELD, Change, commit
 from grail.simulation.compiling import has_same_rules
@@ -36,11 +41,11 @@ def paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[]
     world, hooks = wallet.simulation.world, wallet.simulation.hooks
     if not hooks:
         return _paid_once(wallet, key, identity, pay)
-    check_has_once(key)
+    check_has_idempotency_key(key)
     height = world.height
     with (
         block_hooks.pause_hooks(),
-        once_required(required=False),
+        require_idempotency_keys(required=False),
     ):  # `pay` may call this function too
         result = _paid_once(wallet, key, identity, pay)
     if world.height != height:
@@ -52,7 +57,7 @@ def _paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[
     world = wallet.simulation.world
     if key is None:
         return _paid(world, pay)
-    at = wallet.number, read_key(key)
+    at = wallet.number, parse_idempotency_key(key)
     if (done := _done(wallet, key)) is None:
         context, held = copy_context(), list[Change]()
         context.run(HELD.set, held)
@@ -62,7 +67,7 @@ def _paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[
         commit(world, step, balances, [*effects, kept], blocks)
         return result
     if done[0] != identity:
-        raise key_taken(at[1], getattr(done[1], "what", "a deploy"))
+        raise make_key_reused_error(at[1], getattr(done[1], "what", "a deploy"))
     again: T = _as_earlier(done[1])
     return again
 
@@ -70,7 +75,7 @@ def _paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[
 def _done(wallet: Owned, key: str) -> Any:
     """Return the identity and the result of the call with a key, or None."""
     done = wallet.simulation.world.done
-    return done.get((wallet.number, read_key(key))) or done.get((wallet.number, key))
+    return done.get((wallet.number, parse_idempotency_key(key))) or done.get((wallet.number, key))
 
 
 def earlier_deploy(
@@ -101,7 +106,9 @@ def earlier_deploy(
         if name is not None and name != old_name:
             world.labels.give(name, old.contract.token)
         return old.with_class(app.plain.rules.app)
-    raise key_taken(read_key(key), f"a deploy of {old.outline.name}, {difference}")
+    raise make_key_reused_error(
+        parse_idempotency_key(key), f"a deploy of {old.outline.name}, {difference}"
+    )
 
 
 def _paid(world: World, pay: Callable[[], T]) -> T:

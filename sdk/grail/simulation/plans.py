@@ -17,7 +17,7 @@ from grail.contract.plain.call import PlainCall
 from grail.contract.plain.maps import reads_of, writes_of
 from grail.contract.plain.messages import PlainSigned
 from grail.contract.plain.refusal import Refusal
-from grail.draft.app_call import only_carrier
+from grail.draft.app_call import compute_carrier_sats
 from grail.draft.escrow import SERVICE_MARGIN
 from grail.errors import InvalidInput, Unsatisfied
 from grail.simulation.arguments import Coins, position
@@ -185,7 +185,7 @@ class Plan:
             if owner == self.sender:
                 gets[:] = map(int.__add__, gets, holds)
         self.others = [each for each in payments if each[0] != self.sender]
-        self.carrier = only_carrier(gets[-1], closed)
+        self.carrier = compute_carrier_sats(gets[-1], closed)
         keys = [(coin.kind, coin.fields[0]) for coin in tx.after[1:]]
         self.coins = {
             key: Position(

@@ -85,10 +85,10 @@ class Simulated:
     def __hash__(self) -> int:
         return hash(self._sent_at)
 
-    def _transaction(self) -> dict[str, Any]:
+    def _transaction_as_dict(self) -> dict[str, Any]:
         return {"simulated": True}
 
-    def _transaction_rows(self) -> list[Sequence[Cell]]:
+    def _format_transaction_rows(self) -> list[Sequence[Cell]]:
         paid = self._format_payment_rows() if isinstance(self, ActionResult) else []
         return [*flow_rows(getattr(self, "gets", {})), *paid]
 

@@ -33,10 +33,10 @@ from grail.contract.plain.coins import ESCROW, Coin, mark_of
 from grail.contract.plain.maps import Stored
 from grail.display import Cell, amount
 from grail.display.user_input import as_given, payment, whole
-from grail.draft.escrow import DELAY, check_delay
+from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, check_delay
 from grail.errors import InvalidInput
 from grail.keeper.keeper import Keeper
-from grail.payments.operation import read_key
+from grail.payments.operation import parse_idempotency_key
 from grail.payments.receipt import Receipt, Receipts
 from grail.protocol.charms.app import App, script_fe
 from grail.simulation import old_handles
@@ -303,14 +303,18 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         """
         ignore(options, "merge")
         if once is not None:
-            read_key(once)
+            parse_idempotency_key(once)
         if token is not None:
             self._world.token(token)
         return Receipts()
 
     def earlier(self, what: str, spending: Any = None, *, once: str | None = None) -> Receipts:  # noqa: ARG002
         """The receipt of the call with the key `once`, if there was one."""
-        done = None if once is None else self._world.done.get((self.number, read_key(once)))
+        done = (
+            None
+            if once is None
+            else self._world.done.get((self.number, parse_idempotency_key(once)))
+        )
         if done is None:
             return Receipts()
         receipt = done[1] if isinstance(done[1], Receipt) else SimulatedPayment(what)
@@ -476,7 +480,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         app: Any,
         holding: Mapping[Any, int],
         *,
-        delay: int = DELAY,
+        delay: int = DEFAULT_RECOVERY_DELAY,
         once: str | None = None,
         **numbers: object,
     ) -> SimulatedPayment:

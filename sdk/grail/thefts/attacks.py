@@ -57,7 +57,7 @@ async def _swap(
 
 
 async def _proven(session: Session, built: Assembled) -> Assembled:
-    await files.load(session, built.acts)
+    await files.load_proving_keys(session, built.acts)
     return await anyio.to_thread.run_sync(built.prove)
 
 

@@ -131,7 +131,7 @@ async def steal(session: Session, thief: Account, loot: Loot, how: str = "") -> 
     if session.network.chain != REGTEST:
         raise InvalidInput("thefts can be tried only on networks of play money")
     await session.refresh()
-    await files.load_one(session, session.apps.zkbtc, SETTLE)
+    await files.load_proving_key(session, session.apps.zkbtc, SETTLE)
     purse = Purse(session.usable(thief.script), thief.script, session.rate)
     if isinstance(loot, PendingDeposit):
         what, built = _deposit(session, loot, purse, how)

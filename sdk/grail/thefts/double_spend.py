@@ -118,7 +118,7 @@ async def spend_twice(session: Session, account: Account, pending: PendingDeposi
     replace(pending, coin=coin, tip=tip).check_served(tip + 1)
     context, app, rate = session.context(), session.apps.zkbtc, session.rate
     drafts = [draft_peg_in(context, app, pending.deposit, coin, rate + more) for more in (0, 1)]
-    await files.load(session, drafts[0].acts)
+    await files.load_proving_keys(session, drafts[0].acts)
     both = [await anyio.to_thread.run_sync(draft.prove) for draft in drafts]
     requests = [await session.request(built) for built in both]
     frames = [vote_frame(request) for request in requests]

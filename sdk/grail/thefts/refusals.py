@@ -65,7 +65,7 @@ async def ask_all(
 
     await to_each(len(failed), session.scope().quorum, one)
     found = Answers(dict(sorted(refusals.items())), frozenset(agreed), dict(sorted(failed.items())))
-    session.request_log.keep(_told(found, what, [session.file.name_of(key) for key in keys]))
+    session.request_log.append(_told(found, what, [session.file.name_of(key) for key in keys]))
     return found
 
 

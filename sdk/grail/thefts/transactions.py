@@ -157,7 +157,7 @@ def halved_deposit(
     draft.pay_guard(context.zkbtc, minted)
     draft.pay(deposit.terms.owner_script, CARRIER, {token: minted // 2})
     draft.pay(purse.keep_at, CARRIER, {token: minted - minted // 2})
-    draft.spend_escrow(context.zkbtc, coin, deposit.terms.row(0, 1))
+    draft.spend_escrow(context.zkbtc, coin, deposit.terms.to_row(0, 1))
     draft.act(Act(context.zkbtc, app, SETTLE))
     draft.fund(purse)
     return proven_unchecked(draft.assemble())

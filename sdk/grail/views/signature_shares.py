@@ -9,7 +9,7 @@ from grail.bitcoin.tx import sighashes
 from grail.crypto import schnorr
 from grail.display import Cell, Table
 from grail.errors import Incorrect, InvalidInput
-from grail.payments.request_log import KEPT
+from grail.payments.request_log import MAX_LOGGED_REQUESTS
 from grail.payments.session import Session
 from grail.protocol.charms.anchor import spent_by_quorum
 from grail.types import Txid, XOnlyKey
@@ -116,6 +116,6 @@ async def signature_shares(session: Session, txid: Txid) -> SignatureShares:
         raise InvalidInput(
             "the shares of this signature are not on this machine",
             hint="use the machine that sent the transaction; it stores the shares of its newest "
-            f"{KEPT} requests",
+            f"{MAX_LOGGED_REQUESTS} requests",
         )
     return found

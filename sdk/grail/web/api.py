@@ -31,7 +31,7 @@ from grail.errors import (
     RuleBroken,
     Unavailable,
 )
-from grail.payments.joined import fit_hint
+from grail.payments.joined import adapt_hint_to_network
 from grail.payments.session import Session
 from grail.web.hints import api_hint
 from grail.web.site import Network
@@ -238,7 +238,9 @@ class Api:
                     return handle(call, *given)
             except GrailError as exc:
                 exc.args = (net.session.labels.named(str(exc)), *exc.args[1:])
-                exc.hint = fit_hint(net.session.labels.named(exc.hint), net.session.file)
+                exc.hint = adapt_hint_to_network(
+                    net.session.labels.named(exc.hint), net.session.file
+                )
                 raise
 
         @open_payments.acknowledged_on_return

@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from grail.payments.operation import MAX_KEY
+from grail.payments.operation import MAX_KEY_LENGTH
 from grail.web.api import KEY, MOST_SENT, Endpoint, Problem, Stream
 
 ABOUT = (
@@ -32,7 +32,7 @@ ONCE = {
     "name": KEY,
     "in": "header",
     "description": "A repeat with this key returns the first receipt, and pays nothing more.",
-    "schema": {"type": "string", "minLength": 1, "maxLength": MAX_KEY},
+    "schema": {"type": "string", "minLength": 1, "maxLength": MAX_KEY_LENGTH},
 }
 
 

@@ -21,8 +21,8 @@ from grail.draft.assembled import Act
 from grail.draft.draft import Draft, Purse
 from grail.errors import Refused
 from grail.node.node import NodeSync
-from grail.payments.known_apps import needed_bundles
-from grail.payments.signing import prepared
+from grail.payments.known_apps import select_needed_bundles
+from grail.payments.signing import prepare_request
 from grail.protocol.requests import frames
 from grail.protocol.requests.evidence import SigningRequest
 from grail.protocol.requests.frames import Frame, Reply
@@ -254,7 +254,9 @@ def test_S26_an_uncompressed_key_locks_nothing(scene: Scene) -> None:
         tap_internal_key=guard.internal_key,
         tap_merkle_root=guard.merkle_root,
     )
-    request = scene.call(prepared, session, psbt, needed_bundles(built.bundles, [built.tx]))
+    request = scene.call(
+        prepare_request, session, psbt, select_needed_bundles(built.bundles, [built.tx])
+    )
     for by in (scene.hosts, scene.enclaves):
         assert scene.refusals(frames.vote_frame(request), by) == {"WitnessInvalid"}
     scene.alice_is_served()

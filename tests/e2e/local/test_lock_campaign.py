@@ -71,6 +71,6 @@ def test_S16_hosts_that_ignore_their_mempools_let_a_stranger_outbid_a_payment(pl
 def test_a_repeat_that_does_not_conflict_with_a_displaced_payment_pays_twice(play, monkeypatch):
     steps = [Step("displace")]
     assert play(steps)["keys that paid once"] == 1
-    monkeypatch.setattr("grail.payments.coin_selection.earlier_attempts", lambda *_: [])
+    monkeypatch.setattr("grail.payments.coin_selection.find_earlier_attempts", lambda *_: [])
     with pytest.raises(Unsafe, match="once: "):
         play(steps)

@@ -79,7 +79,7 @@ def test_a_host_that_shows_only_the_rival_hides_no_later_swap(waiting):
 
     hosts, scope = SimpleNamespace(post=post), SimpleNamespace(spare=1, keys=())
     with wallets_miss(net, swaps) as line, patch.object(net.session, "ranked", lambda _: hosts):
-        call(signing._fetch_rival, net.session, scope, report, str(swaps[0]))
+        call(signing._fetch_conflicting_tx, net.session, scope, report, str(swaps[0]))
     assert not line.missed
 
 

@@ -32,7 +32,7 @@ def test_S18_a_key_pays_twice_only_if_the_wallet_ignores_earlier_attempts(
     with campaign(seed=1) as played:
         careful, careless = (played.wish("peg out", keyed=True) for _ in range(2))
         left = played.displace(careful, 1, refused=False, undone=True)
-        monkeypatch.setattr(coin_selection, "earlier_attempts", lambda *_: [])
+        monkeypatch.setattr(coin_selection, "find_earlier_attempts", lambda *_: [])
         played.settle(left + played.displace(careless, 1, refused=False, undone=True))
     assert played.found.stats["brought back"] == 2
     twice = [text for text in played.found.wrong if text.startswith("the key")]

@@ -9,7 +9,7 @@ from chain_life import Life
 from grail.apps.batch.rules import Exchange
 from grail.connection.connection import Wallet
 from grail.errors import InvalidInput, NodeError, Unavailable
-from grail.payments.fee_raise import BUILD_ON_IT
+from grail.payments.fee_raise import SPEND_GUARDED_OUTPUT_HINT
 from grail.payments.receipt import Receipt
 from grail.payments.status import WAITING
 from grail.quorum.client import Collected
@@ -94,7 +94,7 @@ def test_S23_an_honest_user_raises_a_strangers_low_fee_on_a_guarded_coin(
     net.session.outbox.drop(cheap.txid)  # as if it came from another machine
     with pytest.raises(InvalidInput) as caught:
         life.alice.raise_fee(cheap, 20)
-    assert caught.value.hint == BUILD_ON_IT
+    assert caught.value.hint == SPEND_GUARDED_OUTPUT_HINT
     use(life.alice, 1_600)
     child = life.node.getmempoolentry(life.alice.raise_fee(cheap, 20).txid)
     assert child.ancestors == 3

@@ -106,7 +106,7 @@ def end_unfinished(wallet: Wallet) -> None:
     for _ in range(TRIES):
         with suppress(Refused):
             wallet.retry()
-        if not session.outbox.find(wallet.script):
+        if not session.outbox.find_pending(wallet.script):
             return
         time.sleep(1)
 

@@ -30,7 +30,7 @@ def test_a_call_that_shows_an_old_height_by_now_is_built_again(
         alice = net.wallet("alice")
         diary = alice.deploy(Diary)
         net.mine()
-        store, tried = steps.store, []
+        store, tried = steps.store_pending, []
 
         async def late(session: Session, job: Outgoing) -> None:
             tried.append(job.psbt.tx.locktime)
@@ -38,7 +38,7 @@ def test_a_call_that_shows_an_old_height_by_now_is_built_again(
                 await anyio.to_thread.run_sync(net.mine, 2)
             await store(session, job)
 
-        monkeypatch.setattr(steps, "store", late)
+        monkeypatch.setattr(steps, "store_pending", late)
         alice.use(diary.write)
         net.mine()
         first = tried[0]

@@ -192,7 +192,7 @@ def test_a_call_that_finishes_an_interrupted_one_has_its_result(played, monkeypa
         raise grail.errors.Unavailable("the node is away")
 
     with monkeypatch.context() as patch:
-        patch.setattr(steps, "broadcast", fails)
+        patch.setattr(steps, "broadcast_transaction", fails)
         with pytest.raises(grail.errors.Unavailable):
             alice.use(app.make(9))
     again = alice.use(app.make(9))

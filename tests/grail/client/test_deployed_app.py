@@ -96,7 +96,7 @@ def overtake(w: SimpleNamespace, to: pytest.MonkeyPatch, app: Any, name: str, *g
     Nobody queues: a queue is a hint, never a lock.
     """
     app, session = app.inner, w.net.session
-    real, met = steps.prove, list[bool]()
+    real, met = steps.prove_transaction, list[bool]()
 
     async def late(*args: Any, **more: Any) -> Any:
         if not met:
@@ -105,7 +105,7 @@ def overtake(w: SimpleNamespace, to: pytest.MonkeyPatch, app: Any, name: str, *g
             await app.use(w.alice.inner, name, wish, fee_limit=None, slippage=0)
         return await real(*args, **more)
 
-    to.setattr(steps, "prove", late)
+    to.setattr(steps, "prove_transaction", late)
     to.setattr(session, "turn", lambda _: nullcontext(Turn()))
 
 

@@ -177,7 +177,7 @@ def test_a_fee_limit_counts_the_transactions_that_a_gift_makes_necessary(net, gi
 
 
 def test_many_gifts_cost_only_a_small_fee_unless_the_user_allows_more(gifted, monkeypatch):
-    monkeypatch.setattr(splitting, "UNASKED", 1)
+    monkeypatch.setattr(splitting, "MAX_UNCAPPED_SPLITS", 1)
     before = gifted.balance()
     with pytest.raises(InvalidInput):
         gifted.transfer("A", 1_100, "alice", fee_rate=50)

@@ -113,7 +113,7 @@ def test_losing_only_to_new_blocks_blames_nobody(w, monkeypatch):
     async def overtaken(_call):
         return send._Overtaken(send.NEW_BLOCK)
 
-    monkeypatch.setattr(send, "_attempt", overtaken)
+    monkeypatch.setattr(send, "_attempt_send", overtaken)
     with pytest.raises(grail.Refused) as caught:
         w.bob.use(w.app.buy())
     assert (caught.value.rule, CAUSE_OTHERS_FASTER in caught.value.detail) == ("StaleTip", False)

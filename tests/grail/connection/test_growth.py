@@ -20,7 +20,7 @@ from grail.errors import InvalidInput
 from grail.payments.outbox import Outbox
 from grail.protocol.charms.app import script_fe
 from grail.protocol.charms.index import MempoolCharms
-from grail.quorum.pool_queue import _Place
+from grail.quorum.pool_queue import _QueuePlace
 from grail.storage.store import CLAIMS, MemoryStore
 from grail.types import OutPoint, Txid
 from grail.wallet.ledger import Ledger, Tokens
@@ -107,13 +107,13 @@ def test_tokens_are_those_of_the_contracts_and_a_found_one_stays(local: LocalCon
 def test_a_wallet_in_a_queue_watches_only_the_pool(
     local: LocalConnection, app: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    alice, seen, queue = local.wallet("alice"), list[Any](), _Place._queue
+    alice, seen, queue = local.wallet("alice"), list[Any](), _QueuePlace._wait_in_host_queue
 
-    async def looking(place: _Place, *, parked: bool) -> None:
-        seen.append(await place.newest())
+    async def looking(place: _QueuePlace, *, parked: bool) -> None:
+        seen.append(await place.fetch_main_utxo())
         await queue(place, parked=parked)
 
-    monkeypatch.setattr(_Place, "_queue", looking)
+    monkeypatch.setattr(_QueuePlace, "_wait_in_host_queue", looking)
     for _ in range(3):
         alice.use(app.lock, 10)
     assert [len(outpoints) for outpoints in seen] == [1, 1, 1]

@@ -384,7 +384,7 @@ def test_the_page_offers_no_faucet_and_no_mining(world) -> None:
 
 
 def test_a_host_that_hangs_does_not_hold_up_a_join(world, monkeypatch) -> None:
-    monkeypatch.setattr(members, "GRACE", 0)
+    monkeypatch.setattr(members, "GRACE_SECONDS", 0)
     answer = world._answer
 
     async def hanging(host, path, body):
@@ -392,7 +392,7 @@ def test_a_host_that_hangs_does_not_hold_up_a_join(world, monkeypatch) -> None:
             await anyio.sleep_forever()
         return await answer(host, path, body)
 
-    monkeypatch.setattr(members, "PATIENCE", math.inf)
+    monkeypatch.setattr(members, "SURVEY_TIMEOUT", math.inf)
     monkeypatch.setattr(world, "_answer", hanging)
     joined = world.join(world.invite(None, LIAR, world.seats[1].card.url))
     assert verdicts(world, joined) == ["silent", "attested", "attested", "attested"]

@@ -17,7 +17,7 @@ from grail.contract.escrow import Escrow
 from grail.contract.guarded import CARRIER, SATS, PooledApp, action
 from grail.contract.pooled_compiler import describe
 from grail.contract.values import U64, Owner, Token, mul_div
-from grail.draft.escrow import mark
+from grail.draft.escrow import compute_owner_mark
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.app import script_fe
 from grail.protocol.charms.fact_list import Fact, Name
@@ -110,7 +110,7 @@ def test_an_order_that_wants_more_names_the_line() -> None:
 
 
 def test_only_its_owner_has_an_order_given_back() -> None:
-    order = (CARRIER + 700, 30, 0, mark(ALICE), 20)
+    order = (CARRIER + 700, 30, 0, compute_owner_mark(ALICE), 20)
     assert proven("give_back", facts(order)) == [(CARRIER + 700, 30, 0)]
     with pytest.raises(Unsatisfied, match="another's order"):
         proven("give_back", facts(order, sender=BOB))

@@ -8,7 +8,7 @@ from grail import codec
 from grail.bitcoin.network import REGTEST
 from grail.bitcoin.script import op_return
 from grail.crypto.schnorr import KeyPair
-from grail.draft.escrow import NOTE, Terms, mark
+from grail.draft.escrow import TERMS_PREFIX, Terms, compute_owner_mark
 from grail.errors import InvalidInput
 from grail.wallet.account import Account
 
@@ -18,7 +18,7 @@ TERMS = Terms.of(ACCOUNT, 5, 6)
 
 def test_a_note_tells_the_terms() -> None:
     assert Terms.told(TERMS.note()) == TERMS
-    assert TERMS.numbers == (mark(ACCOUNT.script), 5, 6)
+    assert TERMS.numbers == (compute_owner_mark(ACCOUNT.script), 5, 6)
 
 
 TOLD = [ACCOUNT.script, [1], 144, bytes(ACCOUNT.internal_key)]
@@ -29,18 +29,18 @@ TOLD = [ACCOUNT.script, [1], 144, bytes(ACCOUNT.internal_key)]
     [
         b"",
         ACCOUNT.script,
-        op_return(NOTE),
-        op_return(NOTE, b"\xff"),
-        op_return(NOTE, codec.encode(TOLD), b""),
-        op_return(NOTE, codec.encode(TOLD[:3])),
-        op_return(NOTE, codec.encode([*TOLD[:3], b"short"])),
-        op_return(NOTE, codec.encode(["text", *TOLD[1:]])),
-        op_return(NOTE, codec.encode([TOLD[0], ["1"], *TOLD[2:]])),
-        op_return(NOTE, codec.encode([TOLD[0], [-1], *TOLD[2:]])),
-        op_return(NOTE, codec.encode([TOLD[0], [True], *TOLD[2:]])),
-        op_return(NOTE, codec.encode([*TOLD[:2], True, TOLD[3]])),
-        op_return(NOTE, codec.encode(TOLD))[:-1],
-        op_return(NOTE, codec.encode(TOLD)) + b"\x51",
+        op_return(TERMS_PREFIX),
+        op_return(TERMS_PREFIX, b"\xff"),
+        op_return(TERMS_PREFIX, codec.encode(TOLD), b""),
+        op_return(TERMS_PREFIX, codec.encode(TOLD[:3])),
+        op_return(TERMS_PREFIX, codec.encode([*TOLD[:3], b"short"])),
+        op_return(TERMS_PREFIX, codec.encode(["text", *TOLD[1:]])),
+        op_return(TERMS_PREFIX, codec.encode([TOLD[0], ["1"], *TOLD[2:]])),
+        op_return(TERMS_PREFIX, codec.encode([TOLD[0], [-1], *TOLD[2:]])),
+        op_return(TERMS_PREFIX, codec.encode([TOLD[0], [True], *TOLD[2:]])),
+        op_return(TERMS_PREFIX, codec.encode([*TOLD[:2], True, TOLD[3]])),
+        op_return(TERMS_PREFIX, codec.encode(TOLD))[:-1],
+        op_return(TERMS_PREFIX, codec.encode(TOLD)) + b"\x51",
     ],
 )
 def test_what_is_no_note_tells_nothing(note: bytes) -> None:

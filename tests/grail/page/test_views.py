@@ -191,7 +191,7 @@ def test_D19_tokens_of_a_forged_spell_are_not_shown(net: Connection, page: Page)
 @pytest.mark.parametrize("text", HOSTILE)
 def test_D5_text_from_others_stays_text_on_the_page(net: Connection, page: Page, text: str) -> None:
     refused = {text: f"{text}: {text}"}
-    net.session.request_log.keep(LoggedRequest(text, "", text, {text: REFUSED}, {}, refused))
+    net.session.request_log.append(LoggedRequest(text, "", text, {text: REFUSED}, {}, refused))
     [name] = net.session.request_log.names()
     shown = [
         get(page, "operators"),

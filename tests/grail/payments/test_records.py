@@ -54,9 +54,9 @@ def test_found_by_account_and_intent(tmp_path: Path) -> None:
     outbox, jobs = Outbox(DiskStore.open(tmp_path)), [job(0), job(1, intent=b"other")]
     for each in (*jobs, job(2, who=BOB)):
         outbox.store(each)
-    assert set(outbox.find(ALICE)) == set(jobs)
-    assert outbox.find(ALICE, b"swap") == jobs[:1]
-    assert outbox.find(b"nobody") == []
+    assert set(outbox.find_pending(ALICE)) == set(jobs)
+    assert outbox.find_pending(ALICE, b"swap") == jobs[:1]
+    assert outbox.find_pending(b"nobody") == []
 
 
 def test_a_damaged_file_is_named_and_not_taken_for_none(
@@ -113,7 +113,7 @@ def test_one_that_fails_is_in_no_others_way(
     session = SimpleNamespace(
         outbox=Outbox(DiskStore.open(tmp_path)), refresh=refresh, ledger=ledger
     )
-    monkeypatch.setattr(recovery, "retry", retry)
+    monkeypatch.setattr(recovery, "finish_pending", retry)
     with pytest.raises(NodeError):
         anyio.run(recovery.retry_all, session, ALICE)  # type: ignore[arg-type]
     assert asked == txids

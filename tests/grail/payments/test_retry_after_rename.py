@@ -41,7 +41,7 @@ def storing_as_0_7_0(shops):
         assert b"EAST " in call or b"0:GOLD" in call
         return call if once is None else codec.encode(["once", once, sha256(call).digest()])
 
-    return patch("grail.payments.send.intent_of", encode_intent)
+    return patch("grail.payments.send.make_intent", encode_intent)
 
 
 each_format = pytest.mark.parametrize("storing", [nullcontext, storing_as_0_7_0])

@@ -55,7 +55,9 @@ class Hosts:
 
 
 def fetch(hosts, cache, **options):
-    return anyio.run(lambda: files.fetch(DIGEST, hosts, most=len(FILE), cache=cache, **options))
+    return anyio.run(
+        lambda: files.download_file(DIGEST, hosts, most=len(FILE), cache=cache, **options)
+    )
 
 
 @settings(max_examples=15, derandomize=True)
@@ -76,7 +78,7 @@ def test_without_one_the_error_names_every_host_and_nothing_is_cached():
 
 
 def test_a_host_that_never_answers_is_given_up(monkeypatch):
-    monkeypatch.setattr(files, "SECONDS", (0.0, 0.0))
+    monkeypatch.setattr(files, "PIECE_TIMEOUTS", (0.0, 0.0))
     hosts = Hosts("honest")
     hosts.post = lambda *_: anyio.sleep_forever()
     with pytest.raises(Unavailable):
@@ -97,15 +99,17 @@ def test_a_host_that_answers_just_in_time_does_not_hold_up_the_download(monkeypa
     async def post(host, path, body):
         if host:
             return await honest(host, path, body)
-        clock[0] += files.SECONDS[0] - 0.1
+        clock[0] += files.PIECE_TIMEOUTS[0] - 0.1
         size = wire.read_ask(body)[1] + PIECE + 1 if grows else 50 * PIECE
         return wire.answer(Piece(size, bytes(PIECE)))
 
     hosts.post = post
     monkeypatch.setattr(files.SystemRandom, "shuffle", lambda *_: None)
     monkeypatch.setattr(files, "monotonic", lambda: clock[0])
-    assert anyio.run(lambda: files.fetch(DIGEST, hosts, most=50 * PIECE, cache=HashedFiles()))
-    assert clock[0] < 2 * files.SECONDS[0]
+    assert anyio.run(
+        lambda: files.download_file(DIGEST, hosts, most=50 * PIECE, cache=HashedFiles())
+    )
+    assert clock[0] < 2 * files.PIECE_TIMEOUTS[0]
 
 
 def test_the_cache_is_asked_first_and_mended_and_may_be_unwritable(tmp_path):

@@ -37,7 +37,7 @@ class OneHost:
         return len(self.log)
 
     async def use(self, who, pools, ready=None):
-        async with pool_queue.Turns(self).turns(dict.fromkeys(pools, self.newest), ready):
+        async with pool_queue.Turns(self).acquire_turns(dict.fromkeys(pools, self.newest), ready):
             assert [self.users[pool] for pool in pools] == [None] * len(pools)
             self.users |= dict.fromkeys(pools, who)
             for _ in range(20):  # others go on meanwhile

@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 
 import grail
-from grail.payments.hints import ROOM_HINT
+from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.web.hints import api_hint
 
 
 @pytest.mark.parametrize(
     ("hint", "said"),
     [
-        (ROOM_HINT, "wait for a block; on a devnet: mine a block"),
+        (WAIT_FOR_BLOCK_HINT, "wait for a block; on a devnet: mine a block"),
         ("on a devnet: net.mine(5), or `grail devnet mine 5`", "on a devnet: mine 5 blocks"),
         ("wait, or allow it: fee_limit=7, or --fee-limit", "wait"),
         ("again; or allow slippage=70 or --slippage 70", 'again; or allow "slippage": 70'),

@@ -84,7 +84,7 @@ def test_G11_the_last_places_are_for_whoever_brings_confirmed_coins_or_pays_for_
         w.bob.use(w.ours.put, 1)
     limit = int(full.value.hint.partition("fee_limit=")[2].partition(",")[0])
     with monkeypatch.context() as careless:
-        careless.setattr(steps, "_check_chain", _unchecked)
+        careless.setattr(steps, "_check_ancestor_limit", _unchecked)
         with pytest.raises(QuorumNotReached, match="FeeTooLow"):
             w.bob.use(w.ours.put, 1)
     assert w.bob.use(w.ours.put, 1, fee_limit=limit).fee > policy.max_unconfirmed * others[0].fee
@@ -125,7 +125,9 @@ def test_S23_joined_chains_count_as_one_for_the_last_place(w, monkeypatch, share
 
 
 def test_G11_the_chain_of_ones_own_app_closes_no_other_app(w, monkeypatch) -> None:
-    monkeypatch.setattr(steps, "check_join", lambda *_: None)  # a client that does not care
+    monkeypatch.setattr(
+        steps, "check_joint_capacity", lambda *_: None
+    )  # a client that does not care
     for _ in range(w.net.session.configuration.places(1)):
         w.mallory.use(w.mine.put, 1)
     with w.net.undo():

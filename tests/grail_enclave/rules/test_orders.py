@@ -52,8 +52,8 @@ def desk():
 
 def test_G3_nobody_passes_for_another_owner(desk, monkeypatch: pytest.MonkeyPatch) -> None:
     net, app, alice, mallory = desk
-    honest = escrow.mark
-    monkeypatch.setattr(escrow, "mark", lambda _: honest(alice.script))
+    honest = escrow.compute_owner_mark
+    monkeypatch.setattr(escrow, "compute_owner_mark", lambda _: honest(alice.script))
     mallory.place(app, {"TICKET": 5}, least=1)
     net.mine()
     with pytest.raises(

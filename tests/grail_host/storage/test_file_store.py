@@ -139,11 +139,11 @@ def test_a_wallet_without_a_token_sends_and_fetches_over_tls(world, tmp_path):
     async def main():
         async with public_host(world, tmp_path) as host, HttpTransport([host.seen_by()]) as hosts:
             with pytest.raises(GrailError):
-                await files.send(naming(raw).vk, raw, hosts, 0, id)
-            assert not await files.has(sha(raw), hosts, 0)
+                await files.upload_proving_key(naming(raw).vk, raw, hosts, 0, id)
+            assert not await files.has_file(sha(raw), hosts, 0)
             host.process.host.service.apps.take([naming(raw).serialize()])
-            await files.send(naming(raw).vk, raw, hosts, 0, id)
-            assert await files.has(sha(raw), hosts, 0)
-            assert await files.fetch(sha(raw), hosts, cache=HashedFiles()) == raw
+            await files.upload_proving_key(naming(raw).vk, raw, hosts, 0, id)
+            assert await files.has_file(sha(raw), hosts, 0)
+            assert await files.download_file(sha(raw), hosts, cache=HashedFiles()) == raw
 
     asyncio.run(main())

@@ -58,7 +58,7 @@ def fill(rooms, claim=Claim.CONFIRMED):
 
 @contextmanager
 def no_uploads():
-    with patch.object(app_uploads, "give_app", AsyncMock()):
+    with patch.object(app_uploads, "upload_app", AsyncMock()):
         yield
 
 
@@ -76,7 +76,9 @@ def paid_from_a_deploy(net):
 def request_of(call):
     """Return the signing request of a call, which no operator gets."""
     with (
-        patch.object(signing, "sign", AsyncMock(side_effect=Unavailable("stopped"))) as sign,
+        patch.object(
+            signing, "collect_signatures", AsyncMock(side_effect=Unavailable("stopped"))
+        ) as sign,
         pytest.raises(Unavailable),
     ):
         call()
@@ -149,9 +151,9 @@ def test_S33_an_address_has_a_quota_and_a_token_has_none(net):
     with no_uploads():
         vk = net.wallet("alice").deploy(Safe).contract.vk
     known, files = net.session.known_apps, hosts_of(net)[0].service.files
-    body = apps.keep(net.receipts[-1].txid, known.bundle(vk).serialize(), known.description(vk))
+    body = apps.keep(net.receipts[-1].txid, known.bundle(vk).serialize(), known.get_description(vk))
     room = files.apps.descriptions
-    room.share = len(known.description(vk)) * 3 // 2
+    room.share = len(known.get_description(vk)) * 3 // 2
     files = FileService(files.store, net.session.node, files.copier)
     for address in ("", "", "first", "second"):
         for _again in range(2):
@@ -277,7 +279,7 @@ def test_hosts_of_0_6_count_as_having_room_and_get_what_they_lack(net):
         app = alice.deploy(Safe)
         alice.use(app.put(5_000))
         stores = own_stores(net)
-        net.portal.call(stored_apps.check_stored, net.session, [app.contract])
+        net.portal.call(stored_apps.ensure_apps_stored, net.session, [app.contract])
     assert all(app.contract.vk in store.descriptions for store in stores)
 
 

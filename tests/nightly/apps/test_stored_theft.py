@@ -57,7 +57,7 @@ def test_G20_a_network_of_0_5_with_a_theft_opens_and_refuses_the_next(tmp_path, 
                 assert carol.use(vault.pledge(1_000_000)).signers >= 3
                 assert carol.use(vault.withdraw(400_000)).gets == {"sats": 400_000}
                 net.mine()
-                monkeypatch.setattr(other_apps, "check_order", lambda _: None)
+                monkeypatch.setattr(other_apps, "check_read_order", lambda _: None)
                 with pytest.raises(Refused) as refused, carol.together() as both:  # noqa: PT012
                     both.use(lender.borrow(100_000))
                     both.use(vault.withdraw(600_000))

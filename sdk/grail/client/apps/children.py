@@ -47,6 +47,6 @@ async def store_descriptions(session: Session, descriptions: Sequence[Descriptio
 
     for description in descriptions:
         session.ledger.learn(description.compiled.bundle)
-        if session.known_apps.description(description.compiled.vk) is None:
+        if session.known_apps.get_description(description.compiled.vk) is None:
             raw = await anyio.to_thread.run_sync(packed_description, description)
-            session.known_apps.keep(description.compiled.bundle, raw)
+            session.known_apps.save_app(description.compiled.bundle, raw)

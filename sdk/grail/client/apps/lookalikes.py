@@ -15,7 +15,7 @@ from grail.contract.description import Description
 from grail.contract.keys.key_file import is_seeded
 from grail.contract.own_tokens.fields import MINTER
 from grail.draft.app_call import AppOnChain
-from grail.payments.keys.acceptance import seed_vk
+from grail.payments.keys.acceptance import derive_seed_vk
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, script_fe
 from grail.protocol.charms.fact_list import LINKS, Name
@@ -52,7 +52,7 @@ def _has_matching_keys(app: Description) -> bool:
     return (
         bundle.backed is None
         and circuits.keys() == {action.name for action in bundle.actions.values()}
-        and not (is_seeded(bundle) and any(c.vk != seed_vk(c) for c in circuits.values()))
+        and not (is_seeded(bundle) and any(c.vk != derive_seed_vk(c) for c in circuits.values()))
     )
 
 

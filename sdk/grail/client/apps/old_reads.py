@@ -17,7 +17,7 @@ from grail.calls.user_warnings import warn
 from grail.contract.description import Description, ExecutionPath, Input, Terms
 from grail.contract.other_apps.reads import SAME_APP
 from grail.draft.app_call import AppOnChain
-from grail.draft.other_apps import at_route
+from grail.draft.other_apps import follow_route
 from grail.errors import GrailError
 from grail.protocol.charms.app import TOKEN, Contract
 from grail.protocol.charms.fact_list import IN, Fact, FieldRef, Name
@@ -79,7 +79,7 @@ class _PathRun(NamedTuple):
     def get_callee_run(self, field_index: int) -> _PathRun:
         """Return the run of the app that a field names. Raises `LookupError` if there is none."""
         callee, link = (
-            at_route(self.app, [field_index]),
+            follow_route(self.app, [field_index]),
             self.find_link_wires(Name.CALL, field_index),
         )
         action = callee.description.compiled.bundle.actions[cast(int, link[0][0].args[3])].name
@@ -121,7 +121,7 @@ def _iter_call_spans(root: _PathRun) -> Iterator[tuple[_PathRun, int, _PathRun |
             stack.pop()
         run, (field, _, method) = stack[-1][0], messages[first].partition(".")
         field_index = _index_fields(run.app.description)[field]
-        peer = at_route(run.app, [field_index]).description
+        peer = follow_route(run.app, [field_index]).description
         if method == "before":
             yield run, field_index, None, first, end
         elif method in peer.methods and peer.method(method).is_action:
@@ -148,7 +148,7 @@ def _find_stale_app_reads(root: _PathRun) -> Iterator[str]:
     for run, field_index, callee, _, end in _iter_call_spans(root):
         if callee is not None:
             callee_runs[callee.app.contract] = callee
-        elif earlier_run := callee_runs.get(at_route(run.app, [field_index]).contract):
+        elif earlier_run := callee_runs.get(follow_route(run.app, [field_index]).contract):
             description = earlier_run.app.description
             stale = _find_changed_values(earlier_run) & _find_used_names(
                 root.path, end, run.find_read_wires(field_index)
@@ -173,7 +173,7 @@ def _find_stale_map_reads(app: AppOnChain, path: ExecutionPath) -> Iterator[str]
                 access.map in written_maps
                 and order[f"{read.prefix}#{index}#0"] > order[f"{call.prefix}#0#0"]
             ):
-                callee = at_route(app, call.route).description
+                callee = follow_route(app, call.route).description
                 yield f"{callee.name}.{callee.maps[access.map].name}"
 
 
@@ -213,7 +213,7 @@ def _find_misread_token_fields(root: _PathRun) -> Iterator[str]:
     """Yield the app fields whose shares are counted, though that app has only a field `token`."""
     field_indices = _index_fields(root.app.description)
     for field in root.app.description.apps:
-        peer = at_route(root.app, [field_indices[field]]).description
+        peer = follow_route(root.app, [field_indices[field]]).description
         actions = peer.compiled.bundle.actions.values()
         if "token" in _index_fields(peer) and not any(
             TOKEN in action.changes for action in actions

@@ -15,8 +15,8 @@ from grail.contract.description import Description
 from grail.draft.app_call import AppOnChain
 from grail.draft.interfaces import Opener
 from grail.errors import ChainFull, GrailError, InvalidInput, Unavailable
-from grail.payments.hints import ROOM_HINT
-from grail.payments.keys.acceptance import check_app
+from grail.payments.hints import WAIT_FOR_BLOCK_HINT
+from grail.payments.keys.acceptance import check_app_keys
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract
 from grail.protocol.charms.spell import MAX_CONTRACTS
@@ -52,7 +52,7 @@ def make_opener(session: Session, make_reader: Callable[[Description, Contract],
                 "weaker keys: nothing was paid",
                 hint="do not use this app: no honest wallet has deployed it",
             )
-        check_app(session, description.compiled)
+        check_app_keys(session, description.compiled)
         chain: AppOnChain = make_reader(description, contract).before_deploy()
         return chain
 
@@ -83,10 +83,10 @@ def _require_description(session: Session, contract: Contract) -> Description | 
 def _check_app_usable(session: Session, name: str, app: AppOnChain) -> None:
     """Raise unless the operators would sign for an app, and for those that its fields fix."""
     assert app.pool is not None
-    check_app(session, app.description.compiled)
+    check_app_keys(session, app.description.compiled)
     if not app.pool.spendable(app.context.height, unconfirmed=False):
         raise ChainFull(
-            f"{name} was deployed a moment ago, and no block has it yet", hint=ROOM_HINT
+            f"{name} was deployed a moment ago, and no block has it yet", hint=WAIT_FOR_BLOCK_HINT
         )
     for field_index, peer in others.find_peer_contracts(
         session, app.description, app.pool_fields

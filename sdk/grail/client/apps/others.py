@@ -62,7 +62,7 @@ def load_description(session: Session, contract: Contract) -> Description | None
 
 def load_description_by_vk(session: Session, vk: bytes) -> Description | None:
     """Return the description for a vk, if this machine has it."""
-    raw, bundle = session.known_apps.description(vk), session.ledger.bundles.get(vk)
+    raw, bundle = session.known_apps.get_description(vk), session.ledger.bundles.get(vk)
     if raw is None or bundle is None:
         return None
     return shipped_cache.read(raw, bundle.serialize())
@@ -97,7 +97,7 @@ async def fetch_description(
     bundle = session.ledger.bundles.get(contract.vk)
     if bundle is None or bundle.about is None:
         return None
-    if session.known_apps.description(contract.vk) is None:
+    if session.known_apps.get_description(contract.vk) is None:
         await session.known_apps.fetch_description(bundle, hosts)
     for script in session.known_apps.owners(contract.vk):
         session.ledger.meet(script)

@@ -19,7 +19,7 @@ from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER, Draft, Purse
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import ChainFull, InvalidInput, Unavailable
-from grail.payments.hints import ROOM_HINT
+from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.operation import Coins, Operation
 from grail.payments.send import Payer, send
 from grail.types import OutPoint
@@ -83,7 +83,8 @@ def check_minters(name: str, app: AppOnChain) -> None:
     for minter in _iter_minters(app):
         if minter.pool and not minter.pool.spendable(app.context.height, unconfirmed=False):
             raise ChainFull(
-                f"{name} was deployed a moment ago, and no block has it yet", hint=ROOM_HINT
+                f"{name} was deployed a moment ago, and no block has it yet",
+                hint=WAIT_FOR_BLOCK_HINT,
             )
 
 

@@ -151,7 +151,7 @@ async def _find_missing_vks(session: Session, contract: Contract) -> set[bytes]:
                 descriptions[member.vk] = await others.fetch_description(
                     session, member_contract, with_bundle=True
                 )
-            if known_apps.description(member.vk) is None:
+            if known_apps.get_description(member.vk) is None:
                 missing.add(member.vk)
     return missing
 
@@ -159,11 +159,11 @@ async def _find_missing_vks(session: Session, contract: Contract) -> set[bytes]:
 async def _store_description(session: Session, app: Description) -> None:
     from grail.contract.pooled_compiler import packed_description
 
-    if session.known_apps.description(app.compiled.vk) is None:
+    if session.known_apps.get_description(app.compiled.vk) is None:
         packed = await anyio.to_thread.run_sync(packed_description, app)
         # The first version with apps as one class wrote descriptions in another way.
         is_same = compression.digest(packed) == app.compiled.bundle.about
-        session.known_apps.keep(app.compiled.bundle, packed if is_same else None)
+        session.known_apps.save_app(app.compiled.bundle, packed if is_same else None)
 
 
 def _compile_editions(app: type[Pooled]) -> Iterator[Description]:

@@ -14,7 +14,7 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.contract.description import Description, ExecutionPath
 from grail.draft.app_call import AppOnChain
 from grail.errors import GrailError
-from grail.payments.keys.acceptance import accepts_single_party, check_app, hides_public_seed
+from grail.payments.keys.acceptance import accepts_single_party, check_app_keys, hides_public_seed
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, Contract
 from grail.protocol.charms.spell import MAX_CONTRACTS
@@ -47,7 +47,7 @@ async def list_exchanges(session: Session) -> list[AsyncDeployedApp]:
     )
     await _fetch_descriptions(session, uncached)
     for contract in sorted(
-        uncached, key=lambda contract: len(session.known_apps.description(contract.vk) or "")
+        uncached, key=lambda contract: len(session.known_apps.get_description(contract.vk) or "")
     ):
         is_exempt = is_trusted(session, contract)
         if contract.vk not in descriptions and (is_exempt or bytes_left > 0):
@@ -58,7 +58,7 @@ async def list_exchanges(session: Session) -> list[AsyncDeployedApp]:
     for contract in candidates:
         if (description := descriptions.get(contract.vk)) is not None:
             with suppress(GrailError):
-                check_app(session, description.compiled)
+                check_app_keys(session, description.compiled)
                 apps.append(AsyncDeployedApp(session, description, contract))
     return await _fetch_related_apps(session, apps)
 
@@ -81,7 +81,7 @@ async def _fetch_descriptions(session: Session, contracts: Iterable[Contract]) -
         ledger.bundles[contract.vk] for contract in contracts if contract.vk in ledger.bundles
     ]:
         hosts = session.ranked(session.context().roster.keys)
-        await session.known_apps.look_for(bundles, hosts, ledger.height)
+        await session.known_apps.fetch_missing_descriptions(bundles, hosts, ledger.height)
 
 
 async def _parse_and_cache(

@@ -31,7 +31,7 @@ from grail.contract.maps.tree import Tree
 from grail.contract.own_tokens.fields import own_tokens_in
 from grail.draft.app_call import NO_COIN, AppCall, AppOnChain, Asked, Planned, draft_app_calls
 from grail.draft.draft import CARRIER, Purse
-from grail.draft.other_apps import at_route
+from grail.draft.other_apps import follow_route
 from grail.errors import GrailError, InvalidInput
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract, Data, script_fe
@@ -196,7 +196,7 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
         callee_paths = (callee.outcome.way for callee in planned.called)
         callees = [callee.app.contract for callee in planned.called]
         new_outputs += sum(len(path.coins) - 1 + len(path.payments) for path in callee_paths)
-    uses = [(at_route(chain, use.route).contract, use.method) for use in links.uses]
+    uses = [(follow_route(chain, use.route).contract, use.method) for use in links.uses]
     return Run(
         (flows[pair[0]], flows[pair[1]]),
         (coin_units[0].get(pair[0], 0), coin_units[0].get(pair[1], 0)),

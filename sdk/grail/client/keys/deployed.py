@@ -85,11 +85,11 @@ async def inspect_proving_keys(app: AsyncDeployedApp, *, shown: bool = True) -> 
                 f"{app.name}: the description hides the action {prefix}{min(hidden_actions)}"
             )
         for action, circuit in compiled.circuits.items():
-            raw = await files.read(app.session, compiled, action, shown=shown)
+            raw = await files.read_zkey(app.session, compiled, action, show_progress=shown)
             assert circuit.key_file is not None  # `read` has used it
             check = circuit.key_file.prover
             await anyio.to_thread.run_sync(check, raw, circuit.r1cs, circuit.program)
-            names = await anyio.to_thread.run_sync(files.contributors, raw)
+            names = await anyio.to_thread.run_sync(files.list_contributors, raw)
             keys.append((prefix + action, zkey_hashes(compiled.bundle)[action], names))
     trust = _SINGLE_PARTY_WARNING if is_single_party else _UNVERIFIED_CEREMONY_WARNING
     return ProvingKeys(app.name, is_single_party, public_seed=False, trust=trust, keys=tuple(keys))
@@ -140,7 +140,7 @@ async def send_keys(
             session, contract, with_bundle=True
         )
         if description is None:
-            raise Unavailable(f"no host has the bundle of {name}", hint=stored_apps.RESTORE)
+            raise Unavailable(f"no host has the bundle of {name}", hint=stored_apps.RESTORE_HINT)
         descriptions[contract.vk], member_app = description, description.compiled
         txid = [*session.ledger.holders(contract.nft, 0), main_utxo][0].outpoint.txid
         zkeys = await _load_zkeys(session, member_app, keys, show_progress=shown)
@@ -163,7 +163,7 @@ async def _load_zkeys(
         return await anyio.to_thread.run_sync(folder.find_keys, app, folder.read_folder_path(keys))
     try:
         return {
-            n: await files.read(session, app, n, shown=show_progress)
+            n: await files.read_zkey(session, app, n, show_progress=show_progress)
             for n in zkey_hashes(app.bundle)
         }
     except Unavailable as exc:

@@ -15,7 +15,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.requests import apps
 from grail.quorum import files
-from grail.quorum.app_uploads import give_app
+from grail.quorum.app_uploads import upload_app
 from grail.quorum.transport import HostTransport
 from grail.types import Txid
 
@@ -69,7 +69,7 @@ async def upload_keys(
     hosts, results = session.ranked(keys), dict[int, str]()
     by_hash = {digest: zkeys[action] for action, digest in zkey_hashes(bundle).items()}
     app_request = apps.keep(
-        txid, bundle.serialize(), session.known_apps.description(bundle.vk) or b""
+        txid, bundle.serialize(), session.known_apps.get_description(bundle.vk) or b""
     )
     bytes_sent, total = 0, len(keys) * sum(map(len, by_hash.values()))
 
@@ -80,7 +80,7 @@ async def upload_keys(
 
     async def upload_to_host(host: int) -> None:
         try:
-            await give_app(hosts, host, app_request)
+            await upload_app(hosts, host, app_request)
             await _upload_missing_keys(hosts, host, bundle.vk, by_hash, report_progress)
             results[host] = HAS_KEYS
         except GrailError as exc:
@@ -105,7 +105,7 @@ async def _upload_missing_keys(
     on_progress: Callable[[int], None],
 ) -> None:
     for digest, raw in by_hash.items():
-        if await files.has(digest, hosts, host):
+        if await files.has_file(digest, hosts, host):
             on_progress(len(raw))
         else:
-            await files.send(vk, raw, hosts, host, on_progress)
+            await files.upload_proving_key(vk, raw, hosts, host, on_progress)

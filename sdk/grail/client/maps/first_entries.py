@@ -118,7 +118,7 @@ def store_owner_scripts(
     for parsed in parsed_maps:
         numbers.update(n for entry in parsed.entries for n in (*entry.key, *entry.values))
     scripts = (session.ledger.owner_script(number) for number in numbers if number >> 128)
-    session.known_apps.keep_owners(vk, filter(None, scripts))
+    session.known_apps.save_owners(vk, filter(None, scripts))
 
 
 def pack_with_entries(

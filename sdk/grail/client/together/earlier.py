@@ -21,7 +21,7 @@ from grail.client.together.steps import Step
 from grail.draft.app_call import AppOnChain
 from grail.draft.escrow import OpenEscrow, Terms
 from grail.payments import hints, recovery
-from grail.payments.operation import intent_of, key_of
+from grail.payments.operation import get_idempotency_key, make_intent
 from grail.payments.send import Payer
 from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract
@@ -43,7 +43,7 @@ def identify_steps(
         stored = recovery.list_retryable(wallet.session, wallet.account.script, once)
         for intent in (job.intent for job in stored if job.what == name and job.intent):
             for identity in _spell_identities(steps, wallet.labels):
-                if intent == intent_of(name, identity, once):
+                if intent == make_intent(name, identity, once):
                     return identity
                 if is_prefix and _starts_with(intent, name, identity):
                     return identity
@@ -76,10 +76,10 @@ def find_earlier_transaction(
 ) -> Tx | None:
     """The published transaction that a call with these first steps would repeat, or None."""
     session, script = wallet.session, wallet.account.script
-    intent, outbox = intent_of(name, identity, once), session.outbox
-    key = key_of(intent)
-    for job in filter(None, [outbox.under_key(script, intent), *outbox.find(script)]):
-        if job.what != name or not job.intent or key_of(job.intent) != key:
+    intent, outbox = make_intent(name, identity, once), session.outbox
+    key = get_idempotency_key(intent)
+    for job in filter(None, [outbox.get_by_key(script, intent), *outbox.find_pending(script)]):
+        if job.what != name or not job.intent or get_idempotency_key(job.intent) != key:
             continue
         status = outbox.status(job, session.ledger)
         if key is None:
@@ -94,7 +94,7 @@ def find_earlier_transaction(
 def may_complete(wallet: Payer, name: str, identity: Sequence[object], once: str | None) -> bool:
     """Whether this call has left a transaction that no conflicting one has displaced."""
     session = wallet.session
-    jobs = session.outbox.find(wallet.account.script, intent_of(name, identity, once))
+    jobs = session.outbox.find_pending(wallet.account.script, make_intent(name, identity, once))
     return any(session.outbox.status(job, session.ledger).by is None for job in jobs)
 
 

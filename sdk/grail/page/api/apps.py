@@ -225,7 +225,7 @@ def described(app: AsyncDeployedApp) -> App:
         [Method(m.name, m.about, parameters(app, m)) for m in offered if m.is_action == wanted]
         for wanted in (True, False)
     )
-    about = session.known_apps.docstring(app.contract.vk)
+    about = session.known_apps.get_docstring(app.contract.vk)
     name = name_of(session, app.contract)
     return App(name, app_id(app.contract), description.name, about, actions, questions)
 

@@ -16,46 +16,52 @@ from grail.protocol.charms.fact_list import SECOND_VERSION, THIRD_VERSION, Name
 from grail.protocol.requests.frames import STATUS, Frame, Reply
 from grail.quorum.asking import ask_all
 
-OF_OTHER_APPS = (Name.CALL, Name.READ, Name.RECEIVED)
+CROSS_APP_FACTS = (Name.CALL, Name.READ, Name.RECEIVED)
 """The facts that enclaves up to release 0.4 lack."""
 
-_known: WeakKeyDictionary[SendContext, frozenset[int]] = WeakKeyDictionary()
+_supported_facts: WeakKeyDictionary[SendContext, frozenset[int]] = WeakKeyDictionary()
 """The facts that a quorum of each session's operators is known to have."""
 
 
-def _needed(bundle: Bundle) -> frozenset[int]:
-    """The facts by which a wallet tells whether an enclave can read a bundle."""
+def _list_required_facts(bundle: Bundle) -> frozenset[int]:
+    """Return the facts that an enclave must support to read a bundle."""
     if bundle.version == 3:
-        return frozenset({*OF_OTHER_APPS, *SECOND_VERSION, THIRD_VERSION})
+        return frozenset({*CROSS_APP_FACTS, *SECOND_VERSION, THIRD_VERSION})
     if bundle.version == 2:
-        return SECOND_VERSION.union(OF_OTHER_APPS)
-    is_new = bundle.readable or not bundle.fact_names.isdisjoint(OF_OTHER_APPS)
-    return frozenset(OF_OTHER_APPS if is_new else ())
+        return SECOND_VERSION.union(CROSS_APP_FACTS)
+    is_new = bundle.readable or not bundle.fact_names.isdisjoint(CROSS_APP_FACTS)
+    return frozenset(CROSS_APP_FACTS if is_new else ())
 
 
-async def check(session: SendContext, built: Assembled) -> None:
-    """Raise `InvalidInput` if an app here needs rules that no quorum has."""
-    newest = max(built.acts, key=lambda act: len(_needed(act.app.bundle)), default=None)
-    if newest is None or (needed := _needed(newest.app.bundle)) <= _known.get(session, set()):
+async def check_operator_support(session: SendContext, assembled: Assembled) -> None:
+    """Raise `InvalidInput` if one of the apps needs rules that no quorum supports."""
+    newest_act = max(
+        assembled.acts, key=lambda act: len(_list_required_facts(act.app.bundle)), default=None
+    )
+    if newest_act is None or (
+        required_facts := _list_required_facts(newest_act.app.bundle)
+    ) <= _supported_facts.get(session, set()):
         return
-    scope, new, old = session.scope(), set[int](), set[int]()
+    scope, up_to_date, outdated = session.scope(), set[int](), set[int]()
 
-    def take(operator: int, said: Reply | GrailError, _: float) -> bool:
-        if isinstance(said, Reply):
-            (new if said.refusal is None else old).add(operator)
-        return len(new) >= scope.quorum or len(old) > scope.n - scope.quorum
+    def on_reply(operator: int, reply: Reply | GrailError, _: float) -> bool:
+        if isinstance(reply, Reply):
+            (up_to_date if reply.refusal is None else outdated).add(operator)
+        return len(up_to_date) >= scope.quorum or len(outdated) > scope.n - scope.quorum
 
-    frame, hosts = Frame(STATUS, sorted(map(int, needed))), session.ranked(scope.keys)
-    await ask_all(hosts, range(scope.n), frame, take, seconds=session.limits.answer)
-    if len(new) >= scope.quorum:
-        _known[session] = needed
-    elif old:  # if operators are only silent, the next steps report that
-        what = "interfaces and factories" if needed & SECOND_VERSION else "calls between apps"
-        does = "works with other apps"
-        if THIRD_VERSION in needed:
-            does, what = "publishes many words in a call", "large journals"
+    frame, hosts = Frame(STATUS, sorted(map(int, required_facts))), session.ranked(scope.keys)
+    await ask_all(hosts, range(scope.n), frame, on_reply, seconds=session.limits.answer)
+    if len(up_to_date) >= scope.quorum:
+        _supported_facts[session] = required_facts
+    elif outdated:  # if operators are only silent, the next steps report that
+        feature = (
+            "interfaces and factories" if required_facts & SECOND_VERSION else "calls between apps"
+        )
+        app_behavior = "works with other apps"
+        if THIRD_VERSION in required_facts:
+            app_behavior, feature = "publishes many words in a call", "large journals"
         raise InvalidInput(
-            f"{newest.app.name} {does}, but too many of this network's operators "
-            f"run a release that has no {what}: nothing was paid",
+            f"{newest_act.app.name} {app_behavior}, but too many of this network's operators "
+            f"run a release that has no {feature}: nothing was paid",
             hint="upgrade the operators: on a devnet, `grail devnet upgrade`",
         )

@@ -22,7 +22,7 @@ from grail.runtime.lru import Bounded
 SINGLE_PARTY, PUBLIC_SEED = "SingleParty", "PublicSeed"
 """The values of `KeysRefused.rule`."""
 
-_CEREMONY = (
+_CEREMONY_HINT = (
     "deploy the app with keys from a ceremony of at least two parties: `grail keys new`, "
     '`grail keys contribute`, then deploy(App, keys="keys/") or `grail app deploy --keys keys/`. '
     "zkBTC, tokens and pools get such keys when a network is founded"
@@ -38,14 +38,14 @@ def accepts_single_party(configuration: Configuration) -> bool:
 
 
 def hides_public_seed(app: CompiledApp) -> bool:
-    """Whether a bundle claims several parties, although a key of it is the public seed's."""
+    """Whether a bundle claims a multi-party setup but has a key from the public seed."""
     if app.bundle.setup.single_party:
         return False
-    is_seeded = any(seed_vk(circuit) == circuit.vk for circuit in app.circuits.values())
-    return is_seeded or _rule(app.bundle) == PUBLIC_SEED
+    is_seeded = any(derive_seed_vk(circuit) == circuit.vk for circuit in app.circuits.values())
+    return is_seeded or _find_violated_rule(app.bundle) == PUBLIC_SEED
 
 
-def seed_vk(circuit: CompiledCircuit) -> bytes:
+def derive_seed_vk(circuit: CompiledCircuit) -> bytes:
     """Return the verifying key that the public seed gives for a circuit."""
     if (vk := _seed_vks.get(circuit.digest)) is None:
         vk = KnownFiles.of(circuit.raw).vk(circuit.r1cs)
@@ -53,19 +53,19 @@ def seed_vk(circuit: CompiledCircuit) -> bytes:
     return vk
 
 
-def check_app(session: SendContext, app: CompiledApp, tokens: Iterable[Contract] = ()) -> None:
+def check_app_keys(session: SendContext, app: CompiledApp, tokens: Iterable[Contract] = ()) -> None:
     """Raise `KeysRefused` unless the network accepts the keys of an app and of its `tokens`.
 
     Operators also look at zkBTC's keys in every transaction.
     """
     if accepts_single_party(session.configuration):
         return
-    if rule := PUBLIC_SEED if hides_public_seed(app) else _rule(app.bundle):
-        raise _refusal(rule, app.name)
-    _check_contracts(session, (*tokens, session.ledger.record.zkbtc))
+    if rule := PUBLIC_SEED if hides_public_seed(app) else _find_violated_rule(app.bundle):
+        raise _make_keys_error(rule, app.name)
+    _check_contract_keys(session, (*tokens, session.ledger.record.zkbtc))
 
 
-def check_transaction(session: SendContext, built: Assembled) -> None:
+def check_transaction_keys(session: SendContext, assembled: Assembled) -> None:
     """Raise `KeysRefused` if a transaction uses or pays an app whose keys the network refuses.
 
     Operators also refuse to sign for a good app that holds a token with such keys. Tokens may still
@@ -73,36 +73,36 @@ def check_transaction(session: SendContext, built: Assembled) -> None:
     """
     if accepts_single_party(session.configuration):
         return
-    for act in built.acts:
-        check_app(session, act.app)
-    if built.acts and built.spell is not None:
-        _check_contracts(session, built.spell.contracts)
-    ledger, scripts = session.ledger, {output.script for output in built.tx.outputs}
-    refused = {vk for vk, bundle in ledger.bundles.items() if _rule(bundle)}
-    paid = (
+    for act in assembled.acts:
+        check_app_keys(session, act.app)
+    if assembled.acts and assembled.spell is not None:
+        _check_contract_keys(session, assembled.spell.contracts)
+    ledger, scripts = session.ledger, {output.script for output in assembled.tx.outputs}
+    rejected_vks = {vk for vk, bundle in ledger.bundles.items() if _find_violated_rule(bundle)}
+    paid_contracts = (
         contract
         for contract in ledger.contracts()
-        if contract.vk in refused
+        if contract.vk in rejected_vks
         and not scripts.isdisjoint(ledger.record.guarded(contract, session.network))
     )
-    _check_contracts(session, paid)
+    _check_contract_keys(session, paid_contracts)
 
 
-def _check_contracts(session: SendContext, contracts: Iterable[Contract]) -> None:
+def _check_contract_keys(session: SendContext, contracts: Iterable[Contract]) -> None:
     for contract in contracts:
         bundle = session.ledger.bundles.get(contract.vk)
-        if bundle is not None and (rule := _rule(bundle)):
-            raise _refusal(rule, session.labels.show(contract.token))
+        if bundle is not None and (rule := _find_violated_rule(bundle)):
+            raise _make_keys_error(rule, session.labels.show(contract.token))
 
 
-def _rule(bundle: Bundle) -> str:
-    """What the bundle alone shows against its keys, or ""."""
+def _find_violated_rule(bundle: Bundle) -> str:
+    """Return the rule that the bundle's declared setup violates, or an empty string."""
     if bundle.setup.single_party:
         return SINGLE_PARTY
     return PUBLIC_SEED if bundle.setup.ptau == seed_setup().ptau else ""
 
 
-def _refusal(rule: str, name: str) -> KeysRefused:
+def _make_keys_error(rule: str, name: str) -> KeysRefused:
     if rule == PUBLIC_SEED:
         return KeysRefused(
             rule,
@@ -114,5 +114,5 @@ def _refusal(rule: str, name: str) -> KeysRefused:
         rule,
         f"the keys of {name} come from one party or from the public seed. This network's operators "
         "do not sign for such keys, so coins in the app would be locked: nothing was paid",
-        hint=_CEREMONY,
+        hint=_CEREMONY_HINT,
     )

@@ -15,7 +15,7 @@ from grail.protocol.requests.files import MAX_FILE
 from grail.quorum import files
 from grail.zk import phase2
 
-MAX_LIST = 10_000_000
+MAX_CONTRIBUTIONS_BYTES = 10_000_000
 """Maximum number of bytes in a key's list of contributions. One contributor can fill the list."""
 
 DROPPED_HINT = (
@@ -25,26 +25,28 @@ DROPPED_HINT = (
 )
 
 
-async def load(session: SendContext, acts: Iterable[Act], *, shown: bool = False) -> None:
+async def load_proving_keys(
+    session: SendContext, acts: Iterable[Act], *, show_progress: bool = False
+) -> None:
     """Load the proving keys of these actions, and fetch those that this machine lacks.
 
     Raises `Unavailable` if no host has a key, and `Incorrect` if a key is not for its circuit.
     """
     for act in acts:
-        await load_one(session, act.app, act.action, shown=shown)
+        await load_proving_key(session, act.app, act.action, show_progress=show_progress)
 
 
-async def load_one(
-    session: SendContext, app: CompiledApp, action: str, *, shown: bool = False
+async def load_proving_key(
+    session: SendContext, app: CompiledApp, action: str, *, show_progress: bool = False
 ) -> None:
-    """Load one action's proving key. See `load`."""
+    """Load one action's proving key. See `load_proving_keys`."""
     circuit = app.circuits[action]
     if circuit.key_file is not None and not circuit.is_loaded:
         raw = await anyio.to_thread.run_sync(circuit.key_file.find)
         if raw is None:
-            raw = await _fetch(session, app, action, shown=shown)
-            if shown:
-                names = ", ".join(await anyio.to_thread.run_sync(contributors, raw))[:300]
+            raw = await _download_zkey(session, app, action, show_progress=show_progress)
+            if show_progress:
+                names = ", ".join(await anyio.to_thread.run_sync(list_contributors, raw))[:300]
                 notebook.note(
                     f"{app.name}.{action}: its proving key lists these contributors, who together "
                     f"could forge proofs: {names or 'none'}"
@@ -52,38 +54,50 @@ async def load_one(
         await anyio.to_thread.run_sync(circuit.load, raw)
 
 
-async def read(session: SendContext, app: CompiledApp, action: str, *, shown: bool) -> bytes:
+async def read_zkey(
+    session: SendContext, app: CompiledApp, action: str, *, show_progress: bool
+) -> bytes:
     """Return an action's `.zkey`, from this machine or from a host. Raises `Unavailable`."""
     circuit = app.circuits[action]
     assert circuit.key_file is not None  # keys from the seed have no file
     if (raw := await anyio.to_thread.run_sync(circuit.key_file.find)) is not None:
         return raw
-    return await _fetch(session, app, action, shown=shown)
+    return await _download_zkey(session, app, action, show_progress=show_progress)
 
 
-def contributors(zkey: bytes) -> tuple[str, ...]:
-    """Return the names that a `.zkey` lists, as printable text. Nothing vouches for them."""
+def list_contributors(zkey: bytes) -> tuple[str, ...]:
+    """Return the contributors that a `.zkey` names, as text. The names are not verified."""
     try:
-        listed = phase2.contributions(zkey)
+        contributions = phase2.contributions(zkey)
     except CeremonyInvalid:
         return ()
     return tuple(
-        (each.name or "(no name)") + " (a public beacon)" * (each.beacon is not None)
-        for each in listed
+        (contribution.name or "(no name)")
+        + " (a public beacon)" * (contribution.beacon is not None)
+        for contribution in contributions
     )
 
 
-async def _fetch(session: SendContext, app: CompiledApp, action: str, *, shown: bool) -> bytes:
+async def _download_zkey(
+    session: SendContext, app: CompiledApp, action: str, *, show_progress: bool
+) -> bytes:
     circuit = app.circuits[action]
     assert circuit.key_file is not None
     # A key has 320 bytes for each wire, 64 for each row of a domain that is less than twice the
     # constraints, 44 for each term (36 in the constraint system), and its list of contributions.
-    most = 320 * circuit.wires + 128 * circuit.constraints + 2 * circuit.raw.sizes[0] + MAX_LIST
+    max_bytes = (
+        320 * circuit.wires
+        + 128 * circuit.constraints
+        + 2 * circuit.raw.sizes[0]
+        + MAX_CONTRIBUTIONS_BYTES
+    )
     hosts = session.ranked(session.context().roster.keys)
-    what = f"the proving key of {app.name}.{action}"
+    label = f"the proving key of {app.name}.{action}"
     try:
         digest = circuit.key_file.named()
-        return await files.fetch(digest, hosts, most=min(most, MAX_FILE), what=what, shown=shown)
+        return await files.download_file(
+            digest, hosts, most=min(max_bytes, MAX_FILE), what=label, shown=show_progress
+        )
     except Unavailable as exc:
         exc.hint = DROPPED_HINT
         raise

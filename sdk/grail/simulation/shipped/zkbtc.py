@@ -31,7 +31,7 @@ from grail.display import Listed, amount
 from grail.display.user_input import limit, whole
 from grail.draft.assembled import Context
 from grail.draft.draft import CARRIER, Purse
-from grail.draft.escrow import DELAY, draft_take_back
+from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, draft_take_back
 from grail.draft.fee_limit import FeeLimit, check_worth
 from grail.payments.hints import RECOVERY
 from grail.payments.status import CONFIRMED, UNKNOWN, UNSPENT, WAITING, LiveStatus, TxStatus
@@ -157,7 +157,7 @@ class ZkbtcCalls(Owned):
         sats: int,
         *,
         max_fee: int = MAX_FEE,
-        delay: int = DELAY,
+        delay: int = DEFAULT_RECOVERY_DELAY,
         fee_rate: int | None = None,
         fee_limit: int | None = None,
         once: str | None = None,

@@ -167,7 +167,7 @@ def test_operators_of_an_earlier_release_are_noticed_first(chain, monkeypatch):
         return answered(answer, body, kind)
 
     monkeypatch.setattr(enclave, "answered", as_released)
-    monkeypatch.setattr(operators_rules, "_known", {})
+    monkeypatch.setattr(operators_rules, "_supported_facts", {})
     session, script = chain.bob.inner.session, chain.bob.inner.account.script
     before = session.usable(script)
     for call in (chain.vault.deposit(1_000), chain.factory.create(chain.usd, chain.gold, 9, 9)):

@@ -130,7 +130,7 @@ def with_proofs():
 
 @pytest.fixture
 def dishonest(with_proofs, monkeypatch):
-    monkeypatch.setattr(other_apps, "check_order", lambda _: None)
+    monkeypatch.setattr(other_apps, "check_read_order", lambda _: None)
     with with_proofs[0].undo():
         yield with_proofs
 

@@ -213,7 +213,7 @@ def test_operators_of_an_earlier_release_are_noticed_before_a_coin_is_reserved(w
         return answered(answer, body, kind)
 
     monkeypatch.setattr(enclave, "answered", as_released)
-    monkeypatch.setattr(operators_rules, "_known", {})
+    monkeypatch.setattr(operators_rules, "_supported_facts", {})
     session, script = w.alice.inner.session, w.alice.inner.account.script
     before = session.usable(script)
     with pytest.raises(InvalidInput):

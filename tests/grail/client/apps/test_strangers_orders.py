@@ -56,7 +56,9 @@ def test_S25_an_order_that_operators_would_not_pay_out_is_not_listed(monkeypatch
         contracts = desk.contract, gold.contract, net.session.zkbtc
         guarded = [net.session.context().guard(each).script_pubkey for each in contracts]
         for script in (b"\x6a", b"\x51", b"\x51\x20" + bytes(32), *guarded, mallory.script):
-            terms = replace(honest, owner_script=script, numbers=(escrow.mark(script), 1))
+            terms = replace(
+                honest, owner_script=script, numbers=(escrow.compute_owner_mark(script), 1)
+            )
             monkeypatch.setattr(escrow.Terms, "of", lambda *_, terms=terms, **__: terms)
             mallory.place(desk, {gold: 1}, price=1)
         with monkeypatch.context() as patch:

@@ -48,16 +48,16 @@ def zoe(net):
 @pytest.fixture
 def overtake(net, alice, monkeypatch):
     """Lets alice swap at AB, without a turn, while the next transaction is being proved."""
-    prove = steps.prove
+    prove = steps.prove_transaction
     monkeypatch.setattr(net.session, "turns", lambda *_: nullcontext([Turn()]))
     monkeypatch.setattr(net.session, "turn", lambda _: nullcontext(Turn()))
 
     def arm(units):
         async def late(*given, **named):
-            monkeypatch.setattr(steps, "prove", prove)
+            monkeypatch.setattr(steps, "prove_transaction", prove)
             await alice.inner.swap("AB", "A", units)
             return await prove(*given, **named)
 
-        monkeypatch.setattr(steps, "prove", late)
+        monkeypatch.setattr(steps, "prove_transaction", late)
 
     return arm

@@ -79,7 +79,7 @@ def test_earlier_software_can_be_shown_no_bundle_for_a_large_journal():
 
 def test_operators_without_version_3_are_noticed_before_anything_is_paid(chain, monkeypatch):
     monkeypatch.setattr(enclave, "THIRD_VERSION", None)
-    monkeypatch.setattr(operators_rules, "_known", {})
+    monkeypatch.setattr(operators_rules, "_supported_facts", {})
     alice = chain.wallet("alice")
     before = alice.balance()
     with pytest.raises(InvalidInput):
