@@ -10,7 +10,7 @@ from grail.apps.shipped import shipped
 from grail.calls.sync_calls import Portal
 from grail.connection.connection import Connection
 from grail.payments.session import Session
-from grail.simulation.lacking import lacks
+from grail.simulation.lacking import raise_needs_chain
 from grail.simulation.network import simulate
 from grail.storage.private_files import read_private
 from grail.storage.store import FAUCET, MemoryStore
@@ -128,7 +128,7 @@ class OnSimulation:
     @property
     def operators(self) -> Faults:
         """Raises `NotOnThisNetwork`, so that the test is skipped."""
-        lacks("the fixture `operators`", hint="pytest --grail-network=quick")
+        raise_needs_chain("the fixture `operators`", hint="pytest --grail-network=quick")
 
     @contextlib.contextmanager
     def fresh(self) -> Iterator[Connection]:

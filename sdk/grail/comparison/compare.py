@@ -21,7 +21,7 @@ from grail.display.progress import showing
 from grail.display.user_input import as_given, whole
 from grail.errors import InvalidInput
 from grail.simulation.apps import SimulatedApp
-from grail.simulation.exchanges import market_of, state_of
+from grail.simulation.exchanges import build_market, get_exchange_state
 
 SAME_PRICE = 0.01
 """The exchanges' first prices may differ by this share."""
@@ -245,7 +245,10 @@ def _entries(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Entry], tup
     entries: dict[str, Entry] = {}
     names, market = None, None
     sims = {name: app._simulation for name, app in apps.items()}  # noqa: SLF001 -- an app's public names are its methods
-    pools = {n: market_of(s.world, state_of(s.world, apps[n].contract)) for n, s in sims.items()}
+    pools = {
+        n: build_market(s.world, get_exchange_state(s.world, apps[n].contract))
+        for n, s in sims.items()
+    }
     common = set.intersection(*({*pool.tokens.values()} for pool in pools.values()))
     for name, app in apps.items():
         sim = sims[name]

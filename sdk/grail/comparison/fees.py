@@ -18,7 +18,7 @@ from grail.contract.plain.call import PlainCall
 from grail.contract.plain.numbers import NO, YES, Unsigned
 from grail.contract.plain.refusal import Refusal
 from grail.errors import InvalidInput
-from grail.simulation.other_apps import around_of
+from grail.simulation.other_apps import build_call_context
 
 Units = tuple[float, float]
 """A fee in units of the token that is paid, and of the token that is bought."""
@@ -148,7 +148,7 @@ def _state(venue: Venue) -> PlainCall:
         height=world.height,
         sender=TRADER,
         scope=app.scope,
-        around=around_of(world, state) if state.waiting or app.plain.uses_others else None,
+        around=build_call_context(world, state) if state.waiting or app.plain.uses_others else None,
     )
 
 

@@ -10,12 +10,12 @@ from grail.contract.plain.app import NO_SENDER
 from grail.contract.plain.maps import writes_of
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.protocol.charms.app import Contract, script_fe
-from grail.simulation.exchanges import market_of, state_of
+from grail.simulation.exchanges import build_market, get_exchange_state
 from grail.simulation.log import Log
-from grail.simulation.plans import Plan, effects_of
-from grail.simulation.world import World, script_of
+from grail.simulation.plans import Plan, collect_effects
+from grail.simulation.world import World, make_simulated_script
 
-TRADER = script_fe(script_of("the-market"))
+TRADER = script_fe(make_simulated_script("the-market"))
 """The sender of all trades. He needs no balance."""
 
 
@@ -57,8 +57,8 @@ class Venue:
     """An exchange that changes `world`. `market` quotes it, and holds until the next change."""
 
     def __init__(self, world: World, contract: Contract, index: int = 0) -> None:
-        self.world, self.state = world, state_of(world, contract)
-        self.market, self._index = market_of(world, self.state, index=index), index
+        self.world, self.state = world, get_exchange_state(world, contract)
+        self.market, self._index = build_market(world, self.state, index=index), index
         self.name, fields = self.market.name, self.state.pool.fields
         self.sales = get_pair_sales(self.state.app.outline, self.name, index)
         self.tokens = [fields[sale.field] for sale in self.sales]
@@ -120,7 +120,7 @@ class Venue:
             plan = _plan(quoted._replace(run=run))
         if shows and self.state.app.plain.code.has_looks:
             Plan(self.world, self.state, plan.name, plan.arguments, plan.sender)
-        for effect, arguments in effects_of([plan]):
+        for effect, arguments in collect_effects([plan]):
             effect(*arguments)
         self._renew()
         gets, after = run.gets, run.reserves
@@ -151,7 +151,7 @@ class Venue:
         arguments = [*arguments]
         arguments[at] = units
         had_read, self._reads_height = self._reads_height, True  # a refusal may have read it
-        plan = _Quoted(self.world, self.state, name, arguments, sender, shows=False)
+        plan = _Quoted(self.world, self.state, name, arguments, sender, show_prints=False)
         self._reads_height = had_read or getattr(plan.tx, "reads_height", True)
         gets, holds = plan.gets, plan.tx.after[0].holds
         rest = gets[:-1]

@@ -107,7 +107,7 @@ class Result(Renderable):
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return ()
 
-    def _told(self) -> Sequence[Sequence[Cell]]:
+    def _describe_picture(self) -> Sequence[Sequence[Cell]]:
         lines: list[Sequence[Cell]] = []
         for each in self.tried:
             lines.append((BAD if each.wrong else GOOD, each.what))

@@ -118,7 +118,7 @@ class HandedIn(Renderable):
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return ()
 
-    def _told(self) -> Sequence[Sequence[Cell]]:
+    def _describe_picture(self) -> Sequence[Sequence[Cell]]:
         return [("give your teacher", str(self.path))]
 
     def _picture(self) -> Html:

@@ -78,7 +78,7 @@ class Receipt(Renderable, Immutable):
         plain = not any(part.charms for part in (*self.flow.spent, *self.flow.made))
         return self.flow.draw(absent=self.absent, unfolded=plain)
 
-    def _told(self) -> Sequence[Sequence[Cell]]:
+    def _describe_picture(self) -> Sequence[Sequence[Cell]]:
         if self.flow:
             return self.flow.rows()
         return [("signed by", f"{self.signers} operators")] if self.signers else []

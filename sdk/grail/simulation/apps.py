@@ -1,4 +1,4 @@
-"""An app in a simulation: its state, its coins, its actions and its questions."""
+"""An app in a simulation: its state, its coins, its actions and its view methods."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App, Contract
 from grail.simulation import old_handles
 from grail.simulation.arguments import Owned, Parameters
-from grail.simulation.call_warnings import may_leak, warn_of_leaks
-from grail.simulation.history import history_of
-from grail.simulation.lacking import lacks
-from grail.simulation.options import split
-from grail.simulation.other_apps import around_of
-from grail.simulation.payees import check_collected
+from grail.simulation.call_warnings import can_leak_secret, warn_of_leaks
+from grail.simulation.history import build_history
+from grail.simulation.lacking import raise_needs_chain
+from grail.simulation.options import split_options
+from grail.simulation.other_apps import build_call_context
+from grail.simulation.payees import check_payments_to_apps
 from grail.simulation.plans import Plan
-from grail.simulation.receipts import SimulatedPreview, size_warning
+from grail.simulation.receipts import SimulatedPreview, format_size_warning
 from grail.simulation.views import Views
 from grail.simulation.world import Deployed, World
 
@@ -50,17 +50,17 @@ class SimulatedAction:
         self.app, self.deployed, self.name = app, deployed, name
         self.simulation = app._simulation  # noqa: SLF001 -- a class of this module
         self.method, self.parameters = deployed.outline.method(name), Parameters(deployed, name)
-        self.may_leak = may_leak(deployed, name)
+        self.may_leak = can_leak_secret(deployed, name)
         example = f"alice.use(app.{name}({', '.join(self.method.parameters)}))"
         vars(self).update(action_help.make_help_attributes(self.method, example))
 
-    def __call__(self, /, *given: object, **named: object) -> SimulatedCall:
+    def __call__(self, /, *args: object, **kwargs: object) -> SimulatedCall:
         """The action with these arguments, for `wallet.use` or `app.preview`. Nothing happens."""
         caller = sys._getframe(1)  # noqa: SLF001 -- `inspect.stack()` reads source files
-        made = SimulatedCall()
-        made.action, made.given, made.named = self, given, named
-        made.unused_at = caller.f_code, caller.f_lasti
-        return made
+        call = SimulatedCall()
+        call.action, call.given, call.named = self, args, kwargs
+        call.unused_at = caller.f_code, caller.f_lasti
+        return call
 
     __repr__ = AppAction.__repr__
 
@@ -79,8 +79,8 @@ class SimulatedCall:
     unused_at: Any
 
     def __repr__(self) -> str:
-        self.unused_at, told = None, f"{self.action.app.name}.{self.action.name}(..)"
-        return f"{told} does nothing until a wallet sends it: alice.use({told})"
+        self.unused_at, call_text = None, f"{self.action.app.name}.{self.action.name}(..)"
+        return f"{call_text} does nothing until a wallet sends it: alice.use({call_text})"
 
     def __getstate__(self) -> tuple[None, dict[str, object]]:
         self.unused_at = None
@@ -88,32 +88,33 @@ class SimulatedCall:
 
     def __del__(self) -> None:
         if self.unused_at is not None:
-            code, at = self.unused_at
-            line = next(line for start, end, line in code.co_lines() if start <= at < end)
-            said = f"{self.action.app.name}.{self.action.name}(..) was never sent; {HOW_TO_USE}"
-            warnings.warn_explicit(said, RuntimeWarning, code.co_filename, line)
+            code, offset = self.unused_at
+            line = next(line for start, end, line in code.co_lines() if start <= offset < end)
+            message = f"{self.action.app.name}.{self.action.name}(..) was never sent; {HOW_TO_USE}"
+            warnings.warn_explicit(message, RuntimeWarning, code.co_filename, line)
 
 
-def call_of(
-    wallet: Owned, action: Any, given: Sequence[object], named: Mapping[str, object]
+def unpack_call(
+    wallet: Owned, action: Any, args: Sequence[object], kwargs: Mapping[str, object]
 ) -> tuple[SimulatedAction, Sequence[object], Mapping[str, object]]:
     """Read both `app.lock(5)` and `app.lock, 5`. Raises `InvalidInput` for anything else."""
     if isinstance(action, SimulatedAction):
-        deployed_of(wallet, action.app)
-        return action, given, named
+        get_deployed_app(wallet, action.app)
+        return action, args, kwargs
     if isinstance(action, SimulatedCall):
         action.unused_at = None
-        deployed_of(wallet, action.action.app)
-        if given or named:
+        get_deployed_app(wallet, action.action.app)
+        if args or kwargs:
             raise InvalidInput(
                 f"{action.action.name} has its arguments already, and "
-                f"{', '.join(named) or 'further values'} is no option",
+                f"{', '.join(kwargs) or 'further values'} is no option",
                 hint="put all of the app's arguments between the action's parentheses",
             )
         return action.action, action.given, action.named
-    real = ActionCall.of(action, given, named).action  # raises for all but another network's
+    real_action = ActionCall.of(action, args, kwargs).action  # raises for all but another network's
     raise InvalidInput(
-        f"{real.app.name} is an app of another network", hint="deploy its class in this simulation"
+        f"{real_action.app.name} is an app of another network",
+        hint="deploy its class in this simulation",
     )
 
 
@@ -160,49 +161,49 @@ class SimulatedApp(Renderable):
 
     @property
     def state(self) -> CoinView:
-        """The fields and tokens of the app's pool, after the app's `before` has run."""
-        self._tell_if_old()
+        """The fields and tokens of the app's main UTXO, after the app's `before` has run."""
+        self._notify_if_outdated()
         world = self._simulation.world
         state = world.state_of(self._deployed)
         try:
-            tx = Plan(world, state, STATE, (), NO_SENDER, shows=False).tx
+            tx = Plan(world, state, STATE, (), NO_SENDER, show_prints=False).tx
             maps = [*map(Snapshot, state.maps, map(writes_of, tx.maps))]
             return Views(world, state).pool(tx.after[0], maps)
         except Unsatisfied as exc:
-            said = f"`before` fails; this is the state that the last action left: {exc}"
-        warnings.warn(f"{self.name}: {said}", stacklevel=2)
+            message = f"`before` fails; this is the state that the last action left: {exc}"
+        warnings.warn(f"{self.name}: {message}", stacklevel=2)
         return replace(
-            Views(world, state).pool(state.pool, [*map(Snapshot, state.maps)]), _warning=said
+            Views(world, state).pool(state.pool, [*map(Snapshot, state.maps)]), _warning=message
         )
 
     @property
     def positions(self) -> Positions:
         """The users' guarded coins, such as loans, followed by open escrows, such as orders."""
-        self._tell_if_old()
+        self._notify_if_outdated()
         world = self._simulation.world
         state = world.state_of(self._deployed)
         views, coins = Views(world, state), [state.coins[key] for key in sorted(state.coins)]
-        found = views.positions(coins, state.pool, state.maps, world.height)
-        return Positions([*found, *(views.order(*each) for each in state.orders.items())])
+        coin_views = views.view_positions(coins, state.pool, state.maps, world.height)
+        return Positions([*coin_views, *(views.order(*item) for item in state.orders.items())])
 
     @property
     def actions(self) -> list[str]:
         """The app's actions, each with its parameters."""
-        return [repr(self.action(name)) for name in self._action_names()]
+        return [repr(self.action(name)) for name in self._list_action_names()]
 
-    def _action_names(self) -> list[str]:
+    def _list_action_names(self) -> list[str]:
         methods = self._deployed.outline.methods.values()
-        return [each.name for each in methods if each.is_action and each.name != DEPLOY]
+        return [method.name for method in methods if method.is_action and method.name != DEPLOY]
 
     def action(self, name: str) -> SimulatedAction:
         """The action with this name. Raises `InvalidInput`."""
-        self._tell_if_old()
+        self._notify_if_outdated()
         if not self._deployed.outline.method(name).is_action:
             raise InvalidInput(f"{name} is a query, not an action", hint=f"call it: app.{name}(..)")
         return SimulatedAction(self, self._deployed, name)
 
     def preview(
-        self, wallet: Any, action: Any, *given: object, **named: object
+        self, wallet: Any, action: Any, *args: object, **kwargs: object
     ) -> SimulatedPreview:
         """What an action of this wallet would do now. Nothing changes."""
         if not isinstance(wallet, Owned):
@@ -211,65 +212,65 @@ class SimulatedApp(Renderable):
                 f"got {got}, expected a wallet of the simulation",
                 hint="give the wallet first: market.preview(alice, market.buy(5))",
             )
-        own = action.method.parameters if isinstance(action, SimulatedAction) else ()
-        _, named = split(named, {"fee_rate"}, own)
-        wanted, arguments, keywords = call_of(wallet, action, given, named)
-        deployed_of(wallet, self)
-        if wanted.deployed.key != self._deployed.key:
+        app_parameters = action.method.parameters if isinstance(action, SimulatedAction) else ()
+        _, kwargs = split_options(kwargs, {"fee_rate"}, app_parameters)
+        target, arguments, keywords = unpack_call(wallet, action, args, kwargs)
+        get_deployed_app(wallet, self)
+        if target.deployed.key != self._deployed.key:
             raise InvalidInput(
-                f"{wanted.name} is an action of another app: {wanted.app.name}",
+                f"{target.name} is an action of another app: {target.app.name}",
                 hint="call preview on the action's own app: app.preview(alice, app.buy(5))",
             )
         world = wallet.simulation.world
-        state, read = (
+        state, parsed_arguments = (
             world.state_of(self._deployed),
-            wanted.parameters.read(world, arguments, keywords),
+            target.parameters.read(world, arguments, keywords),
         )
-        plan = Plan(world, state, wanted.name, read, wallet.number)
+        plan = Plan(world, state, target.name, parsed_arguments, wallet.number)
         plan.balances()
-        check_collected(plan)
+        check_payments_to_apps(plan)
         warn_of_leaks(plan, *arguments, *keywords.values())
-        return SimulatedPreview(plan, size_warning(plan))
+        return SimulatedPreview(plan, format_size_warning(plan))
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
-        self._tell_if_old()
+        self._notify_if_outdated()
         outline = self._deployed.outline
         if name in outline.methods:
             is_action = outline.methods[name].is_action
-            vars(self)[name] = self.action(name) if is_action else self._question(name)
+            vars(self)[name] = self.action(name) if is_action else self._make_view_function(name)
             return vars(self)[name]
         if name == "history":
             return self._history
         if name == "waiting":
-            return self._waiting()
+            return self._sum_waiting_payments()
         if name in dict(outline.coins[0].fields):
             raise AttributeError(f"{name} is a field of the app's pool: read app.state.{name}")
         if name in ("proving_keys", "send_keys"):
-            lacks(f"app.{name}")
+            raise_needs_chain(f"app.{name}")
         if name in self._deployed.plain.properties:
-            return self._property(name)
-        known = ", ".join(self._action_names())
+            return self._evaluate_property(name)
+        action_names = ", ".join(self._list_action_names())
         raise AttributeError(
-            f"{outline.name} has no {name!r}: it has {known}. Its fields and holdings are in "
+            f"{outline.name} has no {name!r}: it has {action_names}. Its fields and holdings are in "
             "app.state"
         )
 
-    def _property(self, name: str) -> Any:
+    def _evaluate_property(self, name: str) -> Any:
         world, plain = self._simulation.world, self._deployed.plain
         state = world.state_of(self._deployed)
-        around = around_of(world, state)
-        answer = plain.property_of(name, state.pool, state.maps, world.height, around)
-        return Views(world, state).answer(answer)
+        context = build_call_context(world, state)
+        answer = plain.property_of(name, state.pool, state.maps, world.height, context)
+        return Views(world, state).decode_result(answer)
 
-    def _tell_if_old(self) -> None:
+    def _notify_if_outdated(self) -> None:
         if not self._is_checked:
             self._is_checked = True
-            old_handles.tell(self, self._simulation.world, self._deployed)
+            old_handles.notify_if_outdated(self, self._simulation.world, self._deployed)
 
     def _forget(self) -> None:
-        """Drop the cached actions, so that the next use checks whether the handle is old."""
+        """Drop the cached actions, so that the next use checks whether the handle is outdated."""
         for name in (*self._deployed.outline.methods, "_is_checked"):
             vars(self).pop(name, None)
 
@@ -277,31 +278,31 @@ class SimulatedApp(Renderable):
         self, most: int | None = None, *, since: History | int | None = None, confirmations: int = 0
     ) -> History:
         world = self._simulation.world
-        return history_of(world, world.state_of(self._deployed), most, since, confirmations)
+        return build_history(world, world.state_of(self._deployed), most, since, confirmations)
 
     _history.__doc__ = history.__doc__
 
-    def _waiting(self) -> Mapping[str, int]:
+    def _sum_waiting_payments(self) -> Mapping[str, int]:
         """The payments to the app that it has not collected, in units by token."""
         world = self._simulation.world
         state = world.state_of(self._deployed)
         sums = [*map(sum, state.waiting.values())]
         return Views(world, state).units(sums, [*state.waiting], by_name=True) if sums else {}
 
-    def _question(self, name: str) -> Any:
+    def _make_view_function(self, name: str) -> Any:
         deployed, parameters = self._deployed, Parameters(self._deployed, name)
 
-        def asked(*given: object, **named: object) -> Any:
+        def call_view(*args: object, **kwargs: object) -> Any:
             world = self._simulation.world
             state = world.state_of(deployed)
-            plan = Plan(world, state, name, parameters.read(world, given, named), NO_SENDER)
-            return Views(world, state).answer(deployed.plain.answer_of(plan.tx))
+            plan = Plan(world, state, name, parameters.read(world, args, kwargs), NO_SENDER)
+            return Views(world, state).decode_result(deployed.plain.answer_of(plan.tx))
 
         method = deployed.outline.method(name)
-        asked.__name__, example = name, f"app.{name}({', '.join(method.parameters)})"
+        call_view.__name__, example = name, f"app.{name}({', '.join(method.parameters)})"
         for attribute, value in action_help.make_help_attributes(method, example).items():
-            setattr(asked, attribute, value)
-        return asked
+            setattr(call_view, attribute, value)
+        return call_view
 
     def __dir__(self) -> list[str]:
         return sorted(
@@ -309,19 +310,19 @@ class SimulatedApp(Renderable):
         )
 
     def _title(self) -> str:
-        why = old_handles.why_old(self._simulation.world, self._deployed)
-        return f"app {self.name}, simulated" + f"\nit is old: {why}" * bool(why)
+        reason = old_handles.explain_outdated(self._simulation.world, self._deployed)
+        return f"app {self.name}, simulated" + f"\nit is old: {reason}" * bool(reason)
 
     _head = DeployedApp._head  # noqa: SLF001 -- the same table
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        methods = map(self._deployed.outline.method, self._action_names())
+        methods = map(self._deployed.outline.method, self._list_action_names())
         return [
             (f"{m.name}({', '.join(m.parameters)})", " ".join(m.about.split())) for m in methods
         ]
 
 
-def deployed_of(wallet: Owned, app: object) -> Deployed:
+def get_deployed_app(wallet: Owned, app: object) -> Deployed:
     """Return the rules of an app in a wallet's simulation. Raises `InvalidInput` for all else."""
     if not isinstance(app, SimulatedApp):
         raise InvalidInput(

@@ -1,4 +1,4 @@
-"""Reads the arguments of a simulated call. Errors come from the reader of all networks."""
+"""Reads the arguments of a simulated call, with the same errors as on a real network."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from grail.simulation.world import AppState, Deployed, ToyNote, ToyParts, World
 
 
 class Owned:
-    """Base class of simulated wallets: the owner's number, and his simulation with its id."""
+    """Base class of simulated wallets: the owner's number, the simulation, and its id."""
 
     number: int
     network_id: bytes
@@ -67,8 +67,8 @@ class SimulatedReader(Reader):
             return super().script(value)
         state = self._world.apps.get(contract.identity)
         if state is None:
-            said = "got an app of another network, or one whose deployment was undone"
-            raise InvalidInput(said, hint="give an app of this simulation")
+            message = "got an app of another network, or one whose deployment was undone"
+            raise InvalidInput(message, hint="give an app of this simulation")
         if not state.app.plain.layout.code.uses("call", "collect", "deploy"):
             raise InvalidInput(
                 f"{self._world.app_name(state.app)} could never use what it owns",
@@ -77,32 +77,35 @@ class SimulatedReader(Reader):
         return state.app.script
 
 
-Quick = Callable[[Any, World], int | None]
+FastConverter = Callable[[Any, World], int | None]
 """Converts the commonest forms of an argument. Returns None for any other form."""
 
 
-def _number(allowed: range) -> Quick:
+def _make_integer_converter(allowed: range) -> FastConverter:
     low, high = allowed.start, allowed.stop
     return lambda value, _: value - low if type(value) is int and low <= value < high else None
 
 
-def _token(value: Any, world: World) -> int | None:
+def _convert_token(value: Any, world: World) -> int | None:
     if type(value) is App and value.tag == "t":
         number = world.directory.numbers.get(value.identity)
         return number if number in world.tokens else None
     return world.named.get(value) if type(value) is str else None
 
 
-def _owner(value: Any, world: World) -> int | None:
+def _convert_owner(value: Any, world: World) -> int | None:
     is_here = isinstance(value, Owned) and value.network_id == world.directory.network_id
     return value.number if is_here else None
 
 
-_QUICK: Mapping[AbiType, Quick] = {
-    **{each: _number(each.range) for each in (scalars.U64, scalars.U128, scalars.I64)},
+_FAST_CONVERTERS: Mapping[AbiType, FastConverter] = {
+    **{
+        abi_type: _make_integer_converter(abi_type.range)
+        for abi_type in (scalars.U64, scalars.U128, scalars.I64)
+    },
     scalars.BOOL: lambda value, _: int(value) if type(value) is bool else None,
-    scalars.TOKEN: _token,
-    scalars.OWNER: _owner,
+    scalars.TOKEN: _convert_token,
+    scalars.OWNER: _convert_owner,
 }
 
 
@@ -113,49 +116,53 @@ class Parameters:
         self._app, self._method = app, app.outline.method(name)
         self._types = app.plain.methods[name].types
         self._names = tuple(self._types)
-        quick = [_QUICK.get(self._method.types[name]) for name in self._names]
-        self._quick: Any = quick if all(quick) else None
+        converters = [_FAST_CONVERTERS.get(self._method.types[name]) for name in self._names]
+        self._quick: Any = converters if all(converters) else None
         self.are_numbers = all(hint in FIELD_CLASSES for hint in self._types.values())
 
     def read(self, world: World, given: Sequence[Any], named: Mapping[str, Any]) -> list[Any]:
         """Return an argument for each parameter: a number, `Items`, `Coins`, or numbers by name."""
         if self._quick is not None and len(given) + len(named) == len(self._names):
             ordered = [*given, *map(named.get, self._names[len(given) :])] if named else given
-            found = [quick(value, world) for quick, value in zip(self._quick, ordered)]  # noqa: B905 -- faster
-            if None not in found:
-                return found
+            arguments = [convert(value, world) for convert, value in zip(self._quick, ordered)]  # noqa: B905 -- faster
+            if None not in arguments:
+                return arguments
         return self.read_all(world, given, named)[0]
 
     def read_all(
         self, world: World, given: Sequence[Any], named: Mapping[str, Any]
     ) -> tuple[list[Any], Mapping[str, int]]:
         """As `read`, and also return all numbers by name. A deploy has its fields among them."""
-        read = SimulatedReader(world, self._app).read(self._method, given, named)
+        parsed = SimulatedReader(world, self._app).read(self._method, given, named)
         values = {**dict(zip(self._names, given, strict=False)), **named}
-        coins, found = iter(read.coins), list[Any]()
+        coins, arguments = iter(parsed.coins), list[Any]()
         for name, hint in self._types.items():
             if isinstance(hint, ListType):
-                found.append(hint.items(name, read.private))
+                arguments.append(hint.items(name, parsed.private))
             elif isinstance(hint, MessageType):
-                found.append({part: read.private[f"{name}.{part}"] for part in hint.shape.inputs})
-            elif left := escrows_of(hint):
-                found.append(Coins(read.escrows, are_escrows=True, is_one=hint is left[0]))
+                arguments.append(
+                    {part: parsed.private[f"{name}.{part}"] for part in hint.shape.inputs}
+                )
+            elif escrow_spec := escrows_of(hint):
+                arguments.append(
+                    Coins(parsed.escrows, are_escrows=True, is_one=hint is escrow_spec[0])
+                )
             elif field := coin_field(self._app.plain.layout.app, hint):
                 kind = coins_in(self._app.plain.apps[field]).index(hint) + 1
-                handle = replace(read.foreign[name][1], kind=kind)
-                found.append(Coins([handle], are_escrows=False, is_one=True, field=field))
-            elif several := coins_of(hint):
-                handles = [next(coins) for _ in several]
-                found.append(Coins(handles, are_escrows=False, is_one=hint in several))
+                handle = replace(parsed.foreign[name][1], kind=kind)
+                arguments.append(Coins([handle], are_escrows=False, is_one=True, field=field))
+            elif coin_classes := coins_of(hint):
+                handles = [next(coins) for _ in coin_classes]
+                arguments.append(Coins(handles, are_escrows=False, is_one=hint in coin_classes))
             elif hint in FIELD_CLASSES:
-                found.append(read.private[name])
+                arguments.append(parsed.private[name])
             else:
                 with about(self._method.name, name):
-                    found.append(_parts(hint, values[name]))
-        return found, read.private
+                    arguments.append(_read_named_parts(hint, values[name]))
+        return arguments, parsed.private
 
 
-def _parts(hint: Any, value: Any) -> Mapping[str, int]:
+def _read_named_parts(hint: Any, value: Any) -> Mapping[str, int]:
     """Return the numbers of a price, a secret or a note by name."""
     if issubclass(hint, Note):
         note = value if isinstance(value, Note) else Note(value["secret"])
@@ -168,28 +175,28 @@ def _parts(hint: Any, value: Any) -> Mapping[str, int]:
     return {part: scalars.part_number(part, value[part]) for part in hint.PARTS}
 
 
-def position(state: AppState, handle: CoinHandle, name: str) -> tuple[int, int]:
+def find_coin_key(state: AppState, handle: CoinHandle, app_name: str) -> tuple[int, int]:
     """Return the key of a guarded coin in `state.coins`. Raises `InvalidInput` if it is gone.
 
     A simulation's handle has seen the coin's birth; and the coin itself, unless it follows it.
     """
-    what, key = state.app.outline.coins[handle.kind].name, (handle.kind, handle.serial)
+    coin_name, key = state.app.outline.coins[handle.kind].name, (handle.kind, handle.serial)
     if handle.contract not in (None, state.app.contract):
         raise InvalidInput(
-            f"this {what} belongs to another app, not to {name}",
-            hint=f"choose from the positions of {name}",
+            f"this {coin_name} belongs to another app, not to {app_name}",
+            hint=f"choose from the positions of {app_name}",
         )
     seen: Any = handle.seen
-    now = state.coins.get(key)
-    if now is None or (seen is not None and seen.birth != now.birth):
+    current = state.coins.get(key)
+    if current is None or (seen is not None and seen.birth != current.birth):
         raise InvalidInput(
-            f"{name} has no {what} {handle.serial}: it was closed, undone, or never existed",
+            f"{app_name} has no {coin_name} {handle.serial}: it was closed, undone, or never existed",
             hint="choose from app.positions",
         )
-    if seen is not None and seen.coin not in (None, now.coin):
+    if seen is not None and seen.coin not in (None, current.coin):
         raise InvalidInput(
-            f"{name}: {what} {handle.serial} has changed since you looked",
-            hint=f"look at app.positions again; to use the {what} as it is now, give its "
+            f"{app_name}: {coin_name} {handle.serial} has changed since you looked",
+            hint=f"look at app.positions again; to use the {coin_name} as it is now, give its "
             f"number: {handle.serial}",
         )
     return key

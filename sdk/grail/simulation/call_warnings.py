@@ -1,4 +1,4 @@
-"""Finds the facts for a simulated call's warnings. The chain's code decides, and words them."""
+"""Gathers the data for a simulated call's warnings, which the real client's code then gives."""
 
 from __future__ import annotations
 
@@ -17,93 +17,105 @@ from grail.contract.plain.maps import reads_of, writes_of
 from grail.contract.values import Seal
 from grail.errors import Unsatisfied
 from grail.simulation.arguments import Coins
-from grail.simulation.history import is_hidden
+from grail.simulation.history import is_sender_hidden
 from grail.simulation.log import Log
 from grail.simulation.plans import Plan, Trial
-from grail.simulation.receipts import size_warning
+from grail.simulation.receipts import format_size_warning
 from grail.simulation.views import Views
 from grail.simulation.world import AppState, Deployed, Order, World
 from grail.types import OutPoint, Txid
 
-_NOWHERE = OutPoint(Txid(bytes(32)), 0)
+_PLACEHOLDER_OUTPOINT = OutPoint(Txid(bytes(32)), 0)
 
 
-def warn_of_size(plan: Plan) -> None:
-    """Give `size_warning`. It takes a second run, so payments below 1 % of the pool skip it."""
-    for units, held in zip(plan.gets, plan.tx.after[0].holds):  # noqa: B905 -- faster
-        if units < 0 and -100 * units > held:
-            if said := size_warning(plan):
+def warn_of_large_trade(plan: Plan) -> None:
+    """Warn of a large trade. This costs a run, so payments below 1 % of a reserve skip it."""
+    for units, reserve in zip(plan.gets, plan.tx.after[0].holds):  # noqa: B905 -- faster
+        if units < 0 and -100 * units > reserve:
+            if message := format_size_warning(plan):
                 plan.balances()  # an error comes before a warning
-                warn(UserWarning(said))
+                warn(UserWarning(message))
             return
 
 
-def warn_of_order(world: World, state: AppState, order: Order) -> None:
+def warn_of_order_limit(world: World, state: AppState, order: Order) -> None:
     """Give the warnings for a new order that has a minimum. See `check_order`."""
-    left, views, fields = state.app.outline.escrow, Views(world, state), order.coin.fields
-    assert left is not None
-    if LIMIT not in (names := [name for name, _ in left.fields]):
+    escrow, views, fields = state.app.outline.escrow, Views(world, state), order.coin.fields
+    assert escrow is not None
+    if LIMIT not in (names := [name for name, _ in escrow.fields]):
         return
-    at, (*units, sats) = names.index(LIMIT), order.coin.holds
+    limit_index, (*units, sats) = names.index(LIMIT), order.coin.holds
 
-    def gets(holds: dict[str, int]) -> Mapping[str, int]:
-        held = (*(holds.get(name, 0) for name in views.token_names[:-1]), sats)
-        free = order._replace(
-            coin=Coin(order.coin.kind, (*fields[:at], 1, *fields[at + 1 :]), held)
+    def quote_payout(holds: dict[str, int]) -> Mapping[str, int]:
+        holdings = (*(holds.get(name, 0) for name in views.token_names[:-1]), sats)
+        unlimited_order = order._replace(
+            coin=Coin(
+                order.coin.kind, (*fields[:limit_index], 1, *fields[limit_index + 1 :]), holdings
+            )
         )
-        alone, refused = replace(state, orders={_NOWHERE: free}), None
+        trial_state, rejection = (
+            replace(state, orders={_PLACEHOLDER_OUTPOINT: unlimited_order}),
+            None,
+        )
         for name, method in state.app.plain.methods.items():
             if [(escrows_of(hint) or (None, 1))[1] > 1 for hint in method.types.values()] == [True]:
-                given = Coins([_NOWHERE], are_escrows=True, is_one=False)
+                escrows = Coins([_PLACEHOLDER_OUTPOINT], are_escrows=True, is_one=False)
                 try:
-                    trial = Trial(world, alone, name, [given], order.owner, shows=False)
+                    trial = Trial(
+                        world, trial_state, name, [escrows], order.owner, show_prints=False
+                    )
                     return views.units([*trial.tx.payouts[0].holds[:-1], 0])
                 except Unsatisfied as exc:
-                    refused = exc
-        if refused:
-            raise refused
+                    rejection = exc
+        if rejection:
+            raise rejection
         return {}
 
-    check_order(left.name, fields[at], views.units([*units, 0]), sats, gets)
+    check_order(escrow.name, fields[limit_index], views.units([*units, 0]), sats, quote_payout)
 
 
-def may_leak(app: Deployed, action: str) -> bool:
+def can_leak_secret(app: Deployed, action: str) -> bool:
     """Whether an action takes a note or a seal. No other action needs `warn_of_leaks`."""
     hints = app.plain.methods[action].types.values()
     return any(isinstance(hint, type) and issubclass(hint, Note | Seal) for hint in hints)
 
 
-def warn_of_leaks(plan: Plan, *typed: object) -> None:
-    """Warn if a chain would reveal a secret or a private caller. `typed` are the user's values."""
+def warn_of_leaks(plan: Plan, *user_values: object) -> None:
+    """Warn if this call, given `user_values`, would reveal a secret or its caller on a chain."""
     state = plan.state
-    if not may_leak(state.app, plan.name):
+    if not can_leak_secret(state.app, plan.name):
         return
-    if any(isinstance(n, Note) and n.app not in (None, bytes(state.app.contract)) for n in typed):
+    if any(
+        isinstance(value, Note) and value.app not in (None, bytes(state.app.contract))
+        for value in user_values
+    ):
         privacy.warn_of_foreign_note(plan.what())
     types = state.app.plain.methods[plan.name].types
     if seals := {
-        each for name, each in zip(types, plan.arguments, strict=True) if types[name] is Seal
+        argument
+        for name, argument in zip(types, plan.arguments, strict=True)
+        if types[name] is Seal
     }:
-        coins = state.pool, *(each.coin for each in state.coins.values())
+        coins = state.pool, *(position.coin for position in state.coins.values())
         for kind in sorted({coin.kind for coin in coins if not seals.isdisjoint(coin.fields)}):
             privacy.warn_of_reused_seal(plan.what(), state.app.outline.coins[kind].name)
     if plan.is_private:
-        privacy.warn_of_leak(plan.what(), _leak(plan))
+        privacy.warn_of_leak(plan.what(), _describe_leak(plan))
 
 
-def _leak(plan: Plan) -> str:
+def _describe_leak(plan: Plan) -> str:
     pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < plan.carrier
     if pays_in and not any(
-        found is not None and key not in writes_of(entries)
+        value is not None and key not in writes_of(entries)
         for entries in plan.tx.maps
-        for key, found in reads_of(entries).items()
+        for key, value in reads_of(entries).items()
     ):
         return ""  # a deposit, which has no earlier call to hide
     if not plan.pays_own_fee:
         return privacy.format_coin_leak(pays_in=pays_in, pays_others=bool(plan.tx.paid))
-    seen = _senders(plan.state.log)
+    senders = _collect_senders(plan.state.log)
     return privacy.format_address_leak(
-        pays_a_payer=plan.sender in seen.named, pays_a_payee=plan.sender in seen.hidden
+        pays_a_payer=plan.sender in senders.public, pays_a_payee=plan.sender in senders.hidden
     )
 
 
@@ -112,17 +124,17 @@ class _Senders:
     """The senders in the first `rows` of an app's log: those that a chain shows, and the others."""
 
     rows: int = 0
-    named: set[int] = field(default_factory=set)
+    public: set[int] = field(default_factory=set)
     hidden: set[int] = field(default_factory=set)
 
 
-_seen: WeakKeyDictionary[Log, _Senders] = WeakKeyDictionary()
+_senders_by_log: WeakKeyDictionary[Log, _Senders] = WeakKeyDictionary()
 
 
-def _senders(log: Log) -> _Senders:
-    seen = _seen.setdefault(log, _Senders())
-    for at in range(seen.rows, len(log)):
-        _, _, sender, journal, *_ = log[at]
-        (seen.hidden if is_hidden(journal) else seen.named).add(sender)
-    seen.rows = len(log)
-    return seen
+def _collect_senders(log: Log) -> _Senders:
+    senders = _senders_by_log.setdefault(log, _Senders())
+    for index in range(senders.rows, len(log)):
+        _, _, sender, journal, *_ = log[index]
+        (senders.hidden if is_sender_hidden(journal) else senders.public).add(sender)
+    senders.rows = len(log)
+    return senders

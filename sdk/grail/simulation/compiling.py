@@ -30,11 +30,11 @@ BUDGET = 130_000
 """The work of the check at a deploy, which takes about 0.2 s. The work is counted and not
 timed, so that a class gets the same warning on every machine, whatever its load."""
 
-_STATEMENTS, _SINGLE = 2_500, 18
+_STATEMENTS_WORK, _SINGLE_CONSTRAINT_WORK = 2_500, 18
 """The work for the statements between two calls of `size_check`, and for a constraint outside a
 block. Each constraint also counts once, and so does each instruction of an app that has loops."""
 
-_checked: set[object] = set()
+_checked_versions: set[object] = set()
 """The versions of classes that this process has checked at a deploy."""
 
 
@@ -46,14 +46,14 @@ class Checked(Listed[Row]):
     """
 
     def __init__(self, rows: Sequence[Row], unreached: Sequence[Row]) -> None:
-        def line(row: Row) -> tuple[str, ...]:
-            own = [f"{method}: {what}" for app, method, what in unreached if app == row[0]]
-            more = f", and {len(own) - 1:,} more in .unreached" * (len(own) > 1)
-            return *row, "".join(own[:1]) + more
+        def format_row(row: Row) -> tuple[str, ...]:
+            app_sides = [f"{method}: {side}" for app, method, side in unreached if app == row[0]]
+            suffix = f", and {len(app_sides) - 1:,} more in .unreached" * (len(app_sides) > 1)
+            return *row, "".join(app_sides[:1]) + suffix
 
         head = "app", "class", "result", "not reached by sample calls"
         super().__init__(
-            "checked apps", head[: 3 + bool(unreached)], line if unreached else tuple, rows
+            "checked apps", head[: 3 + bool(unreached)], format_row if unreached else tuple, rows
         )
         self.unreached = Listed[Row]("unreached sides", ("app", "method", "side"), tuple, unreached)
 
@@ -70,7 +70,7 @@ class _OutOfBudget(BaseException):
 
 
 def warn_if_undeployable(app: Deployed) -> None:
-    """Give a `DeployWarning` for a fault that the compiler finds within `BUDGET`.
+    """Give a `DeployWarning` for a compile error that is found within `BUDGET`.
 
     Each version of a class is checked once. Classes that differ only in the constants that they
     read are one version, so that a sweep pays for one check.
@@ -78,18 +78,20 @@ def warn_if_undeployable(app: Deployed) -> None:
     rules = app.plain.rules
     for plain in (app.plain, *app.plain.children.values()):
         pitfalls.report(_explain_duplicates(plain))
-    parameters = [(name, *each.parameters.items()) for name, each in app.outline.methods.items()]
+    parameters = [
+        (name, *method.parameters.items()) for name, method in app.outline.methods.items()
+    ]
     version = rules.app.__qualname__, rules.code, *parameters
-    if version in _checked or rules.app.__module__.startswith("grail.apps."):
+    if version in _checked_versions or rules.app.__module__.startswith("grail.apps."):
         return
-    _checked.add(version)
+    _checked_versions.add(version)
     for plain in (app.plain, *app.plain.children.values()):
         pitfalls.report(pitfalls.swapped_names(plain.layout.app))
         pitfalls.report(pitfalls.find_swapped_results(plain.layout.app, {}))
-    if (fault := Context().run(_quick_fault, rules.app)) is not None:
-        hint = f". Hint: {fault.hint}" if fault.hint not in str(fault) else ""
-        said = f"{rules.app.__name__} runs here, but could not be deployed: {fault}{hint}"
-        user_warnings.warn(DeployWarning(said))
+    if (error := Context().run(_find_compile_error_quickly, rules.app)) is not None:
+        hint = f". Hint: {error.hint}" if error.hint not in str(error) else ""
+        message = f"{rules.app.__name__} runs here, but could not be deployed: {error}{hint}"
+        user_warnings.warn(DeployWarning(message))
     else:
         for plain in (app.plain, *app.plain.children.values()):
             pitfalls.report(record_writes.find_lost_writes(plain.layout))
@@ -100,8 +102,10 @@ def _explain_duplicates(plain: PlainApp) -> Iterator[pitfalls.Finding]:
     functions = plain.code.functions
     for kind, function in plain.duplicates.items() if functions else ():
         name = kind.__name__
-        naming = (each for each in functions if name in summary(each.__code__).names)
-        code = (function or next(naming, functions[0])).__code__
+        referrers = (
+            candidate for candidate in functions if name in summary(candidate.__code__).names
+        )
+        code = (function or next(referrers, functions[0])).__code__
         text = (
             f"a simulation runs a copy of {name}, but {code.co_name} can also get the original, so "
             f"`is` and `==` between them may be wrongly false. Hint: import {name} by its name at "
@@ -111,75 +115,77 @@ def _explain_duplicates(plain: PlainApp) -> Iterator[pitfalls.Finding]:
 
 
 @contextmanager
-def with_all_mistakes(app: Any) -> Iterator[None]:
-    """Let an `InvalidInput` of this block go on with the mistakes that `BUDGET` can find."""
+def report_all_errors(app: Any) -> Iterator[None]:
+    """Extend an `InvalidInput` from the block with further errors found within `BUDGET`."""
     try:
         yield
-    except InvalidInput as first:
-        with suppress(_OutOfBudget), chance_kept(), debuggers.paused(), _within_budget(app):
-            add_mistakes(first, app, compiles_others=False)
+    except InvalidInput as first_error:
+        with suppress(_OutOfBudget), chance_kept(), debuggers.paused(), _limit_to_budget(app):
+            add_mistakes(first_error, app, compiles_others=False)
         raise
 
 
-def _quick_fault(app: Any) -> GrailError | None:
+def _find_compile_error_quickly(app: Any) -> GrailError | None:
     try:
         with warnings.catch_warnings(action="ignore"), chance_kept(), debuggers.paused():  # noqa: SIM117
-            with with_all_mistakes(app), _within_budget(app):
+            with report_all_errors(app), _limit_to_budget(app):
                 check_without_keys(app)
-    except GrailError as fault:
-        return fault
+    except GrailError as error:
+        return error
     except _OutOfBudget:
         return None
     except Exception as crash:  # noqa: BLE001 -- the class still runs here
-        what = f"the compiler fails with {type(crash).__name__}: {crash}"
-        return GrailError(what, hint="sim.check() shows its traceback")
+        message = f"the compiler fails with {type(crash).__name__}: {crash}"
+        return GrailError(message, hint="sim.check() shows its traceback")
     return None
 
 
 @contextmanager
-def _within_budget(app: Any) -> Iterator[None]:
+def _limit_to_budget(app: Any) -> Iterator[None]:
     """Raise `_OutOfBudget` once a block has traced too much, or the app's loops run too long."""
-    left, counted = BUDGET, dict[Circuit, int]()
+    budget_left, work_by_circuit = BUDGET, dict[Circuit, int]()
 
-    def spend(work: int) -> None:
-        nonlocal left
-        if (left := left - work) < 0:
+    def charge_work(work: int) -> None:
+        nonlocal budget_left
+        if (budget_left := budget_left - work) < 0:
             raise _OutOfBudget
 
     def count_statements(circuit: Circuit) -> None:
-        spend(_STATEMENTS)
-        for each, before in [*counted.items()][-1:] if circuit not in counted else ():
-            spend(_work(each) - before)  # the rest of the circuit before
-        spend(_work(circuit) - counted.get(circuit, 0))
-        counted[circuit] = _work(circuit)
+        charge_work(_STATEMENTS_WORK)
+        for previous, counted_work in (
+            [*work_by_circuit.items()][-1:] if circuit not in work_by_circuit else ()
+        ):
+            charge_work(_measure_work(previous) - counted_work)  # the rest of the circuit before
+        charge_work(_measure_work(circuit) - work_by_circuit.get(circuit, 0))
+        work_by_circuit[circuit] = _measure_work(circuit)
 
     def count_step(*_: object) -> Any:
-        spend(1)
+        charge_work(1)
         return count_step
 
-    def enter(frame: FrameType, *_: object) -> Any:
-        if frame.f_code.co_filename not in with_loops:
+    def trace_frame(frame: FrameType, *_: object) -> Any:
+        if frame.f_code.co_filename not in files_with_loops:
             return None
         frame.f_trace_opcodes = True  # in Python 3.11, `while True: pass` begins no new line
         return count_step
 
-    codes = (each.__code__ for each in code_of(app).reachable)
-    with_loops = {code.co_filename for code in codes if summary(code).has_loop}
+    codes = (function.__code__ for function in code_of(app).reachable)
+    files_with_loops = {code.co_filename for code in codes if summary(code).has_loop}
     token = size_check.set(count_statements)
     try:
-        with debuggers.tracing(enter) if with_loops else nullcontext():
+        with debuggers.tracing(trace_frame) if files_with_loops else nullcontext():
             yield
     finally:
         size_check.reset(token)
 
 
-def _work(circuit: Circuit) -> int:
-    return len(circuit.constraints) + _SINGLE * len(circuit.constraints.single)
+def _measure_work(circuit: Circuit) -> int:
+    return len(circuit.constraints) + _SINGLE_CONSTRAINT_WORK * len(circuit.constraints.single)
 
 
-def is_edited(app: Deployed, now: Any = None) -> bool:
+def is_edited(app: Deployed, app_class: Any = None) -> bool:
     """Return whether a class, by default the app's own, has other rules than the deployed app."""
-    return not has_same_rules(app.plain, PlainApp(now or app.plain.rules.app))
+    return not has_same_rules(app.plain, PlainApp(app_class or app.plain.rules.app))
 
 
 def has_same_rules(deployed: PlainApp, new: PlainApp) -> bool:
@@ -201,63 +207,68 @@ def has_same_rules(deployed: PlainApp, new: PlainApp) -> bool:
 
 def is_replaced(world: World, app: Deployed) -> bool:
     """Return whether a later app, of another class, has this app's name or its class's name."""
-    apps, old = [state.app for state in world.apps.values()], app.plain.rules.app
-    at = [each.key for each in apps].index(app.key)
+    apps, old_class = [state.app for state in world.apps.values()], app.plain.rules.app
+    index = [deployed.key for deployed in apps].index(app.key)
     name, _, number = world.app_name(app).rpartition(".")
-    for later in apps[at + 1 :]:
-        new = later.plain.rules.app
-        is_heir = number.isdigit() and world.app_name(later) == name
-        is_namesake = (new.__module__, new.__qualname__) == (old.__module__, old.__qualname__)
-        is_new = is_namesake and later.plain.rules.code != app.plain.rules.code
-        if new is not old and (is_heir or is_new):
+    for later_app in apps[index + 1 :]:
+        new_class = later_app.plain.rules.app
+        took_name = number.isdigit() and world.app_name(later_app) == name
+        has_same_class_name = (new_class.__module__, new_class.__qualname__) == (
+            old_class.__module__,
+            old_class.__qualname__,
+        )
+        is_new_version = has_same_class_name and later_app.plain.rules.code != app.plain.rules.code
+        if new_class is not old_class and (took_name or is_new_version):
             return True
     return False
 
 
-def refusal(world: World, app: Deployed) -> InvalidInput | None:
+def find_deploy_error(world: World, app: Deployed) -> InvalidInput | None:
     """Compile an app's class. Returns why it could not be deployed, with the name of the app."""
-    found = _compiled(app)
-    if not isinstance(found, InvalidInput):
+    result = _try_compile(app)
+    if not isinstance(result, InvalidInput):
         return None
-    replaced = ", which a newer app has replaced," if is_replaced(world, app) else ""
-    return _named(found, f"{world.app_name(app)}{replaced} could not be deployed: {found}")
+    replaced_note = ", which a newer app has replaced," if is_replaced(world, app) else ""
+    return _replace_message(
+        result, f"{world.app_name(app)}{replaced_note} could not be deployed: {result}"
+    )
 
 
-def _compiled(app: Deployed) -> Description | InvalidInput:
+def _try_compile(app: Deployed) -> Description | InvalidInput:
     try:
         return describe(app.plain.rules.app)
-    except InvalidInput as fault:
-        return fault
+    except InvalidInput as error:
+        return error
 
 
-def _named(fault: InvalidInput, message: str) -> InvalidInput:
+def _replace_message(error: InvalidInput, message: str) -> InvalidInput:
     """Return the error with another message. It keeps its type, its facts and its traceback."""
-    fault.args = (message, *fault.args[1:])
-    return fault
+    error.args = (message, *error.args[1:])
+    return error
 
 
-def check(world: World) -> Checked:
+def compile_all_apps(world: World) -> Checked:
     """Compile the class of each app. Raises `InvalidInput` with each app and line that cannot work.
 
     The fault of an app that a newer one has replaced only stands in its row.
     """
-    rows, unreached, faults = [], list[Row](), list[tuple[str, InvalidInput]]()
+    rows, unreached, errors = [], list[Row](), list[tuple[str, InvalidInput]]()
     with showing("check", len(world.apps), shown=True) as step:
         for app in (state.app for state in world.apps.values()):
             step(name := world.app_name(app))
-            found = _compiled(app)
-            if not isinstance(found, InvalidInput):
-                said = f"compiles to {len(found.compiled.circuits)} circuits"
-                missed = same_meaning.unreached(app.plain.rules.app, found)
-                unreached += [(name, *each) for each in missed]
+            result = _try_compile(app)
+            if not isinstance(result, InvalidInput):
+                message = f"compiles to {len(result.compiled.circuits)} circuits"
+                unreached_sides = same_meaning.unreached(app.plain.rules.app, result)
+                unreached += [(name, *side) for side in unreached_sides]
                 if is_edited(app):
-                    said = f"the class was edited after this deploy; as it is now, it {said}"
+                    message = f"the class was edited after this deploy; as it is now, it {message}"
             elif is_replaced(world, app):
-                said = f"replaced by a newer app; could not be deployed: {found}"
+                message = f"replaced by a newer app; could not be deployed: {result}"
             else:
-                faults.append((f"{found} (in the app {name})", found))
+                errors.append((f"{result} (in the app {name})", result))
                 continue
-            rows.append((name, app.plain.rules.app.__name__, said))
-    if faults:
-        raise _named(faults[0][1], "\n".join(said for said, _ in faults))
+            rows.append((name, app.plain.rules.app.__name__, message))
+    if errors:
+        raise _replace_message(errors[0][1], "\n".join(message for message, _ in errors))
     return Checked(rows, unreached)

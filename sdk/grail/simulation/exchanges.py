@@ -31,9 +31,9 @@ from grail.contract.plain.stored import Snapshot
 from grail.draft.app_call import NO_COIN
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
-from grail.simulation.history import logged
+from grail.simulation.history import read_logged_call
 from grail.simulation.log import Log
-from grail.simulation.other_apps import state_in, state_with
+from grail.simulation.other_apps import find_state_by_token, get_field_app_state
 from grail.simulation.plans import Plan, Trial
 from grail.simulation.together import SimulatedSum
 from grail.simulation.world import AppState, Deployed, World
@@ -44,31 +44,31 @@ _NO_LOG = Log()
 
 
 class _Trial(Trial):
-    """A trade that is quoted. It is also the `then` of its `Run`."""
+    """A trial run of a trade, for a quote. It also serves as the callback `Run.then`."""
 
     index = 0
 
     def __call__(self) -> Market:
         """Return the exchange after this call."""
         state, tx = self.state, self.tx
-        maps = [*map(_with, state.maps, map(writes_of, tx.maps))]
+        maps = [*map(_snapshot_map, state.maps, map(writes_of, tx.maps))]
         waiting = without_collected(state.waiting, tx.collected)
         state = replace(state, pool=tx.after[0], maps=maps, waiting=waiting)
-        return market_of(self.world, state, self.sender, self.index)
+        return build_market(self.world, state, self.sender, self.index)
 
 
-def plan_of(world: World, state: AppState, fill: Fill) -> Plan:
+def plan_quoted_trade(world: World, state: AppState, fill: Fill) -> Plan:
     """Return the call of a trade that was quoted for the present state."""
     trial = fill.run.then
     assert isinstance(trial, _Trial)
     if state.app.plain.uses_others:
-        return Plan(world, state, trial.name, trial.arguments, trial.sender, shows=False)
+        return Plan(world, state, trial.name, trial.arguments, trial.sender, show_prints=False)
     plan = Plan.__new__(Plan)  # the same run, for the app itself in place of its copy
     plan.__dict__ = {**trial.__dict__, "world": world, "state": state}
     return plan
 
 
-def state_of(world: World, contract: Contract) -> AppState:
+def get_exchange_state(world: World, contract: Contract) -> AppState:
     """Return an app's state. Raises `InvalidInput` for a token, or an app of another network."""
     if (state := world.apps.get(contract.identity)) is None:
         if contract.token.fe in world.tokens:
@@ -77,175 +77,209 @@ def state_of(world: World, contract: Contract) -> AppState:
     return state
 
 
-def _with(entries: Any, writes: Content) -> Any:
+def _snapshot_map(entries: Any, writes: Content) -> Any:
     """Return a map's entries with some writes, such that later calls do not change them."""
     if isinstance(entries, Stored):
         return Snapshot(entries, writes)
     return Snapshot(Stored(entries), writes) if writes else entries
 
 
-def _kept(state: AppState) -> AppState:
+def _snapshot_state(state: AppState) -> AppState:
     """Return what a trade reads of an app, such that later calls do not change it."""
-    maps = [_with(each, {}) for each in state.maps]
+    maps = [_snapshot_map(entries, {}) for entries in state.maps]
     return AppState(state.app, state.tokens, state.pool, maps, log=_NO_LOG, waiting=state.waiting)
 
 
-def _named_by(world: World, state: AppState) -> dict[bytes, AppState]:
+def _collect_referenced_apps(world: World, state: AppState) -> dict[bytes, AppState]:
     """Return the apps that an app's fields name, at any depth."""
-    found = dict[bytes, AppState]()
-    for each in (waiting := [state]):
-        plain = each.app.plain
-        others = [state_in(world, each, name) for name in plain.apps]
-        values = (state_with(world, token) for token in plain.amounts.named(0, each.pool.fields))
-        for other in (*others, *filter(None, values)):
-            if other.app.key not in found and other is not state:
-                found[other.app.key] = other
-                waiting.append(other)
-    return found
+    apps = dict[bytes, AppState]()
+    for current in (queue := [state]):
+        plain = current.app.plain
+        field_apps = [get_field_app_state(world, current, name) for name in plain.apps]
+        value_apps = (
+            find_state_by_token(world, token)
+            for token in plain.amounts.named(0, current.pool.fields)
+        )
+        for other in (*field_apps, *filter(None, value_apps)):
+            if other.app.key not in apps and other is not state:
+                apps[other.app.key] = other
+                queue.append(other)
+    return apps
 
 
 @lru_cache(maxsize=1024)
-def _sales(app: Deployed) -> tuple[list[tuple[Sale, Sale]], list[Sale], set[int], bool]:
+def _describe_sales(app: Deployed) -> tuple[list[tuple[Sale, Sale]], list[Sale], set[int], bool]:
     """Return an exchange's pairs, a sale of each token, the fields it mints, and `is_declared`."""
     pairs, names = list_trading_pairs(app.outline, app.outline.name), app.plain.kinds[0].names
-    each = [*{way.field: way for ways in pairs for way in ways}.values()]
-    minted = {OWN_TOKEN, *map(names.index, own_tokens_in(app.outline.apps))}
-    return pairs, each, minted, is_declared(app.outline, app.plain.rules.app)
+    sales = [*{sale.field: sale for pair in pairs for sale in pair}.values()]
+    minted_fields = {OWN_TOKEN, *map(names.index, own_tokens_in(app.outline.apps))}
+    return pairs, sales, minted_fields, is_declared(app.outline, app.plain.rules.app)
 
 
-def market_of(world: World, state: AppState, sender: int = NO_SENDER, index: int = 0) -> Market:
+def build_market(world: World, state: AppState, sender: int = NO_SENDER, index: int = 0) -> Market:
     """An exchange as it is now, and as it treats this sender. Later calls do not change it.
 
     `index` chooses among the pairs of its tokens.
     """
     if state.app.outline.trades is None:
         raise make_not_an_exchange_error(world.app_name(state.app))
-    then = world.at(world.height)
-    if named := _named_by(world, state):
-        then.apps = world.apps | {key: _kept(each) for key, each in named.items()}
-    uses = frozenset(each.app.contract for each in named.values())
-    return _market(then, _kept(state), sender, uses, index)
+    frozen_world = world.at(world.height)
+    if referenced_apps := _collect_referenced_apps(world, state):
+        frozen_world.apps = world.apps | {
+            key: _snapshot_state(other) for key, other in referenced_apps.items()
+        }
+    uses = frozenset(other.app.contract for other in referenced_apps.values())
+    return _build_pair_market(frozen_world, _snapshot_state(state), sender, uses, index)
 
 
-def _market(
+def _build_pair_market(
     world: World, state: AppState, sender: int, uses: frozenset[Contract], index: int
 ) -> Market:
     app, name, pool = state.app, world.app_name(state.app), state.pool
-    pairs, each, minted, declared = _sales(app)
-    ways, own, siblings = pairs[index], state.tokens[0], None
-    one, other = ways[0].token(pool.fields, own), ways[1].token(pool.fields, own)
-    if one == other:
+    pairs, sales, minted_fields, declared = _describe_sales(app)
+    directions, own_token, siblings = pairs[index], state.tokens[0], None
+    token_a, token_b = (
+        directions[0].token(pool.fields, own_token),
+        directions[1].token(pool.fields, own_token),
+    )
+    if token_a == token_b:
         raise InvalidInput(f"{name} does not name two different tokens")
-    places = state.tokens.index(one), state.tokens.index(other)
+    token_indexes = state.tokens.index(token_a), state.tokens.index(token_b)
     if len(pairs) > 1:
-        tokens = (pool.fields[way.field] for way in each)
+        tokens = (pool.fields[sale.field] for sale in sales)
         names = {world.directory.tokens[token]: world.shown(token) for token in tokens}
-        siblings = Siblings(names, partial(_market, world, state, sender, uses))
+        siblings = Siblings(names, partial(_build_pair_market, world, state, sender, uses))
     return Market(
         app.contract,
         name,
-        (world.directory.tokens[one], world.directory.tokens[other]),
-        (world.shown(one), world.shown(other)),
-        (pool.holds[places[0]], pool.holds[places[1]]),
+        (world.directory.tokens[token_a], world.directory.tokens[token_b]),
+        (world.shown(token_a), world.shown(token_b)),
+        (pool.holds[token_indexes[0]], pool.holds[token_indexes[1]]),
         pool.fields[app.plain.kinds[0].names.index("shares")],
-        partial(_run, world, state, sender, index, places),
+        partial(_simulate_trade, world, state, sender, index, token_indexes),
         uses=uses,
         is_declared=declared,
         index=index,
         siblings=siblings,
-        mints=ways[0].field in minted or ways[1].field in minted,
+        mints=directions[0].field in minted_fields or directions[1].field in minted_fields,
     )
 
 
-def port_of(world: World, state: AppState) -> PoolPort | None:
+def get_builtin_pool_state(world: World, state: AppState) -> PoolPort | None:
     """The state of an app whose class is the shipped pool; None for any other app."""
     if state.app.plain.rules.app is not Pool:
         return None
     fields, (_, a, b, sats) = state.pool.fields, state.pool.holds
-    named = dict(zip(state.app.plain.kinds[0].names, fields, strict=True))
-    stored = named | {name: named[name].to_bytes(32) for name in ("asset_a", "asset_b")}
-    held = PoolState(a, b, named["shares"] + LOCKED, named["fee"], stored=stored)
+    fields_by_name = dict(zip(state.app.plain.kinds[0].names, fields, strict=True))
+    stored = fields_by_name | {
+        name: fields_by_name[name].to_bytes(32) for name in ("asset_a", "asset_b")
+    }
+    pool_state = PoolState(
+        a, b, fields_by_name["shares"] + LOCKED, fields_by_name["fee"], stored=stored
+    )
     first, second = (world.directory.tokens[token] for token in state.tokens[1:3])
     coin = Coin(NO_COIN, TxOut(CARRIER + sats, b""))
-    return PoolPort(state.app.contract, coin, held, first, second)
+    return PoolPort(state.app.contract, coin, pool_state, first, second)
 
 
-def markets(world: World) -> Iterator[Market]:
+def iter_markets(world: World) -> Iterator[Market]:
     """Yield each pair of each exchange."""
     for state in world.apps.values():
         with suppress(InvalidInput):
-            yield from market_of(world, state).each_pair()
+            yield from build_market(world, state).each_pair()
 
 
-def _run(  # noqa: PLR0917 -- all but the last two are bound
+def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
     world: World,
     state: AppState,
     sender: int,
     index: int,
-    places: tuple[int, int],
+    token_indexes: tuple[int, int],
     side: int,
     units: int,
 ) -> Run:
-    way, (one, other) = _sales(state.app)[0][index][side], places
-    given = way.arguments(state.tokens[places[side]], units, state.tokens[places[1 - side]])
-    arguments = [given[name] for name in way.method.parameters]
-    plan = _Trial(world, state, way.method.name, arguments, sender, shows=False)
+    sale, (index_a, index_b) = _describe_sales(state.app)[0][index][side], token_indexes
+    named_arguments = sale.arguments(
+        state.tokens[token_indexes[side]], units, state.tokens[token_indexes[1 - side]]
+    )
+    arguments = [named_arguments[name] for name in sale.method.parameters]
+    plan = _Trial(world, state, sale.method.name, arguments, sender, show_prints=False)
     plan.index = index
     gets, pool = plan.gets, plan.tx.after[0]
-    rest = [n for at, n in enumerate(gets[:-1]) if n < 0 and at not in places]
+    other_payments = [
+        amount
+        for token_index, amount in enumerate(gets[:-1])
+        if amount < 0 and token_index not in token_indexes
+    ]
     run = Run(
-        (gets[one], gets[other]),
-        (pool.holds[one], pool.holds[other]),
+        (gets[index_a], gets[index_b]),
+        (pool.holds[index_a], pool.holds[index_b]),
         plan,
         max(-gets[-1], 0),
         CARRIER * (len(plan.coins) + len(plan.others)),
-        bool(rest),
+        bool(other_payments),
     )
     if not state.app.plain.uses_others:
         return run
-    tokens = {token for each in (plan, *plan.called) for token in each.tx.read_apps}
+    tokens = {token for call in (plan, *plan.called) for token in call.tx.read_apps}
     return run._replace(
-        called=frozenset(each.state.app.contract for each in plan.called),
+        called=frozenset(call.state.app.contract for call in plan.called),
         read=frozenset(world.directory.tokens[token].contract for token in tokens),
     )
 
 
-def price_history(world: World, state: AppState, last: int | None) -> Prices:
+def compute_price_history(world: World, state: AppState, last: int | None) -> Prices:
     """The price after each action, or after the `last` ones."""
-    names, count, found = market_of(world, state).names, len(state.log), []
+    names, count, points = build_market(world, state).names, len(state.log), []
     start = max(count - (last or count), 0)
-    maps = _maps_after(world, state, start)
-    for at in range(start, count):
-        row = logged(state, at)
+    maps = _rewind_maps(world, state, start)
+    for index in range(start, count):
+        row = read_logged_call(state, index)
         for stored, writes in zip(maps, row.writes, strict=True):
-            if writes and at > start:
+            if writes and index > start:
                 stored.write(writes)
-        then = replace(state, pool=row.pool, maps=maps)
-        price = market_of(world.at(row.height + 1), then).price
-        found.append(PricePoint(row.height + 1, row.action, price))
-    return Prices(found, names)
+        past_state = replace(state, pool=row.pool, maps=maps)
+        price = build_market(world.at(row.height + 1), past_state).price
+        points.append(PricePoint(row.height + 1, row.action, price))
+    return Prices(points, names)
 
 
-def _maps_after(world: World, state: AppState, row: int) -> list[Stored]:
+def _rewind_maps(world: World, state: AppState, row: int) -> list[Stored]:
     """Return an app's maps as a row of its log left them. This undoes the later rows' writes."""
-    maps, later = [*state.maps], range(row + 1, len(state.log))
-    for at, stored in enumerate(state.maps):
-        unknown = {key for each in later for key in logged(state, each).writes[at]}
-        old: dict[Any, Any] = {}
-        earlier = _writes_back(world, state, row, at)
-        while unknown and (writes := next(earlier, None)) is not None:
-            old |= {key: numbers for key, numbers in writes.items() if key in unknown}
-            unknown.difference_update(writes)
-        if old or unknown:  # else no row writes to the app's own map
-            maps[at] = Stored({k: n for k, n in (stored | old).items() if n and k not in unknown})
+    maps, later_rows = [*state.maps], range(row + 1, len(state.log))
+    for map_index, stored in enumerate(state.maps):
+        unresolved_keys = {
+            key
+            for row_index in later_rows
+            for key in read_logged_call(state, row_index).writes[map_index]
+        }
+        old_values: dict[Any, Any] = {}
+        earlier_writes = _iter_writes_backwards(world, state, row, map_index)
+        while unresolved_keys and (writes := next(earlier_writes, None)) is not None:
+            old_values |= {
+                key: numbers for key, numbers in writes.items() if key in unresolved_keys
+            }
+            unresolved_keys.difference_update(writes)
+        if old_values or unresolved_keys:  # else no row writes to the app's own map
+            maps[map_index] = Stored(
+                {
+                    key: numbers
+                    for key, numbers in (stored | old_values).items()
+                    if numbers and key not in unresolved_keys
+                }
+            )
     return maps
 
 
-def _writes_back(world: World, state: AppState, row: int, at: int) -> Iterator[Content]:
+def _iter_writes_backwards(
+    world: World, state: AppState, row: int, map_index: int
+) -> Iterator[Content]:
     """Yield the writes to a map from a row back to the deploy, and then its first entries."""
-    yield from (logged(state, each).writes[at] for each in range(row, -1, -1))
-    first = next(step[4] for step in world.steps if step[:2] == (DEPLOY, state.app.key))
-    yield first.get(state.app.plain.maps[at].name, {})
+    yield from (
+        read_logged_call(state, row_index).writes[map_index] for row_index in range(row, -1, -1)
+    )
+    first_entries = next(step[4] for step in world.steps if step[:2] == (DEPLOY, state.app.key))
+    yield first_entries.get(state.app.plain.maps[map_index].name, {})
 
 
 class SimulatedSwap(SimulatedSum, SwapReceipt):

@@ -43,7 +43,7 @@ from grail.simulation.world import AppState, World
 FIRST_FIELD = 4
 
 
-class Logged(NamedTuple):
+class LoggedCall(NamedTuple):
     """A row of an app's log. `gets` is in the order of `tokens`."""
 
     height: int
@@ -58,19 +58,37 @@ class Logged(NamedTuple):
     tokens: Sequence[int]
 
 
-def logged(state: AppState, at: int) -> Logged:
+def read_logged_call(state: AppState, index: int) -> LoggedCall:
     """Return a row of an app's log."""
-    height, action, sender, journal, *rest = state.log[at]
-    fields, tokens = len(state.pool.fields), len(state.tokens)
-    pool = Coin(0, tuple(rest[:fields]), tuple(rest[fields : fields + tokens]))
-    gets, arguments = rest[fields + tokens : fields + 2 * tokens], rest[fields + 2 * tokens :]
-    writes, events, answer, others = (
+    height, action, sender, journal, *rest = state.log[index]
+    field_count, token_count = len(state.pool.fields), len(state.tokens)
+    main_utxo = Coin(
+        0, tuple(rest[:field_count]), tuple(rest[field_count : field_count + token_count])
+    )
+    gets, arguments = (
+        rest[field_count + token_count : field_count + 2 * token_count],
+        rest[field_count + 2 * token_count :],
+    )
+    writes, events, answer, other_gets = (
         journal[:4] if journal else ([{}] * len(state.maps), (), None, {})
     )
-    pool = pool._replace(holds=state.app.plain.amounts.holding(pool, _kept(journal)))
+    main_utxo = main_utxo._replace(
+        holds=state.app.plain.amounts.holding(main_utxo, _get_held_shares(journal))
+    )
     count = len(state.app.plain.methods[action].types)
-    got, of = widened(gets, others.values()), widened(state.tokens, others)
-    return Logged(height, action, sender, writes, events, answer, pool, got, arguments[:count], of)
+    all_gets, all_tokens = widened(gets, other_gets.values()), widened(state.tokens, other_gets)
+    return LoggedCall(
+        height,
+        action,
+        sender,
+        writes,
+        events,
+        answer,
+        main_utxo,
+        all_gets,
+        arguments[:count],
+        all_tokens,
+    )
 
 
 class SimulatedEvent(Simulated, AppEvent):
@@ -80,42 +98,47 @@ class SimulatedEvent(Simulated, AppEvent):
         return {}
 
 
-def _kept(journal: Sequence[Any] | None) -> dict[int, int]:
+def _get_held_shares(journal: Sequence[Any] | None) -> dict[int, int]:
     return journal[5] if journal and journal[5:] else {}
 
 
-def is_hidden(journal: Sequence[Any] | None) -> bool:
+def is_sender_hidden(journal: Sequence[Any] | None) -> bool:
     """Whether the journal of a row says that a chain would not show the sender."""
     return journal is not None and any(journal[4:5])
 
 
-def receipts_of(world: World, *, is_funded: bool) -> Receipts:
+def list_receipts(world: World, *, is_funded: bool) -> Receipts:
     """Return a receipt for each transaction so far. As on a chain, these lack actions' results."""
-    found, actions = Receipts(), Counter[bytes]()
+    receipts, action_counts = Receipts(), Counter[bytes]()
 
-    def acted(key: bytes) -> str:
+    def label_next_action(key: bytes) -> str:
         state = world.apps[key]
-        actions[key] += 1
-        return f"{world.app_name(state.app)} {state.log[actions[key] - 1][1]}"
+        action_counts[key] += 1
+        return f"{world.app_name(state.app)} {state.log[action_counts[key] - 1][1]}"
 
     for kind, *parts in world.steps:
         if kind == DEPLOY:
-            actions[parts[0]] += 1
-            found.append(SimulatedPayment(f"{world.apps[parts[0]].app.outline.name} {DEPLOY}"))
+            action_counts[parts[0]] += 1
+            receipts.append(SimulatedPayment(f"{world.apps[parts[0]].app.outline.name} {DEPLOY}"))
         elif kind == "use":
-            first, *_ = (acted(key) for key in parts if type(key) is bytes)
-            actions.update(key for part in parts if type(part) is tuple for key in part)
-            found.append(SimulatedPayment(parts[-1] if type(parts[-1]) is str else first))
+            first, *_ = (label_next_action(key) for key in parts if type(key) is bytes)
+            action_counts.update(key for part in parts if type(part) is tuple for key in part)
+            receipts.append(SimulatedPayment(parts[-1] if type(parts[-1]) is str else first))
         elif kind == "order":
             app = world.apps[parts[2]].app
             assert app.outline.escrow is not None
-            found.append(SimulatedPayment(f"{world.app_name(app)} {app.outline.escrow.name}"))
+            receipts.append(SimulatedPayment(f"{world.app_name(app)} {app.outline.escrow.name}"))
         elif kind != "wallet" or is_funded:
-            found.append(SimulatedPayment(_WHAT.get(kind) or kind))
-    return found
+            receipts.append(SimulatedPayment(_RECEIPT_NAMES.get(kind) or kind))
+    return receipts
 
 
-_WHAT = {"wallet": "payment", "faucet": "payment", "issue": "token issue", "take back": "recovery"}
+_RECEIPT_NAMES = {
+    "wallet": "payment",
+    "faucet": "payment",
+    "issue": "token issue",
+    "take back": "recovery",
+}
 
 
 class LoggedRows:
@@ -135,13 +158,13 @@ class LoggedRows:
     def __len__(self) -> int:
         return len(self._state.log)
 
-    def __getitem__(self, at: int, /) -> AppEvent:
-        row, views = logged(self._state, at), self._views
+    def __getitem__(self, index: int, /) -> AppEvent:
+        row, views = read_logged_call(self._state, index), self._views
         return SimulatedEvent(
             height=row.height + 1,
             action=row.action,
             state=views.coin(row.pool),
-            sender=None if is_hidden(self._state.log[at][3]) else views.owner(row.sender),
+            sender=None if is_sender_hidden(self._state.log[index][3]) else views.owner(row.sender),
             gets=views.units(row.gets, row.tokens, by_name=True),
             wrote=views.wrote(row.writes),
             events=views.events(row.events),
@@ -150,27 +173,37 @@ class LoggedRows:
     def columns(self) -> Columns:
         """The columns of a real network's history, without `txid`."""
         log, tokens = self._state.log, self._views.token_names
-        first: dict[str, Any] = {"height": [height + 1 for height in log.column(0)]}
-        senders = zip(self._shown(OWNER, log.column(2)), log.column(3), strict=True)
-        first |= {
-            "action": log.column(1),
-            "sender": [None if is_hidden(j) else s for s, j in senders],
-        }
-        published, events = self._journal(log.column(3))
-        at = FIRST_FIELD + len(self._state.pool.fields)
-        held = {f"holds {name}": log.column(at + i) for i, name in enumerate(tokens)}
-        for row, journal in enumerate(log.column(3)):
-            for token, units in _kept(journal).items():
-                if (name := f"holds {self._views.shown(token)}") not in held:
-                    held[name] = [0] * len(log)
-                held[name][row] = units
-        columns = beside(
-            first | published, self._fields(), {n: c for n, c in held.items() if any(c)}
+        leading_columns: dict[str, Any] = {"height": [height + 1 for height in log.read_column(0)]}
+        senders = zip(
+            self._decode_column(OWNER, log.read_column(2)), log.read_column(3), strict=True
         )
-        flows = {name: log.column(i) for i, name in enumerate(tokens, at + len(tokens))}
-        for row, journal in enumerate(log.column(3)):
+        leading_columns |= {
+            "action": log.read_column(1),
+            "sender": [
+                None if is_sender_hidden(journal) else sender for sender, journal in senders
+            ],
+        }
+        published, events = self._journal(log.read_column(3))
+        holdings_start = FIRST_FIELD + len(self._state.pool.fields)
+        holdings = {
+            f"holds {name}": log.read_column(holdings_start + i) for i, name in enumerate(tokens)
+        }
+        for row, journal in enumerate(log.read_column(3)):
+            for token, units in _get_held_shares(journal).items():
+                if (name := f"holds {self._views.format_token_name(token)}") not in holdings:
+                    holdings[name] = [0] * len(log)
+                holdings[name][row] = units
+        columns = beside(
+            leading_columns | published,
+            self._fields(),
+            {n: c for n, c in holdings.items() if any(c)},
+        )
+        flows = {
+            name: log.read_column(i) for i, name in enumerate(tokens, holdings_start + len(tokens))
+        }
+        for row, journal in enumerate(log.read_column(3)):
             for token, units in journal[3].items() if journal else ():
-                if (name := self._views.shown(token)) not in flows:
+                if (name := self._views.format_token_name(token)) not in flows:
                     flows[name] = [0] * len(log)
                 flows[name][row] = units
         for name, gets in flows.items():
@@ -179,18 +212,20 @@ class LoggedRows:
                 columns[f"got {name}"] = [max(0, n) for n in gets]
         return columns | events
 
-    def _shown(self, type_: Scalar, numbers: list[int]) -> list[Any]:
+    def _decode_column(self, type_: Scalar, numbers: list[int]) -> list[Any]:
         if type_ in [U64, U128]:
             return numbers
-        shown = {n: plain(type_.to_python(n, self._views)) for n in set(numbers)}
-        return [*map(shown.__getitem__, numbers)]
+        decoded = {n: plain(type_.to_python(n, self._views)) for n in set(numbers)}
+        return [*map(decoded.__getitem__, numbers)]
 
     def _fields(self) -> dict[str, list[Any]]:
-        pool, log = self._state.app.outline.coins[0], self._state.log
-        places = range(FIRST_FIELD, FIRST_FIELD + len(pool.fields))
-        fields = pool.shown(places, lambda type_, at: self._shown(type_, log.column(at)))
+        main_utxo, log = self._state.app.outline.coins[0], self._state.log
+        indexes = range(FIRST_FIELD, FIRST_FIELD + len(main_utxo.fields))
+        fields = main_utxo.shown(
+            indexes, lambda type_, index: self._decode_column(type_, log.read_column(index))
+        )
         return {
-            name: [*map(list, zip(*column, strict=True))] if name in pool.lists else column
+            name: [*map(list, zip(*column, strict=True))] if name in main_utxo.lists else column
             for name, column in fields.items()
         }
 
@@ -198,7 +233,7 @@ class LoggedRows:
         """Return the columns `wrote` and `events`, and those with the values of events."""
         if not any(journal and any(journal[:3]) for journal in journals):
             return {}, {}
-        views = self._views.remembering()
+        views = self._views.with_cached_names()
         published, counts, cells = list[Any](), list[Any](), list[Any]()
         for journal in journals:
             wrote, events = (
@@ -219,52 +254,59 @@ class LogBookmark(NamedTuple):
     end: int
 
 
-def count_up_to(log: Log, height: int, least: int = 0) -> int:
+def count_actions_up_to(log: Log, height: int, minimum: int = 0) -> int:
     """Return the number of actions in the blocks up to a height. It reads only the later rows."""
-    count = len(log) if height >= 0 else least
-    while count > least and log[count - 1][0] >= height:
+    count = len(log) if height >= 0 else minimum
+    while count > minimum and log[count - 1][0] >= height:
         count -= 1
     return count
 
 
-def history_of(
-    world: World, state: AppState, most: int | None, since: object, confirmations: int
+def build_history(
+    world: World, state: AppState, limit: int | None, since: object, confirmations: int
 ) -> History:
     """See `grail.client.app_history.history`."""
-    most, confirmations = read_history_limits(most, confirmations)
+    limit, confirmations = read_history_limits(limit, confirmations)
     log, contract = state.log, state.app.contract
     start = read_since_argument(since, contract)
-    old = LogBookmark(contract, start, log, 0) if isinstance(start, int) else start
-    if not log.starts_with(old.log, old.end):
+    bookmark = LogBookmark(contract, start, log, 0) if isinstance(start, int) else start
+    if not log.starts_with(bookmark.log, bookmark.end):
         raise make_reorg_error(world.app_name(state.app))
-    first = count_up_to(log, old.above, old.end)
-    end = count_up_to(log, world.height + 1 - confirmations, first) if confirmations else len(log)
-    first = first if most is None else max(first, end - most)
+    first = count_actions_up_to(log, bookmark.above, bookmark.end)
+    end = (
+        count_actions_up_to(log, world.height + 1 - confirmations, first)
+        if confirmations
+        else len(log)
+    )
+    first = first if limit is None else max(first, end - limit)
     history = History(rows := LoggedRows(world, state))
     if end - first < len(log):
         history = history[first:end]
-    history._bookmark = old._replace(log=rows.log, end=end)  # noqa: SLF001 -- as on a chain
+    history._bookmark = bookmark._replace(log=rows.log, end=end)  # noqa: SLF001 -- as on a chain
     return history
 
 
-def trace_of(world: World, which: Any) -> Trace:
+def build_trace(world: World, subject: Any) -> Trace:
     """See `Simulation.trace`."""
-    if isinstance(which, Unsatisfied):
-        call = refused_call(which)
+    if isinstance(subject, Unsatisfied):
+        call = refused_call(subject)
         if not isinstance(call.app, tuple):
             raise InvalidInput("got a refusal of another network", hint="give it to that network")
-        return Trace(calls=[_tracer(*call.app).trace(call, refusal=str(which))])
-    steps = getattr(which, "steps", None) or [which]
-    plans: Any = world.last if which is None else [getattr(each, "plan", None) for each in steps]
-    if not plans or not all(isinstance(each, Plan) for each in plans):
-        raise no_call("the simulation" if which is None else f"this {type(which).__name__}")
+        return Trace(calls=[_make_tracer(*call.app).trace(call, refusal=str(subject))])
+    steps = getattr(subject, "steps", None) or [subject]
+    plans: Any = world.last if subject is None else [getattr(step, "plan", None) for step in steps]
+    if not plans or not all(isinstance(plan, Plan) for plan in plans):
+        raise no_call("the simulation" if subject is None else f"this {type(subject).__name__}")
     calls = []
     for plan in plans:
-        own = accepted(plan.tx)
-        calls.append(_tracer(plan.world, plan.state).trace(own))
-        calls += [_tracer(p.world, p.state).called(accepted(p.tx), own) for p in plan.called]
+        top_call = accepted(plan.tx)
+        calls.append(_make_tracer(plan.world, plan.state).trace(top_call))
+        calls += [
+            _make_tracer(callee.world, callee.state).called(accepted(callee.tx), top_call)
+            for callee in plan.called
+        ]
     return Trace(calls=calls)
 
 
-def _tracer(world: World, state: AppState) -> Tracer:
+def _make_tracer(world: World, state: AppState) -> Tracer:
     return Tracer(state.app.outline, world.app_name(state.app), world.directory.name_of)

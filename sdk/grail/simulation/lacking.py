@@ -1,4 +1,4 @@
-"""The errors for what a simulation does not have."""
+"""The errors for features that need a real chain."""
 
 from __future__ import annotations
 
@@ -6,16 +6,20 @@ from typing import NoReturn
 
 from grail.errors import NotOnThisNetwork
 
-ELSEWHERE = "open grail.local(automine=True) in place of grail.simulate(), or try sim.replay(net)"
+REAL_NETWORK_HINT = (
+    "open grail.local(automine=True) in place of grail.simulate(), or try sim.replay(net)"
+)
 
 
-def lacks(what: str, hint: str = ELSEWHERE) -> NoReturn:
+def raise_needs_chain(feature: str, hint: str = REAL_NETWORK_HINT) -> NoReturn:
     """Raise `NotOnThisNetwork` for a call or an attribute, such as `net.reorg`."""
-    raise NotOnThisNetwork(f"{what} needs a chain, and this is a simulation", hint=hint)
+    raise NotOnThisNetwork(f"{feature} needs a chain, and this is a simulation", hint=hint)
 
 
-def missing(asked: object, name: str, real: type, called: str) -> NoReturn:
-    """Raise the error for an attribute that an object lacks, and the class `real` may have."""
-    if not name.startswith("_") and (hasattr(real, name) or name == "keystore"):
-        lacks(f"{called}.{name}")
-    raise AttributeError(f"{type(asked).__name__} has no attribute {name!r}", name=name, obj=asked)
+def raise_missing_attribute(instance: object, name: str, real_class: type, label: str) -> NoReturn:
+    """Raise the error for an attribute that `instance` lacks, and `real_class` may have."""
+    if not name.startswith("_") and (hasattr(real_class, name) or name == "keystore"):
+        raise_needs_chain(f"{label}.{name}")
+    raise AttributeError(
+        f"{type(instance).__name__} has no attribute {name!r}", name=name, obj=instance
+    )

@@ -19,14 +19,14 @@ from grail.payments.receipt import Receipts
 from grail.protocol.charms.app import App, Contract
 from grail.protocol.charms.history import HistoryKind
 from grail.simulation.apps import SimulatedApp
-from grail.simulation.changes import balances_after, commit
-from grail.simulation.compiling import Checked, check, is_edited
-from grail.simulation.history import receipts_of, trace_of
-from grail.simulation.lacking import missing
-from grail.simulation.once import paid_once
-from grail.simulation.options import ignore
+from grail.simulation.changes import commit, compute_balances
+from grail.simulation.compiling import Checked, compile_all_apps, is_edited
+from grail.simulation.history import build_trace, list_receipts
+from grail.simulation.lacking import raise_missing_attribute
+from grail.simulation.once import pay_once
+from grail.simulation.options import check_ignored_options
 from grail.simulation.receipts import SimulatedPayment
-from grail.simulation.replay import Replay, replay
+from grail.simulation.replay import Replay, replay_history
 from grail.simulation.shipped.network import MarketViews
 from grail.simulation.wallet import SimulatedWallet
 from grail.simulation.world import SATS_NUMBER, Directory, World
@@ -40,7 +40,7 @@ FIRST_HEIGHT = 127
 LAST_HEIGHT = (1 << 32) - 1
 """The highest block that an app can see."""
 
-FUNDS = 100_000_000
+DEFAULT_FUNDS = 100_000_000
 
 MAX_NAMES = 12
 """Maximum number of names in a row of a simulation's table."""
@@ -85,30 +85,30 @@ class Simulation(MarketViews, Renderable):
         self.hooks = BlockHooks()
 
     def __getattr__(self, name: str) -> Any:
-        missing(self, name, Connection, "net")
+        raise_missing_attribute(self, name, Connection, "net")
 
     def _title(self) -> str:
         return "a simulation: no chain, fees or proofs"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         world = self.world
-        apps = [world.app_name(each.app) for each in world.apps.values()]
+        apps = [world.app_name(state.app) for state in world.apps.values()]
         return [
             ("newest block", f"{world.height:,}"),
-            ("wallets", _listed([*world.wallets])),
-            ("tokens", _listed([name for name in world.labels.own if name not in apps])),
-            ("apps", _listed(apps)),
-            ("calls of apps", f"{sum(each.actions - 1 for each in world.apps.values()):,}"),
+            ("wallets", _format_names([*world.wallets])),
+            ("tokens", _format_names([name for name in world.labels.own if name not in apps])),
+            ("apps", _format_names(apps)),
+            ("calls of apps", f"{sum(state.actions - 1 for state in world.apps.values()):,}"),
         ]
 
     def trace(self, which: object = None) -> Trace:
         """Show what a call did, as `Connection.trace` does. By default, it is the last call."""
-        return trace_of(self.world, which)
+        return build_trace(self.world, which)
 
     @property
     def receipts(self) -> Receipts:
         """The receipts of all transactions, in order."""
-        return receipts_of(self.world, is_funded=bool(self.funds))
+        return list_receipts(self.world, is_funded=bool(self.funds))
 
     def lost(self) -> Listed[Any]:
         """See `Connection.lost`.
@@ -135,7 +135,7 @@ class Simulation(MarketViews, Renderable):
             wallet = SimulatedWallet(self, name)
             world.directory.owners[wallet.number] = name
             effect = world.wallets.__setitem__, (name, wallet.number)
-            self._fund(("wallet", world.height, wallet.number), self.funds, [effect])
+            self._pay_from_faucet(("wallet", world.height, wallet.number), self.funds, [effect])
             if self.funds:
                 self.hooks.after_block()
         return SimulatedWallet(self, name)
@@ -149,38 +149,44 @@ class Simulation(MarketViews, Renderable):
 
     def wallets(self) -> Listed[SimulatedWallet]:
         """All wallets, by name."""
-        found = map(self.wallet, sorted(self.world.wallets))
-        return Listed("wallets", ("wallet", "address"), lambda w: (w.name, w.address), found)
+        wallets = map(self.wallet, sorted(self.world.wallets))
+        return Listed("wallets", ("wallet", "address"), lambda w: (w.name, w.address), wallets)
 
     def balances(self, *wallets: SimulatedWallet | str) -> Balances:
         """The balances of these wallets; without arguments, of all wallets."""
-        chosen = [self.existing(each) if isinstance(each, str) else each for each in wallets]
-        return Balances(wallet.balance() for wallet in dict.fromkeys(chosen) or self.wallets())
+        selected_wallets = [
+            self.existing(wallet) if isinstance(wallet, str) else wallet for wallet in wallets
+        ]
+        return Balances(
+            wallet.balance() for wallet in dict.fromkeys(selected_wallets) or self.wallets()
+        )
 
     def faucet(
         self, to: Any, sats: int, *, once: str | None = None, **options: object
     ) -> SimulatedPayment:
         """Give somebody sats."""
-        ignore(options, "faucet")
+        check_ignored_options(options, "faucet")
         world = self.world
         sats, owner = whole(sats), world.owner(to)
         if not 0 < sats <= MAX_MONEY:
             raise InvalidInput(f"got {sats:,} sats, expected 1 to {MAX_MONEY:,}")
 
         def pay() -> SimulatedPayment:
-            self._fund(("faucet", world.height, owner, sats), sats)
+            self._pay_from_faucet(("faucet", world.height, owner, sats), sats)
             receiver = world.directory.owners[owner]
             return SimulatedPayment("payment", f"the faucet pays {amount(sats)} to {receiver}")
 
-        receipt = paid_once(SimulatedWallet(self, "the faucet"), once, (owner, sats), pay)
+        receipt = pay_once(SimulatedWallet(self, "the faucet"), once, (owner, sats), pay)
         if receipt.earlier:  # a real faucet mines its block after a repeat too
             self.mine()
         return receipt
 
-    def _fund(self, step: tuple[Any, ...], sats: int, effects: Sequence[Any] = ()) -> None:
+    def _pay_from_faucet(
+        self, step: tuple[Any, ...], sats: int, effects: Sequence[Any] = ()
+    ) -> None:
         """Pay as a real faucet does, which mines one more block."""
         world = self.world
-        balances = balances_after(world, [(step[2], SATS_NUMBER, sats)], str)
+        balances = compute_balances(world, [(step[2], SATS_NUMBER, sats)], str)
         commit(world, step, balances, effects, blocks=(1 + world.automine) * bool(sats))
 
     def token(self, name: Any) -> App:
@@ -200,7 +206,7 @@ class Simulation(MarketViews, Renderable):
         if state is None:
             raise InvalidInput(f"{which!s:.60} is no app of this simulation", hint="deploy it here")
         if interface := interface_in(written_as):
-            offers = [each.text for each in state.app.plain.layout.offers.values()]
+            offers = [signature.text for signature in state.app.plain.layout.offers.values()]
             check_offers("app", interface, self.world.app_name(state.app), offers)
         elif written_as is not None and is_edited(state.app, written_as):
             raise InvalidInput(
@@ -220,13 +226,13 @@ class Simulation(MarketViews, Renderable):
 
     def mine(self, blocks: int = 1) -> int:
         """Let blocks pass; returns the new height. Keepers get a round after each."""
-        self.hooks.mine(self._checked(blocks), self._advance)
+        self.hooks.mine(self._validate_block_count(blocks), self._advance_height)
         return self.world.height
 
-    def _advance(self, blocks: int) -> None:
+    def _advance_height(self, blocks: int) -> None:
         self.world.height += blocks
 
-    def _checked(self, blocks: int) -> int:
+    def _validate_block_count(self, blocks: int) -> int:
         world = self.world
         blocks = blocks if type(blocks) is int else whole(blocks, "blocks")
         if not 0 < blocks <= LAST_HEIGHT - world.height:
@@ -244,7 +250,7 @@ class Simulation(MarketViews, Renderable):
     def travel(self, blocks: int) -> int:
         """Let this many blocks pass, such as 1,008 for a week. Returns the new height."""
         if whole(blocks, "blocks"):
-            self._advance(self._checked(blocks))
+            self._advance_height(self._validate_block_count(blocks))
             self.hooks.after_block()
         return self.height
 
@@ -259,10 +265,10 @@ class Simulation(MarketViews, Renderable):
                 f"got {type(receipt).__name__}, expected a receipt of this simulation",
                 hint="pass the receipt that a paying call returned",
             )
-        wanted, depth = whole(confirmations, "blocks"), max(self.height + 1 - block, 0)
-        if depth < wanted:
-            said = f"the transaction has {depth} of {wanted} confirmations"
-            raise Unavailable(said, hint="only you make blocks here: net.mine()")
+        min_depth, depth = whole(confirmations, "blocks"), max(self.height + 1 - block, 0)
+        if depth < min_depth:
+            message = f"the transaction has {depth} of {min_depth} confirmations"
+            raise Unavailable(message, hint="only you make blocks here: net.mine()")
         return depth
 
     def snapshot(self) -> SimulatedState:
@@ -277,8 +283,8 @@ class Simulation(MarketViews, Renderable):
         """Return to a snapshot or to a saved state's name. Wallets, tokens and apps stay valid."""
         if isinstance(to, str):
             if to not in self._saved:
-                known = ", ".join(self._saved) or "none"
-                raise Unavailable(f"no state {to!r:.60} is saved", hint=f"there are: {known}")
+                saved_names = ", ".join(self._saved) or "none"
+                raise Unavailable(f"no state {to!r:.60} is saved", hint=f"there are: {saved_names}")
             to = self._saved[to]
         network_id = self.world.directory.network_id
         if not isinstance(to, SimulatedState) or to.world.directory.network_id != network_id:
@@ -292,13 +298,13 @@ class Simulation(MarketViews, Renderable):
     @contextlib.contextmanager
     def undo(self) -> Iterator[None]:
         """Undo everything that happens in the `with` block, when the block ends."""
-        before = self.world
-        self.world = before.copy()
-        self.world.last = before.last
+        original_world = self.world
+        self.world = original_world.copy()
+        self.world.last = original_world.last
         try:
             yield
         finally:
-            self.world = before
+            self.world = original_world
             self.hooks.after_revert(self)
 
     # ---- what only a simulation has
@@ -310,9 +316,9 @@ class Simulation(MarketViews, Renderable):
             other = sim.copy()
             other.wallet("alice").pay(50_000, "bob")
         """
-        made = Simulation(self.world.copy(), self.funds)
-        made._saved = {**self._saved}
-        return made
+        clone = Simulation(self.world.copy(), self.funds)
+        clone._saved = {**self._saved}
+        return clone
 
     __copy__ = copy
 
@@ -327,7 +333,7 @@ class Simulation(MarketViews, Renderable):
         Example:
             sim.check().unreached
         """
-        return check(self.world)
+        return compile_all_apps(self.world)
 
     def replay(self, net: Connection, first: int | None = None) -> Replay:
         """Send the history to a real network, and compare each result.
@@ -344,7 +350,9 @@ class Simulation(MarketViews, Renderable):
             with grail.local(1, 1, automine=True) as net:
                 sim.replay(net, first=3)
         """
-        return replay(self.world, net, None if first is None else whole(first, "calls"), simulate)
+        return replay_history(
+            self.world, net, None if first is None else whole(first, "calls"), simulate
+        )
 
     def close(self) -> None:
         """See `Connection.close`.
@@ -360,13 +368,13 @@ class Simulation(MarketViews, Renderable):
         self.close()
 
 
-def _listed(names: Sequence[str]) -> str:
-    more = f", and {len(names) - MAX_NAMES:,} more" if len(names) > MAX_NAMES else ""
-    return (", ".join(names[:MAX_NAMES]) or "none") + more
+def _format_names(names: Sequence[str]) -> str:
+    suffix = f", and {len(names) - MAX_NAMES:,} more" if len(names) > MAX_NAMES else ""
+    return (", ".join(names[:MAX_NAMES]) or "none") + suffix
 
 
 def simulate(
-    *, automine: bool = True, funds: int = FUNDS, height: int = FIRST_HEIGHT
+    *, automine: bool = True, funds: int = DEFAULT_FUNDS, height: int = FIRST_HEIGHT
 ) -> Simulation:
     """Start a network without chain, operators or circuits, whose apps run as plain Python.
 
@@ -379,7 +387,7 @@ def simulate(
     new wallet has `funds` sats. `height` is that of the first block.
     """
     funds, height = whole(funds), whole(height, "blocks")
-    for name, number, most in (("funds", funds, MAX_MONEY), ("height", height, LAST_HEIGHT)):
-        if not 0 <= number <= most:
-            raise InvalidInput(f"{name}: got {number:,}, expected 0 to {most:,}")
+    for name, number, maximum in (("funds", funds, MAX_MONEY), ("height", height, LAST_HEIGHT)):
+        if not 0 <= number <= maximum:
+            raise InvalidInput(f"{name}: got {number:,}, expected 0 to {maximum:,}")
     return Simulation(World(Directory(), height, automine=bool(automine)), funds)

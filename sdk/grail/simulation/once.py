@@ -16,20 +16,24 @@ from grail.payments.operation import (
     require_idempotency_keys,
 )
 from grail.simulation.arguments import Owned
-from grail.simulation.changes import HELD, Change, commit
+from grail.simulation.changes import DEFERRED_COMMITS, DeferredCommit, commit
 from grail.simulation.compiling import has_same_rules
 from grail.simulation.world import Deployed, World
 
 T = TypeVar("T")
 
 
-def call_identity(app: Deployed, action: str, arguments: Sequence[object]) -> object:
+def make_call_identity(app: Deployed, action: str, arguments: Sequence[object]) -> object:
     """Return the identity of an app's call. Prices, notes and secrets are no part of it."""
-    kept = [each for each in arguments if not isinstance(each, Mapping) or SIGNATURE[-1] in each]
-    return app.key, action, kept
+    stable_arguments = [
+        argument
+        for argument in arguments
+        if not isinstance(argument, Mapping) or SIGNATURE[-1] in argument
+    ]
+    return app.key, action, stable_arguments
 
 
-def paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[], T]) -> T:
+def pay_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[], T]) -> T:
     """Call `pay`, unless the wallet has paid under this key. Then return that result again.
 
     `pay` makes one commit. Under a key, that commit waits until the result exists, and then stores
@@ -40,45 +44,49 @@ def paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[]
     """
     world, hooks = wallet.simulation.world, wallet.simulation.hooks
     if not hooks:
-        return _paid_once(wallet, key, identity, pay)
+        return _pay_unless_repeated(wallet, key, identity, pay)
     check_has_idempotency_key(key)
     height = world.height
     with (
         block_hooks.pause_hooks(),
         require_idempotency_keys(required=False),
     ):  # `pay` may call this function too
-        result = _paid_once(wallet, key, identity, pay)
+        result = _pay_unless_repeated(wallet, key, identity, pay)
     if world.height != height:
         hooks.after_block()
     return result
 
 
-def _paid_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[], T]) -> T:
+def _pay_unless_repeated(
+    wallet: Owned, key: str | None, identity: object, pay: Callable[[], T]
+) -> T:
     world = wallet.simulation.world
     if key is None:
-        return _paid(world, pay)
-    at = wallet.number, parse_idempotency_key(key)
-    if (done := _done(wallet, key)) is None:
-        context, held = copy_context(), list[Change]()
-        context.run(HELD.set, held)
-        result = context.run(_paid, world, pay)
-        [(step, balances, effects, blocks)] = held
-        kept = world.done.__setitem__, (at, (identity, result))
-        commit(world, step, balances, [*effects, kept], blocks)
+        return _pay_and_stamp_result(world, pay)
+    full_key = wallet.number, parse_idempotency_key(key)
+    if (earlier_call := _find_earlier_call(wallet, key)) is None:
+        context, deferred = copy_context(), list[DeferredCommit]()
+        context.run(DEFERRED_COMMITS.set, deferred)
+        result = context.run(_pay_and_stamp_result, world, pay)
+        [(step, balances, effects, blocks)] = deferred
+        store_result = world.done.__setitem__, (full_key, (identity, result))
+        commit(world, step, balances, [*effects, store_result], blocks)
         return result
-    if done[0] != identity:
-        raise make_key_reused_error(at[1], getattr(done[1], "what", "a deploy"))
-    again: T = _as_earlier(done[1])
-    return again
+    if earlier_call[0] != identity:
+        raise make_key_reused_error(full_key[1], getattr(earlier_call[1], "what", "a deploy"))
+    repeated_result: T = _mark_as_repeat(earlier_call[1])
+    return repeated_result
 
 
-def _done(wallet: Owned, key: str) -> Any:
+def _find_earlier_call(wallet: Owned, key: str) -> Any:
     """Return the identity and the result of the call with a key, or None."""
-    done = wallet.simulation.world.done
-    return done.get((wallet.number, parse_idempotency_key(key))) or done.get((wallet.number, key))
+    calls_by_key = wallet.simulation.world.done
+    return calls_by_key.get((wallet.number, parse_idempotency_key(key))) or calls_by_key.get(
+        (wallet.number, key)
+    )
 
 
-def earlier_deploy(
+def find_earlier_deploy(
     wallet: Owned,
     key: str | None,
     app: Deployed,
@@ -91,16 +99,26 @@ def earlier_deploy(
 
     As on a chain, a repeat has the same rules, arguments and first entries. Raises `InvalidInput`.
     """
-    if key is None or (done := _done(wallet, key)) is None or not isinstance(done[1], Deployed):
+    if (
+        key is None
+        or (earlier_call := _find_earlier_call(wallet, key)) is None
+        or not isinstance(earlier_call[1], Deployed)
+    ):
         return None
-    world, old, (_, old_name, old_arguments) = wallet.simulation.world, done[1], done[0]
+    world, old, (_, old_name, old_arguments) = (
+        wallet.simulation.world,
+        earlier_call[1],
+        earlier_call[0],
+    )
     if old.outline.name != app.outline.name:
         difference = "which is another class"
     elif old.outline != app.outline or not has_same_rules(old.plain, app.plain):
         difference = "whose class, or a constant that it reads, was edited since"
     elif old_arguments != arguments:
         difference = "with other arguments"
-    elif entries and entries != next(s[4] for s in world.steps if s[:2] == (DEPLOY, old.key)):
+    elif entries and entries != next(
+        step[4] for step in world.steps if step[:2] == (DEPLOY, old.key)
+    ):
         difference = "with other first entries"
     else:
         if name is not None and name != old_name:
@@ -111,18 +129,18 @@ def earlier_deploy(
     )
 
 
-def _paid(world: World, pay: Callable[[], T]) -> T:
+def _pay_and_stamp_result(world: World, pay: Callable[[], T]) -> T:
     sent_at, result = (world.height + 1, world.count), pay()
     if hasattr(type(result), "_sent_at"):
         vars(result)["_sent_at"] = sent_at
     return result
 
 
-def _as_earlier(result: Any) -> Any:
+def _mark_as_repeat(result: Any) -> Any:
     if not hasattr(type(result), "earlier"):
         return result
-    again = object.__new__(type(result))
-    vars(again).update(vars(result), earlier=True)
-    if "steps" in vars(again):
-        vars(again)["steps"] = tuple(map(_as_earlier, again.steps))
-    return again
+    clone = object.__new__(type(result))
+    vars(clone).update(vars(result), earlier=True)
+    if "steps" in vars(clone):
+        vars(clone)["steps"] = tuple(map(_mark_as_repeat, clone.steps))
+    return clone

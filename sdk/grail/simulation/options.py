@@ -8,24 +8,26 @@ from typing import Any
 from grail.display.user_input import limit
 from grail.errors import WrongArguments
 
-WITHOUT_EFFECT = frozenset({"fee_rate", "fee_limit", "patience", "unconfirmed"})
+IGNORED_OPTIONS = frozenset({"fee_rate", "fee_limit", "patience", "unconfirmed"})
 """Options of real wallets that a simulation takes and ignores, so that programs need no change."""
 
-OF_USE = WITHOUT_EFFECT | {"once", "slippage"}
-OF_DEPLOY = WITHOUT_EFFECT | {"once", "name", "keys"}
+USE_OPTIONS = IGNORED_OPTIONS | {"once", "slippage"}
+DEPLOY_OPTIONS = IGNORED_OPTIONS | {"once", "name", "keys"}
 
 
-def split(
-    named: Mapping[str, Any], options: Collection[str], parameters: Collection[str]
+def split_options(
+    kwargs: Mapping[str, Any], option_names: Collection[str], parameters: Collection[str]
 ) -> tuple[dict[str, Any], dict[str, Any]]:
     """Return the options among keywords, and the rest. An app's own parameter wins."""
-    found = {key: value for key, value in named.items() if key in options and key not in parameters}
-    return found, {key: value for key, value in named.items() if key not in found}
+    options = {
+        key: value for key, value in kwargs.items() if key in option_names and key not in parameters
+    }
+    return options, {key: value for key, value in kwargs.items() if key not in options}
 
 
-def ignore(options: Mapping[str, object], call: str) -> None:
-    """Raise `InvalidInput` for an option that no network has, or a value that none takes."""
-    if unknown := options.keys() - WITHOUT_EFFECT:
+def check_ignored_options(options: Mapping[str, object], call: str) -> None:
+    """Raise `InvalidInput` for an option or a value that a real network would reject too."""
+    if unknown := options.keys() - IGNORED_OPTIONS:
         raise WrongArguments(f"{call}: {min(unknown)} is unknown", hint=f"see help(alice.{call})")
     limit(options.get("fee_rate"), "sat/vB")
     limit(options.get("fee_limit"))

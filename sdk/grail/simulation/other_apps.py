@@ -19,101 +19,120 @@ from grail.contract.plain.maps import Stored
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 from grail.simulation.compiling import has_same_rules
-from grail.simulation.world import NO_RULES, SATS_NUMBER, AppState, Deployed, Directory, World
+from grail.simulation.world import PLACEHOLDER_VK, SATS_NUMBER, AppState, Deployed, Directory, World
 
 _origins: WeakKeyDictionary[Directory, dict[int, bytes]] = WeakKeyDictionary()
 
 
-def origins_in(world: World) -> dict[int, bytes]:
-    """Return what gives each sender's next children their ids, as his coin does on a chain.
+def get_child_origins(world: World) -> dict[int, bytes]:
+    """Return each sender's seed for the ids of new children. On a chain, a coin is the seed.
 
     So a preview and its call agree. The call removes the entry, and no undo brings it back.
     """
     return _origins.setdefault(world.directory, {})
 
 
-def state_in(world: World, state: AppState, field: str) -> AppState:
+def get_field_app_state(world: World, state: AppState, field: str) -> AppState:
     """Return the state of the app that a field names."""
-    at, _ = state.app.plain.kinds[0].fields[field]
-    return world.apps[world.directory.tokens[state.pool.fields[at]].identity]
+    index, _ = state.app.plain.kinds[0].fields[field]
+    return world.apps[world.directory.tokens[state.pool.fields[index]].identity]
 
 
-def around_of(world: World, state: AppState, sender: int = 0) -> Around:
-    """Return what a call of an app finds beside the app's own coins."""
+def build_call_context(world: World, state: AppState, sender: int = 0) -> Around:
+    """Return the context of an app's call: its own ids, waiting payments and other apps."""
     plain = state.app.plain
-    apps = {field: _found(world, state_in(world, state, field), sender) for field in plain.apps}
-    beyond = _Beyond(world, sender) if plain.layout.is_open else None
-    return Around(state.tokens[0], state.app.owner, state.waiting, apps, beyond)
+    apps = {
+        field: _resolve_app(world, get_field_app_state(world, state, field), sender)
+        for field in plain.apps
+    }
+    resolver = _SimulatedResolver(world, sender) if plain.layout.is_open else None
+    return Around(state.tokens[0], state.app.owner, state.waiting, apps, resolver)
 
 
-def _found(world: World, state: AppState, sender: int) -> Found:
-    around = around_of(world, state, sender)
-    return Found(state.app.plain, state.pool, state.maps, state.app.scope, around)
+def _resolve_app(world: World, state: AppState, sender: int) -> Found:
+    context = build_call_context(world, state, sender)
+    return Found(state.app.plain, state.pool, state.maps, state.app.scope, context)
 
 
-def state_with(world: World, token: int) -> AppState | None:
+def find_state_by_token(world: World, token: int) -> AppState | None:
     """Return the app whose own token has this number, or None."""
-    known = world.directory.tokens.get(token)
-    return None if known is None else world.apps.get(known.identity)
+    token_id = world.directory.tokens.get(token)
+    return None if token_id is None else world.apps.get(token_id.identity)
 
 
-class _Beyond(NamedTuple):
-    """The apps of a simulation. A child joins it only when its transaction is carried out."""
+class _SimulatedResolver(NamedTuple):
+    """Resolves the apps of a simulation. A child is added only when its call is executed."""
 
     world: World
     sender: int
 
     def find(self, token: int, /) -> Found | None:
-        state = state_with(self.world, token)
-        return None if state is None else _found(self.world, state, self.sender)
+        state = find_state_by_token(self.world, token)
+        return None if state is None else _resolve_app(self.world, state, self.sender)
 
     def child(self, app: PlainApp, /) -> Found:
         directory = self.world.directory
-        origin = origins_in(self.world).setdefault(self.sender, secrets.token_bytes(32))
+        origin = get_child_origins(self.world).setdefault(self.sender, secrets.token_bytes(32))
         identity = sha256(origin + id(app.layout.app).to_bytes(8)).digest()
-        new = Deployed(app.rules, Contract(identity, NO_RULES), directory)
-        token = directory.add_token(replace(new.contract.token, name=new.outline.name))
-        directory.apps[new.owner], directory.owners[new.owner] = new.key, new.outline.name
-        maps = [Stored(()) for _ in new.plain.maps]
-        return Found(new.plain, None, maps, new.scope, Around(token, new.owner, {}, {}), new)
+        deployed = Deployed(app.rules, Contract(identity, PLACEHOLDER_VK), directory)
+        token = directory.add_token(replace(deployed.contract.token, name=deployed.outline.name))
+        directory.apps[deployed.owner], directory.owners[deployed.owner] = (
+            deployed.key,
+            deployed.outline.name,
+        )
+        maps = [Stored(()) for _ in deployed.plain.maps]
+        return Found(
+            deployed.plain,
+            None,
+            maps,
+            deployed.scope,
+            Around(token, deployed.owner, {}, {}),
+            deployed,
+        )
 
 
-def state_of(world: World, found: Found) -> AppState:
+def get_callee_state(world: World, callee: Found) -> AppState:
     """Return the state of a callee. That of a child is as before its `start`."""
-    if found.new is None:
-        return world.apps[world.directory.tokens[found.around.token].identity]
-    named = (found.pool.fields[at] for at in found.app.token_fields)
-    return AppState(found.new, (found.around.token, *named, SATS_NUMBER), found.pool, found.maps)
+    if callee.new is None:
+        return world.apps[world.directory.tokens[callee.around.token].identity]
+    field_tokens = (callee.pool.fields[index] for index in callee.app.token_fields)
+    return AppState(
+        callee.new, (callee.around.token, *field_tokens, SATS_NUMBER), callee.pool, callee.maps
+    )
 
 
-def blocks_before(app: Description, world: World) -> int:
+def count_blocks_before_deploy(app: Description, world: World) -> int:
     """Return how many blocks `automine` adds before a deploy: for each own token, and one more."""
-    own = len(own_tokens_in(app.apps))
-    return own + 1 if own and world.automine else 0
+    own_token_count = len(own_tokens_in(app.apps))
+    return own_token_count + 1 if own_token_count and world.automine else 0
 
 
-def check_apps(world: World, app: Deployed, fields: Mapping[str, int]) -> None:
+def check_app_fields(world: World, app: Deployed, fields: Mapping[str, int]) -> None:
     """Raise `InvalidInput` unless each app field gets a deployed app of its class or interface."""
-    for field, declared in app_fields_of(app.plain.layout.app).items():
+    for field, interface in app_fields_of(app.plain.layout.app).items():
         if fields.get(field):
-            other = state_with(world, fields[field])
-            offers = [o.text for o in other.app.plain.layout.offers.values()] if other else None
-            check_offers(f"deploy: {field}", declared, world.shown(fields[field]), offers)
-    for field, wanted in app.plain.apps.items():
+            other = find_state_by_token(world, fields[field])
+            offers = (
+                [offer.text for offer in other.app.plain.layout.offers.values()] if other else None
+            )
+            check_offers(f"deploy: {field}", interface, world.shown(fields[field]), offers)
+    for field, expected_class in app.plain.apps.items():
         if app.outline.apps[field] == MINTER:  # the deploy makes it
             continue
-        what, name = f"deploy: {field}", wanted.__name__
+        label, name = f"deploy: {field}", expected_class.__name__
         other = world.apps.get(world.directory.tokens[fields[field]].identity)
         if other is None:
             raise InvalidInput(
-                f"{what}: got the token {world.shown(fields[field])}, expected an app",
+                f"{label}: got the token {world.shown(fields[field])}, expected an app",
                 hint=f"deploy a {name} first, and give the result",
             )
-        theirs = other.app.outline.name
-        if theirs != name or not _can_stand_for(other.app, PlainApp(wanted), caller=app):
-            kind = theirs if theirs != name else f"{name} with other rules"
+        actual_name = other.app.outline.name
+        if actual_name != name or not _can_stand_for(
+            other.app, PlainApp(expected_class), caller=app
+        ):
+            kind = actual_name if actual_name != name else f"{name} with other rules"
             raise InvalidInput(
-                f"{what}: {world.app_name(other.app)} is a {kind}, expected exactly a {name}",
+                f"{label}: {world.app_name(other.app)} is a {kind}, expected exactly a {name}",
                 hint=f"deploy a {name} as its class is now, or change the type of the field",
             )
 
@@ -121,8 +140,13 @@ def check_apps(world: World, app: Deployed, fields: Mapping[str, int]) -> None:
 def _can_stand_for(callee: Deployed, declared: PlainApp, *, caller: Deployed) -> bool:
     """Return whether a deployed app acts for its caller as the class of the app field would."""
     # An id omits properties and constants, but a simulated caller reads those of the deployed app.
-    pool = declared.kinds[0]
-    in_id = {*declared.methods, *pool.names, *pool.lists, *(each.name for each in declared.maps)}
+    main_kind = declared.kinds[0]
+    in_id = {
+        *declared.methods,
+        *main_kind.names,
+        *main_kind.lists,
+        *(declared_map.name for declared_map in declared.maps),
+    }
     outside_id = set(dir(declared.layout.app)) - in_id - set(dir(Pooled))
     if caller.plain.layout.code.uses(*outside_id):
         return callee.plain.fingerprint == declared.fingerprint

@@ -19,57 +19,61 @@ from grail.contract.pooled_compiler import describe
 from grail.display import amount
 from grail.errors import GrailError
 from grail.simulation.compiling import is_edited
-from grail.simulation.other_apps import around_of
+from grail.simulation.other_apps import build_call_context
 from grail.simulation.plans import Plan
 from grail.simulation.world import SATS_NUMBER, AppState, Deployed
 
 
-def check_collected(plan: Plan) -> None:
-    """Refuse, or warn of, a payment to an app that never collects its token. See `report_lost_payment`."""
+def check_payments_to_apps(plan: Plan) -> None:
+    """Reject, or warn of, a payment to an app that never collects it. See `report_loss`."""
     world = plan.world
-    for each in (plan, *plan.called):
-        for owner, token, units in each.payments():
+    for call in (plan, *plan.called):
+        for owner, token, units in call.payments():
             payee = world.apps.get(world.directory.apps.get(owner, b""))
             if payee is not None:
                 _check_can_receive(payee.app, plan)
-            if units and payee is not None and not _collects(payee, token):
-                paid = amount(units, world.shown(token))
-                is_given = owner in _given(plan.arguments) and not _is_stored(owner, plan)
+            if units and payee is not None and not _can_collect_token(payee, token):
+                amount_text = amount(units, world.shown(token))
+                is_argument = owner in _flatten_arguments(plan.arguments) and not _is_owner_stored(
+                    owner, plan
+                )
                 report_lost_payment(
-                    plan.what(), world.app_name(payee.app), paid, is_user_chosen=is_given
+                    plan.what(), world.app_name(payee.app), amount_text, is_user_chosen=is_argument
                 )
 
 
 def _check_can_receive(payee: Deployed, plan: Plan) -> None:
-    """Raise as a chain does if an app of this call is paid, though no payment can wait for it."""
-    is_acting = any(each.state.app.key == payee.key for each in (plan, *plan.called))
+    """Raise as a chain does if the call pays one of its apps that cannot receive payments."""
+    is_acting = any(call.state.app.key == payee.key for call in (plan, *plan.called))
     calls_minter = bool(own_tokens_of(payee.plain.layout.app))
     can_receive = calls_minter or payee.plain.layout.code.uses("call", "collect", "deploy")
     if is_acting and not can_receive:
         reject_payment_to_app(plan.what(), plan.world.app_name(payee))
 
 
-def _given(arguments: Sequence[Any]) -> Iterator[Any]:
+def _flatten_arguments(arguments: Sequence[Any]) -> Iterator[Any]:
     """Yield the arguments, and the numbers in those that are lists or messages."""
-    for each in arguments:
-        if isinstance(each, Items):
-            yield from (cell for row in each.rows for cell in row)
+    for argument in arguments:
+        if isinstance(argument, Items):
+            yield from (cell for row in argument.rows for cell in row)
         else:
-            yield from each.values() if isinstance(each, Mapping) else (each,)
+            yield from argument.values() if isinstance(argument, Mapping) else (argument,)
 
 
-def _is_stored(owner: int, plan: Plan) -> bool:
+def _is_owner_stored(owner: int, plan: Plan) -> bool:
     """Whether an owner is in a coin that the call takes, or in the state of an app that it uses."""
-    apps: list[Any] = [plan.state, *reached(around_of(plan.world, plan.state))]
-    coins = [app.pool for app in apps] + [c for p in (plan, *plan.called) for c in p.tx.before]
+    apps: list[Any] = [plan.state, *reached(build_call_context(plan.world, plan.state))]
+    coins = [app.pool for app in apps] + [
+        coin for call in (plan, *plan.called) for coin in call.tx.before
+    ]
     entries = (entry for app in apps for stored in app.maps for entry in stored.items())
     return any(owner in coin.fields for coin in coins) or any(
         owner in key or owner in value for key, value in entries
     )
 
 
-def _collects(state: AppState, token: int) -> bool:
-    if (names := _collected(state.app)) is None:
+def _can_collect_token(state: AppState, token: int) -> bool:
+    if (names := _find_collected_fields(state.app)) is None:
         return True
     fields = zip(state.app.plain.kinds[0].names, state.pool.fields, strict=True)
     tokens = dict[str | None, int](fields) | {None: SATS_NUMBER, identity.TOKEN: state.tokens[0]}
@@ -77,7 +81,7 @@ def _collects(state: AppState, token: int) -> bool:
 
 
 @lru_cache(maxsize=64)
-def _collected(app: Deployed) -> frozenset[str | None] | None:
+def _find_collected_fields(app: Deployed) -> frozenset[str | None] | None:
     """Return the app's `find_collected_fields`, or None if its class cannot tell them any more."""
     if not app.plain.layout.code.uses("collect"):
         return frozenset()

@@ -20,17 +20,22 @@ from grail.contract.plain.refusal import Refusal
 from grail.draft.app_call import compute_carrier_sats
 from grail.draft.escrow import SERVICE_MARGIN
 from grail.errors import InvalidInput, Unsatisfied
-from grail.simulation.arguments import Coins, position
-from grail.simulation.changes import Balances, Effect, Flow, balances_after
+from grail.simulation.arguments import Coins, find_coin_key
+from grail.simulation.changes import BalanceChange, Effect, NewBalances, compute_balances
 from grail.simulation.log import Row
-from grail.simulation.other_apps import around_of, origins_in, state_in, state_of
+from grail.simulation.other_apps import (
+    build_call_context,
+    get_callee_state,
+    get_child_origins,
+    get_field_app_state,
+)
 from grail.simulation.world import SATS_NUMBER, AppState, Order, Position, World
 from grail.types import OutPoint
 
 Payment = tuple[int, Sequence[int]]
 """An owner, and what he gets in the order of `Plan.tokens`, without the sats that carry it."""
 
-_NUMBER = frozenset({int})
+_NUMBER_TYPES = frozenset({int})
 
 
 class Plan:
@@ -61,38 +66,41 @@ class Plan:
         arguments: Sequence[Any],
         sender: int,
         *,
-        shows: bool = True,
+        show_prints: bool = True,
     ) -> None:
         """Run the call. Raises `Unsatisfied` if the app refuses, and `InvalidInput`.
 
-        Without `shows`, an accepted call does not print until `show()`.
+        Without `show_prints`, an accepted call does not print until `show()`.
         """
         self.world, self.state, self.name, self.sender = world, state, name, sender
         self.arguments, self.height = arguments, world.height
-        given = arguments
-        self._are_numbers = _NUMBER.issuperset(map(type, arguments))
+        resolved_arguments = arguments
+        self._are_numbers = _NUMBER_TYPES.issuperset(map(type, arguments))
         if not self._are_numbers:
-            given = [self._coins(each) if type(each) is Coins else each for each in arguments]
+            resolved_arguments = [
+                self._resolve_coins(argument) if type(argument) is Coins else argument
+                for argument in arguments
+            ]
         app = state.app
         try:
             tx = app.plain.run(
                 name,
                 state.pool,
-                given,
+                resolved_arguments,
                 state.maps,
                 height=self.height,
                 sender=sender,
                 scope=app.scope,
-                shows=shows,
-                around=around_of(world, state, sender)
+                shows=show_prints,
+                around=build_call_context(world, state, sender)
                 if state.waiting or app.plain.uses_others
                 else None,
             )
-        except Refusal as refusal:
+        except Refusal as rejection:
             __tracebackhide__ = True  # pytest would print `arguments`, which may be secret
-            error = refusal.error()
+            error = rejection.error()
             error.call.app = world, state
-            if not shows and name != STATE:
+            if not show_prints and name != STATE:
                 with suppress(Unsatisfied):
                     self.show()
             try:
@@ -107,9 +115,9 @@ class Plan:
 
     def show(self) -> None:
         """Run the call again with its prints and breakpoints, if it has any."""
-        others = (each.app for each in reached(around_of(self.world, self.state)))
+        others = (resolved.app for resolved in reached(build_call_context(self.world, self.state)))
         apps = self.state.app.plain, *others
-        if any(each.code.has_looks or each.layout.is_open for each in apps):
+        if any(app.code.has_looks or app.layout.is_open for app in apps):
             Plan(self.world, self.state, self.name, self.arguments, self.sender)
 
     @property
@@ -121,71 +129,80 @@ class Plan:
         """Return the app's name and the action's."""
         return f"{self.app_name} {self.name}"
 
-    def _coins(self, given: Coins) -> Any:
+    def _resolve_coins(self, argument: Coins) -> Any:
         state = self.state
-        if given.field:
-            other = state_in(self.world, state, given.field)
+        if argument.field:
+            other = get_field_app_state(self.world, state, argument.field)
             name = self.world.app_name(other.app)
-            return other.coins[position(other, given.handles[0], name)].coin
-        if given.are_escrows:
-            self.orders = self._open_orders(given.handles)
-            found = [order.coin for order in self.orders.values()]
+            return other.coins[find_coin_key(other, argument.handles[0], name)].coin
+        if argument.are_escrows:
+            self.orders = self._resolve_open_orders(argument.handles)
+            coins = [order.coin for order in self.orders.values()]
         else:
-            keys = [position(state, handle, self.app_name) for handle in given.handles]
+            keys = [find_coin_key(state, handle, self.app_name) for handle in argument.handles]
             self.taken = [*self.taken, *keys]
-            found = [state.coins[key].coin for key in keys]
-        return found[0] if given.is_one else found
+            coins = [state.coins[key].coin for key in keys]
+        return coins[0] if argument.is_one else coins
 
-    def _open_orders(self, handles: Sequence[OutPoint]) -> dict[OutPoint, Order]:
+    def _resolve_open_orders(self, handles: Sequence[OutPoint]) -> dict[OutPoint, Order]:
         orders, escrow = self.state.orders, self.state.app.outline.escrow
         assert escrow is not None
-        found = {at: orders[at] for at in handles if at in orders}
-        if not found:
+        open_orders = {outpoint: orders[outpoint] for outpoint in handles if outpoint in orders}
+        if not open_orders:
             raise InvalidInput(
                 f"{self.app_name}: this {escrow.name} is no longer open: it was settled, or taken "
                 "back",
                 hint="choose an open one from app.positions",
             )
-        if any(self.height + 1 + SERVICE_MARGIN > each.take_back_at for each in found.values()):
+        if any(
+            self.height + 1 + SERVICE_MARGIN > order.take_back_at for order in open_orders.values()
+        ):
             raise InvalidInput(
                 f"{self.app_name}: one {escrow.name} is too old: its owner can soon take it back",
                 hint="leave it out. Its owner can call wallet.take_back(app, escrow)",
             )
-        return found
+        return open_orders
 
     def _add_other_coins(self) -> None:
-        """Count the coins beside the pool. The sender pays the sats that carry each new one."""
+        """Count the coins beside the main UTXO. The sender pays each new one's carrier sats."""
         tx, gets, state = self.tx, self.gets, self.state
-        self.called = [_Called(self.world, each.found, each.tx) for each in callees(tx)]
+        self.called = [_Called(self.world, callee.found, callee.tx) for callee in callees(tx)]
         plans = self, *self.called
-        more = [*{t: 0 for plan in plans for t in plan.tokens if t not in self.tokens}]
-        self.tokens, zeros = (*self.tokens[:-1], *more, SATS_NUMBER), [0] * len(more)
+        extra_tokens = [
+            *{token: 0 for plan in plans for token in plan.tokens if token not in self.tokens}
+        ]
+        self.tokens, zeros = (
+            (*self.tokens[:-1], *extra_tokens, SATS_NUMBER),
+            [0] * len(extra_tokens),
+        )
         gets[-1:-1] = zeros
         payments: list[Payment] = [
-            (order.owner, (*left.holds[:-1], *zeros, left.holds[-1]))
-            for order, left in zip(self.orders.values(), tx.payouts, strict=True)
+            (order.owner, (*payout.holds[:-1], *zeros, payout.holds[-1]))
+            for order, payout in zip(self.orders.values(), tx.payouts, strict=True)
         ]
-        closed = sum(owner == self.sender for owner, _ in payments)
+        closed_coins = sum(owner == self.sender for owner, _ in payments)
         for run in (plan.tx for plan in plans):
-            closed += len(run.before) - len(run.after) + sum(run.collected.values())
-            closed -= run._deploys  # noqa: SLF001
-        gets[-1] += CARRIER * closed
-        for plan, (owner, token, units) in [(p, each) for p in plans for each in p.payments()]:
+            closed_coins += len(run.before) - len(run.after) + sum(run.collected.values())
+            closed_coins -= run._deploys  # noqa: SLF001
+        gets[-1] += CARRIER * closed_coins
+        for plan, (owner, token, units) in [
+            (call, payment) for call in plans for payment in call.payments()
+        ]:
             if not owner:
                 raise InvalidInput(
                     f"{plan.app_name} would pay NOBODY, who has no address",
                     hint="the app's method must test the owner first: "
                     "if self.leader != grail.NOBODY",
                 )
-            payments.append((owner, [units * (each == token) for each in self.tokens]))
+            payments.append((owner, [units * (candidate == token) for candidate in self.tokens]))
             if owner != self.sender:
                 gets[-1] -= CARRIER
-                closed -= any(payments[-1][1][:-1])
+                closed_coins -= any(payments[-1][1][:-1])
         for owner, holds in payments:
             if owner == self.sender:
                 gets[:] = map(int.__add__, gets, holds)
-        self.others = [each for each in payments if each[0] != self.sender]
-        self.carrier = compute_carrier_sats(gets[-1], closed)
+        self.others = [payment for payment in payments if payment[0] != self.sender]
+        self.carrier = compute_carrier_sats(gets[-1], closed_coins)
         keys = [(coin.kind, coin.fields[0]) for coin in tx.after[1:]]
         self.coins = {
             key: Position(
@@ -197,65 +214,75 @@ class Plan:
     @property
     def children(self) -> dict[str, str]:
         """The ids of the apps that the call deploys, each with the name of its class."""
-        new = (each.state.app for each in self.called if each.name == DEPLOY)
-        return {str(each.contract.token): each.outline.name for each in new}
+        new_apps = (call.state.app for call in self.called if call.name == DEPLOY)
+        return {str(app.contract.token): app.outline.name for app in new_apps}
 
     def payments(self) -> list[tuple[int, int, int]]:
         """Return the owner, the token and the units of each payment `to=` somebody."""
         return self.tx.payments(self.state.tokens[0])
 
-    def flows(self) -> list[Flow]:
+    def flows(self) -> list[BalanceChange]:
         """Return what each owner gets and pays. Sats that carry tokens reach no balance."""
         tokens, sender, apps = self.tokens, self.sender, self.world.directory.apps
-        flows = [(sender, token, n) for token, n in zip(tokens, self.gets, strict=True) if n]
-        for owner, holds in (each for each in self.others if each[0] not in apps):
-            flows += [(owner, token, n) for token, n in zip(tokens, holds, strict=True) if n]
+        flows = [
+            (sender, token, units) for token, units in zip(tokens, self.gets, strict=True) if units
+        ]
+        for owner, holds in (payment for payment in self.others if payment[0] not in apps):
+            flows += [
+                (owner, token, units) for token, units in zip(tokens, holds, strict=True) if units
+            ]
             if not any(holds[:-1]):
                 flows.append((owner, SATS_NUMBER, CARRIER))
         return flows
 
-    def balances(self) -> Balances:
+    def balances(self) -> NewBalances:
         """Return the balances after this call alone. Raises `InsufficientFunds`."""
-        held, found = self.world.balances.get(self.sender), []
-        if held is not None and not self.others:  # the commonest case, without sums
+        holdings, balances = self.world.balances.get(self.sender), []
+        if holdings is not None and not self.others:  # the commonest case, without sums
             for token, units in zip(self.tokens, self.gets):  # noqa: B905 -- faster
                 if units:
-                    if (after := held.get(token, 0) + units) < 0:
+                    if (balance := holdings.get(token, 0) + units) < 0:
                         break
-                    found.append((held, token, after))
+                    balances.append((holdings, token, balance))
             else:
-                return found
-        return balances_after(self.world, self.flows(), self.what)
+                return balances
+        return compute_balances(self.world, self.flows(), self.what)
 
     def effect(self) -> Effect:
         """Return the change of the app's state."""
         tx, state, arguments = self.tx, self.state, self.arguments
-        pool, gets, others = tx.after[0], self.gets, {}
+        main_utxo, gets, other_gets = tx.after[0], self.gets, {}
         journal: Row | None = None
         if tx.moved is not None or self.called:  # the log has columns only for the pool's tokens
-            more = slice(len(state.tokens) - 1, -1)
-            others = dict(zip(self.tokens[more], gets[more], strict=True))
-            gets = [*gets[: more.start], gets[-1]]
-        kept = state.app.plain.amounts.others(pool) if len(pool.holds) > len(gets) else {}
-        if kept:
-            pool = pool._replace(holds=(*pool.holds[: len(gets) - 1], pool.holds[-1]))
-        if tx.maps or tx.events or tx.answer is not None or others or kept:
+            extra_tokens = slice(len(state.tokens) - 1, -1)
+            other_gets = dict(zip(self.tokens[extra_tokens], gets[extra_tokens], strict=True))
+            gets = [*gets[: extra_tokens.start], gets[-1]]
+        held_shares = (
+            state.app.plain.amounts.others(main_utxo) if len(main_utxo.holds) > len(gets) else {}
+        )
+        if held_shares:
+            main_utxo = main_utxo._replace(
+                holds=(*main_utxo.holds[: len(gets) - 1], main_utxo.holds[-1])
+            )
+        if tx.maps or tx.events or tx.answer is not None or other_gets or held_shares:
             answer = None if tx.answer is None else state.app.plain.answer_of(tx)
-            journal = [*map(writes_of, tx.maps)], tx.events, answer, others
+            journal = [*map(writes_of, tx.maps)], tx.events, answer, other_gets
             is_hidden = not self._are_numbers and self.pays_own_fee and self.is_private
-            if is_hidden or kept:
-                journal = *journal, is_hidden, kept
+            if is_hidden or held_shares:
+                journal = *journal, is_hidden, held_shares
         if not self._are_numbers:
-            arguments = [*map(self._logged, arguments, tx.arguments.values())]
-        first = self.height, self.name, self.sender, journal
-        row = (*first, *pool.fields, *pool.holds, *gets, *arguments)
-        return self._apply, (state.actions, row)
+            arguments = [*map(self._encode_for_log, arguments, tx.arguments.values())]
+        header = self.height, self.name, self.sender, journal
+        row = (*header, *main_utxo.fields, *main_utxo.holds, *gets, *arguments)
+        return self._apply_to_state, (state.actions, row)
 
     @property
     def is_private(self) -> bool:
         """Whether the caller proves with a note that a map has some key, and stays unnamed."""
-        has_note = any(isinstance(each, Mapping) and NOTE_PART in each for each in self.arguments)
-        reads = (reads_of(each).keys() - writes_of(each).keys() for each in self.tx.maps)
+        has_note = any(
+            isinstance(argument, Mapping) and NOTE_PART in argument for argument in self.arguments
+        )
+        reads = (reads_of(entries).keys() - writes_of(entries).keys() for entries in self.tx.maps)
         return has_note and not self.tx.reads_sender and any(reads)
 
     @property
@@ -263,21 +290,25 @@ class Plan:
         """Whether a chain needs no coin of the sender: the call only pays out, and sats too."""
         return min(self.gets) >= 0 and self.gets[-1] > 0 and not self.tx.paid
 
-    def _logged(self, given: Any, seen: Any) -> Any:
+    def _encode_for_log(self, argument: Any, plain_value: Any) -> Any:
         """Return an argument in a form that a replay can give to another network."""
-        if isinstance(given, Coins):
-            found = [*self.orders] if given.are_escrows else [each.serial for each in given.handles]
-            return found[0] if given.is_one else found
-        if isinstance(seen, PlainSigned):
-            return tuple(given.values())
-        if isinstance(seen, PlainPrice):
-            return seen.values_signed, int(seen.at), seen.signed_for
-        if isinstance(given, Mapping):
-            self.world.secrets.append(given)
+        if isinstance(argument, Coins):
+            coin_ids = (
+                [*self.orders]
+                if argument.are_escrows
+                else [handle.serial for handle in argument.handles]
+            )
+            return coin_ids[0] if argument.is_one else coin_ids
+        if isinstance(plain_value, PlainSigned):
+            return tuple(argument.values())
+        if isinstance(plain_value, PlainPrice):
+            return plain_value.values_signed, int(plain_value.at), plain_value.signed_for
+        if isinstance(argument, Mapping):
+            self.world.secrets.append(argument)
             return len(self.world.secrets) - 1
-        return given
+        return argument
 
-    def _apply(self, number: int, row: Row) -> None:
+    def _apply_to_state(self, row_index: int, row: Row) -> None:
         state, tx = self.state, self.tx
         state.pool = tx.after[0]
         for stored, entries in zip(state.maps, tx.maps):  # noqa: B905 -- faster
@@ -286,10 +317,10 @@ class Plan:
             for key in self.taken:
                 state.coins.pop(key, None)
             state.coins.update(self.coins)
-            for at in self.orders:
-                state.orders.pop(at, None)
-        state.log.put(number, row)
-        state.actions = number + 1
+            for outpoint in self.orders:
+                state.orders.pop(outpoint, None)
+        state.log.put(row_index, row)
+        state.actions = row_index + 1
 
 
 class Trial(Plan):
@@ -300,10 +331,10 @@ class Trial(Plan):
 
 
 class _Called(Plan):
-    """The part of a plan that an app has called. Its sender is that app."""
+    """The plan of a call that one app makes of another. Its sender is the calling app."""
 
-    def __init__(self, world: World, found: Found, tx: PlainCall) -> None:
-        self.world, self.state, token = world, state_of(world, found), found.around.token
+    def __init__(self, world: World, callee: Found, tx: PlainCall) -> None:
+        self.world, self.state, token = world, get_callee_state(world, callee), callee.around.token
         self.name, self.sender, self.height = tx.inputs[1], tx.sender_number, world.height
         self.arguments, self._are_numbers = [0] * len(tx.arguments), True  # no replay needs them
         self.tx, self.tokens, self.gets = tx, (token, *tx.tokens()), tx.gets()
@@ -311,30 +342,32 @@ class _Called(Plan):
         self._add_other_coins()
 
 
-def effects_of(plans: Sequence[Plan]) -> list[Effect]:
-    """Return what one transaction changes in its apps, in those that they call or pay too."""
-    world, acting = plans[0].world, [each for plan in plans for each in (plan, *plan.called)]
+def collect_effects(plans: Sequence[Plan]) -> list[Effect]:
+    """Return a transaction's changes to its apps, and to the apps that they call or pay."""
+    world, calls = plans[0].world, [call for plan in plans for call in (plan, *plan.called)]
     waiting = {
-        each.state.app.key: without_collected(each.state.waiting, each.tx.collected)
-        for each in acting
-        if each.tx.collected
+        call.state.app.key: without_collected(call.state.waiting, call.tx.collected)
+        for call in calls
+        if call.tx.collected
     }
-    for each in acting:
-        for owner, token, units in each.payments():
+    for call in calls:
+        for owner, token, units in call.payments():
             if units and (key := world.directory.apps.get(owner)) in world.apps:
                 before = waiting.get(key, world.apps[key].waiting)
                 waiting[key] = with_payment(before, token, units)
-    stored: list[Effect] = [(setattr, (world.apps[k], "waiting", w)) for k, w in waiting.items()]
-    for child in (each.state for plan in plans for each in plan.called if each.name == DEPLOY):
-        stored += (
+    effects: list[Effect] = [
+        (setattr, (world.apps[key], "waiting", payments)) for key, payments in waiting.items()
+    ]
+    for child in (call.state for plan in plans for call in plan.called if call.name == DEPLOY):
+        effects += (
             (world.apps.__setitem__, (child.app.key, child)),
             (world.tokens.add, child.tokens[:1]),
-            (origins_in(world).pop, (plans[0].sender, None)),
+            (get_child_origins(world).pop, (plans[0].sender, None)),
         )
-    return [*(each.effect() for each in acting), *stored]
+    return [*(call.effect() for call in calls), *effects]
 
 
-def step_of(plans: Sequence[Plan]) -> Row:
+def make_step_row(plans: Sequence[Plan]) -> Row:
     """Return a transaction's row in `World.steps`: its apps, then a tuple of those they call."""
-    called = tuple(each.state.app.key for plan in plans for each in plan.called)
-    return "use", *(plan.state.app.key for plan in plans), *[called] * bool(called)
+    callee_keys = tuple(callee.state.app.key for plan in plans for callee in plan.called)
+    return "use", *(plan.state.app.key for plan in plans), *[callee_keys] * bool(callee_keys)

@@ -26,12 +26,12 @@ from grail.display import Cell, Html
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.payments.receipt import Issued, Receipt
 from grail.protocol.charms.app import App
-from grail.simulation.lacking import ELSEWHERE, missing
+from grail.simulation.lacking import REAL_NETWORK_HINT, raise_missing_attribute
 from grail.simulation.plans import Plan, Trial
 from grail.simulation.views import Views
 from grail.simulation.world import World
 
-OF_A_TRANSACTION = {
+CHAIN_ONLY_MEMBERS = {
     **dict.fromkeys(("fee", "fee_rate"), "fees"),
     **dict.fromkeys(("txid", "vsize", "flow", "outlook"), "transactions"),
     **dict.fromkeys(("constraints", "proving_seconds", "arguments", "call"), "proofs"),
@@ -40,12 +40,12 @@ OF_A_TRANSACTION = {
 """The members of results that only a chain has, and what a simulation lacks for each."""
 
 
-def _absent(_: object) -> NoReturn:
+def _raise_attribute_error(_: object) -> NoReturn:
     raise AttributeError  # Python then asks `__getattr__`
 
 
 class Simulated:
-    """Makes a chain's class of results into a simulation's: `class A(Simulated, Receipt)`.
+    """A mixin that adapts a chain's result class: `class A(Simulated, Receipt)`.
 
     The new class takes its members as keywords. Those of a transaction raise `NotOnThisNetwork`.
     """
@@ -58,29 +58,31 @@ class Simulated:
 
     def __init_subclass__(cls) -> None:
         bases = (vars(base).get("__dataclass_fields__", {}) for base in reversed(cls.__mro__))
-        found = {name: field for each in bases for name, field in each.items()}
-        for name in found.keys() & OF_A_TRANSACTION:
-            setattr(cls, name, property(_absent))
-            del found[name]
-        found.pop("retry_of", None)  # it is always empty, because no simulated payment is lost
-        cls.__dataclass_fields__ = found  # type: ignore[attr-defined]
+        all_fields = {name: field for base_fields in bases for name, field in base_fields.items()}
+        for name in all_fields.keys() & CHAIN_ONLY_MEMBERS:
+            setattr(cls, name, property(_raise_attribute_error))
+            del all_fields[name]
+        all_fields.pop("retry_of", None)  # it is always empty, because no simulated payment is lost
+        cls.__dataclass_fields__ = all_fields  # type: ignore[attr-defined]
 
     def __getattr__(self, name: str) -> Any:
-        if name in OF_A_TRANSACTION:
-            said = f"a simulation has no {OF_A_TRANSACTION[name]}, so there is no {name}"
-            raise NotOnThisNetwork(said, hint=ELSEWHERE)
-        missing(self, name, object, "")
+        if name in CHAIN_ONLY_MEMBERS:
+            message = f"a simulation has no {CHAIN_ONLY_MEMBERS[name]}, so there is no {name}"
+            raise NotOnThisNetwork(message, hint=REAL_NETWORK_HINT)
+        raise_missing_attribute(self, name, object, "")
 
     def __dir__(self) -> list[str]:
         """Leave out what only the simulation's own modules use."""
         return [name for name in super().__dir__() if name not in ("again", "market", "plan")]
 
-    def _compared(self) -> object:
-        compared = (each.name for each in fields(self) if each.compare)  # type: ignore[arg-type]
-        return self._sent_at, [getattr(self, name) for name in compared]
+    def _get_comparison_key(self) -> object:
+        names = (field.name for field in fields(self) if field.compare)  # type: ignore[arg-type]
+        return self._sent_at, [getattr(self, name) for name in names]
 
     def __eq__(self, other: object) -> bool:
-        return type(other) is type(self) and self._compared() == other._compared()
+        return (
+            type(other) is type(self) and self._get_comparison_key() == other._get_comparison_key()
+        )
 
     def __hash__(self) -> int:
         return hash(self._sent_at)
@@ -89,13 +91,13 @@ class Simulated:
         return {"simulated": True}
 
     def _format_transaction_rows(self) -> list[Sequence[Cell]]:
-        paid = self._format_payment_rows() if isinstance(self, ActionResult) else []
-        return [*flow_rows(getattr(self, "gets", {})), *paid]
+        payment_rows = self._format_payment_rows() if isinstance(self, ActionResult) else []
+        return [*flow_rows(getattr(self, "gets", {})), *payment_rows]
 
     def _picture(self) -> Html:
         return Html("")
 
-    def _told(self) -> Sequence[Sequence[Cell]]:
+    def _describe_picture(self) -> Sequence[Sequence[Cell]]:
         return ()
 
 
@@ -112,7 +114,7 @@ class SimulatedTransaction(Simulated, Receipt):
 
     @cached_property
     def told(self) -> str:
-        """One line about who paid and who got what."""
+        """A one-line summary of who paid and who got what."""
         return f"the sender {flow_told(self.gets)}"
 
     def _title(self) -> str:
@@ -143,7 +145,7 @@ class ActionName(str):
 
     @property
     def name(self) -> str:
-        """The name as a plain text."""
+        """The name as a plain string."""
         return str(self)
 
 
@@ -161,11 +163,11 @@ class _Result(Simulated, ActionResult):
         if plan.coins and plan.tx.maps:  # their questions read the maps, which later calls change
             _ = self.opened
 
-    def _compared(self) -> object:
+    def _get_comparison_key(self) -> object:
         return id(vars(self).get("plan", self))
 
     def __hash__(self) -> int:
-        return hash(self._compared())
+        return hash(self._get_comparison_key())
 
     @cached_property
     def _views(self) -> Views:
@@ -205,27 +207,27 @@ class _Result(Simulated, ActionResult):
     @cached_property
     def returned(self) -> Any:
         """What the app's method returns. Owners and tokens come as their names."""
-        return self._views.answer(self.plan.state.app.plain.answer_of(self.plan.tx))
+        return self._views.decode_result(self.plan.state.app.plain.answer_of(self.plan.tx))
 
     @cached_property
     def called(self) -> Sequence[CalledApp]:
         """What each app does that the action calls or deploys."""
-        return tuple(map(_called, self.plan.called))
+        return tuple(map(_describe_callee, self.plan.called))
 
     @cached_property
     def _maps_after(self) -> list[Snapshot]:
         return [*map(Snapshot, self.plan.state.maps, map(writes_of, self.plan.tx.maps))]
 
-    def _positions(self, keys: Sequence[tuple[int, int]]) -> Positions:
+    def _view_positions(self, keys: Sequence[tuple[int, int]]) -> Positions:
         plan = self.plan
         coins = [plan.coins[key] for key in keys]
-        pool, maps = plan.tx.after[0], self._maps_after
-        return self._views.positions(coins, pool, maps, plan.height, follow=True)
+        main_utxo, maps = plan.tx.after[0], self._maps_after
+        return self._views.view_positions(coins, main_utxo, maps, plan.height, follow=True)
 
     @cached_property
     def opened(self) -> Any:
         """The guarded coins that the action creates."""
-        return self._positions([key for key in self.plan.coins if key not in self.plan.taken])
+        return self._view_positions([key for key in self.plan.coins if key not in self.plan.taken])
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle the results, and not the simulation."""
@@ -252,7 +254,7 @@ class SimulatedReceipt(_Result, SimulatedTransaction, AppReceipt):
 
 
 class SimulatedPreview(_Result, Preview):
-    """What a simulated action would do now. `wallet.use(preview)` carries it out."""
+    """What a simulated action would do now. `wallet.use(preview)` executes it."""
 
     _OF_ITS_KIND = "state", "coins", "ended", "warning"
 
@@ -278,104 +280,116 @@ class SimulatedPreview(_Result, Preview):
         return str(self.action)
 
     def again(self, world: World, sender: int, *more: object, shows: bool = True) -> Plan:
-        """Plan the previewed call for the present state. `more` has no further arguments."""
+        """Plan the previewed call again for the present state. All of `more` must be empty."""
         if any(more):
             raise InvalidInput(
                 "a preview has its arguments already", hint="give no others: alice.use(preview)"
             )
         plan, state = self.plan, world.state_of(self.plan.state.app)
-        return Plan(world, state, plan.name, plan.arguments, sender, shows=shows)
+        return Plan(world, state, plan.name, plan.arguments, sender, show_prints=shows)
 
     @cached_property
     def state(self) -> CoinView:
-        """The app's pool after the action."""
+        """The app's main UTXO after the action."""
         return self._views.pool(self.plan.tx.after[0], self._maps_after)
 
     @cached_property
     def coins(self) -> Positions:
         """The guarded coins that the action would open or change."""
-        return self._positions([*self.plan.coins])
+        return self._view_positions([*self.plan.coins])
 
     @cached_property
     def ended(self) -> Positions:
         """The guarded coins that the action would close."""
-        return _changes(self.plan).closed_coins
+        return _build_coin_changes(self.plan).closed_coins
 
     @property
     def quoted(self) -> Quoted:
         """The result in the form that limits on slippage compare."""
-        return quoted(self.plan)
+        return quote_plan(self.plan)
 
     def _title(self) -> str:
         return f"{self.what}, if it were simulated now\n{self.warning}".rstrip()
 
 
-def _changes(plan: Plan) -> CoinChanges:
+def _build_coin_changes(plan: Plan) -> CoinChanges:
     view, before = Views(plan.world, plan.state).coin, () if plan.name == DEPLOY else plan.tx.before
     return CoinChanges([*map(view, before)], [*map(view, plan.tx.after)])
 
 
-def _called(plan: Plan) -> CalledApp:
+def _describe_callee(plan: Plan) -> CalledApp:
     views, tx = Views(plan.world, plan.state), plan.tx
     published = {
         "wrote": views.wrote([*map(writes_of, tx.maps)]),
         "events": views.events(tx.events),
     }
-    return CalledApp.of(plan.state.app.contract, plan.name, _changes(plan), published)
+    return CalledApp.of(plan.state.app.contract, plan.name, _build_coin_changes(plan), published)
 
 
-def size_warning(plan: Plan) -> str:
+def format_size_warning(plan: Plan) -> str:
     """Return the warning for a trade that is large for its app, before its commit; else ""."""
     if max(plan.gets) <= 0 or any(key not in plan.taken for key in plan.coins):
         return ""
-    given = dict(zip(plan.state.app.plain.methods[plan.name].types, plan.arguments, strict=True))
+    named_arguments = dict(
+        zip(plan.state.app.plain.methods[plan.name].types, plan.arguments, strict=True)
+    )
 
-    def gets(few: dict[str, int]) -> Mapping[str, int]:
-        arguments = [*{**given, **few}.values()]
-        trial = Trial(plan.world, plan.state, plan.name, arguments, plan.sender, shows=False)
+    def quote_trade(smaller_amounts: dict[str, int]) -> Mapping[str, int]:
+        arguments = [*{**named_arguments, **smaller_amounts}.values()]
+        trial = Trial(plan.world, plan.state, plan.name, arguments, plan.sender, show_prints=False)
         return SimulatedReceipt(trial).gets
 
-    numbers = {name: each for name, each in given.items() if type(each) is int}
-    return format_large_trade_warning(numbers, SimulatedReceipt(plan).gets, gets)
+    numbers = {name: value for name, value in named_arguments.items() if type(value) is int}
+    return format_large_trade_warning(numbers, SimulatedReceipt(plan).gets, quote_trade)
 
 
-def quoted(plan: Plan) -> Quoted:
+def quote_plan(plan: Plan) -> Quoted:
     """Return a call's result in the form that limits on slippage compare."""
     gets = {("", token): units for token, units in SimulatedReceipt(plan).gets.items()}
-    for_orders = sum(order.owner != plan.sender for order in plan.orders.values())
-    by_owner = Views(plan.world, plan.state).paid(plan.others[for_orders:], plan.tokens)
-    paid = {(who, token): n for who, each in by_owner.items() for token, n in each.items()}
-    found = _kept(plan, plan.sender)
-    for each in plan.called:
-        found = found.with_callee(plan.world.shown(each.state.tokens[0]), _kept(each, plan.sender))
-    found = replace(found, own={**gets, **found.own}, others={**paid, **found.others})
-    return found.with_children(plan.children)
+    payout_count = sum(order.owner != plan.sender for order in plan.orders.values())
+    by_owner = Views(plan.world, plan.state).paid(plan.others[payout_count:], plan.tokens)
+    paid = {
+        (owner, token): units
+        for owner, amounts in by_owner.items()
+        for token, units in amounts.items()
+    }
+    quote = _quote_state_changes(plan, plan.sender)
+    for callee in plan.called:
+        quote = quote.with_callee(
+            plan.world.shown(callee.state.tokens[0]), _quote_state_changes(callee, plan.sender)
+        )
+    quote = replace(quote, own={**gets, **quote.own}, others={**paid, **quote.others})
+    return quote.with_children(plan.children)
 
 
-def _kept(plan: Plan, sender: int) -> Quoted:
+def _quote_state_changes(plan: Plan, sender: int) -> Quoted:
     """Return what a call, or the part of a callee, does to its app's coins and maps."""
     views, tx = Views(plan.world, plan.state), plan.tx
     written = {}
-    for of, entries in zip(plan.state.app.plain.maps, tx.maps, strict=True):
-        shape = of.shape
-        for at, numbers in writes_of(entries).items():
-            old, name = reads_of(entries)[at], entry_name(shape, at, views.part)
-            is_own = (OWNER, sender) in zip((c.abi for c in shape.keys), at, strict=True)
-            after = numbers or shape.zeros
-            for column, was, now in zip(shape.values, old or shape.zeros, after, strict=True):
-                change = now - was if column.is_number else None
-                part = f"{name}.{column.name}" if len(after) > 1 else name
-                value, place = (
-                    views.part(column, now),
+    for declared_map, entries in zip(plan.state.app.plain.maps, tx.maps, strict=True):
+        shape = declared_map.shape
+        for key, numbers in writes_of(entries).items():
+            old_numbers, name = reads_of(entries)[key], entry_name(shape, key, views.part)
+            is_own = (OWNER, sender) in zip((column.abi for column in shape.keys), key, strict=True)
+            new_numbers = numbers or shape.zeros
+            for column, old_value, new_value in zip(
+                shape.values, old_numbers or shape.zeros, new_numbers, strict=True
+            ):
+                change = new_value - old_value if column.is_number else None
+                label = f"{name}.{column.name}" if len(new_numbers) > 1 else name
+                value, location = (
+                    views.part(column, new_value),
                     (plan.state.app.contract, shape.name, column.name),
                 )
-                written[part] = Written(value, change, is_own, old is not None, place, at)
+                written[label] = Written(
+                    value, change, is_own, old_numbers is not None, location, key
+                )
     passed_on = None
     if plan.sender != sender:  # a callee
-        passed_on = [{views.shown(token): units} for _, token, units in plan.payments()]
+        passed_on = [{views.format_token_name(token): units} for _, token, units in plan.payments()]
         passed_on.append({views.name: int(tx.burned) - int(tx.minted)})
     return quote_app_changes(
-        _changes(plan),
+        _build_coin_changes(plan),
         written,
         height=plan.height,
         sender=sender,

@@ -50,32 +50,32 @@ from grail.errors import (
 from grail.payments.hints import RECOVERY
 from grail.protocol.charms import spell
 from grail.protocol.charms.app import fe, identity_of, script_fe
-from grail.simulation.compiling import is_edited, is_replaced, refusal
-from grail.simulation.history import Logged, LoggedRows, logged
+from grail.simulation.compiling import find_deploy_error, is_edited, is_replaced
+from grail.simulation.history import LoggedCall, LoggedRows, read_logged_call
 from grail.simulation.log import Row
-from grail.simulation.other_apps import blocks_before
-from grail.simulation.signers import signers
+from grail.simulation.other_apps import count_blocks_before_deploy
+from grail.simulation.signers import map_keys_to_signers
 from grail.simulation.views import Views
 from grail.simulation.world import SATS_NUMBER, ZKBTC, AppState, Deployed, World
 from grail.types import MAX_MONEY
 from grail.wallet.named_values import OwnerName, TokenName
 
-LIMITS: Mapping[str, Any] = {"slippage": 10_000}
+NO_SLIPPAGE_LIMIT: Mapping[str, Any] = {"slippage": 10_000}
 """The simulation has decided what each call gives, so the wallet's own limit must not."""
 
-POORER = (
+FUNDS_HINT = (
     "the network's wallets have their own funds, and pay fees: for more sats, replay on "
     "grail.local(funds=..)"
 )
 
-PICKLED = (
+PICKLED_HINT = (
     "a pickle leaves out what a hash covers, since that may be secret. If an argument hashes a "
     "wallet or a token, replay in the process that ran the simulation"
 )
 
 _HASH = re.compile("([0-9a-f]{64})")
 
-FURTHEST = 10_000
+MAX_BLOCKS_PER_CALL = 10_000
 """Number of blocks that a replay mines in one call."""
 
 
@@ -96,7 +96,7 @@ class Replay(Renderable):
     def _rows(self) -> Sequence[Sequence[Cell]]:
         count = len(self.receipts)
         fee, size, proving = (
-            sum(getattr(each, name) for each in self.receipts) / max(count, 1)
+            sum(getattr(receipt, name) for receipt in self.receipts) / max(count, 1)
             for name in ("fee", "vsize", "proving_seconds")
         )
         rows = [("left out", f"{', '.join(self.left_out)}: replaced")] * bool(self.left_out)
@@ -111,8 +111,8 @@ class Replay(Renderable):
         ]
 
 
-def replay(
-    world: World, net: Connection, first: int | None, simulate: Callable[..., Any]
+def replay_history(
+    world: World, net: Connection, max_calls: int | None, simulate: Callable[..., Any]
 ) -> Replay:
     """See `Simulation.replay`."""
     if not isinstance(net, Connection):
@@ -120,28 +120,30 @@ def replay(
             f"got {type(net).__name__}, expected a real network",
             hint="write sim.replay(grail.local(automine=True))",
         )
-    steps = [*_first(world, first)]
+    steps = [*_iter_first_steps(world, max_calls)]
     deployed = [world.apps[step[1]].app for step in steps if step[0] == DEPLOY]
     left_out = {app.key for app in deployed if _is_left_out(world, app)}
-    sender, is_whole = _Sender(world, net, left_out), len(steps) == len(world.steps)
+    replayer, is_complete = _Replayer(world, net, left_out), len(steps) == len(world.steps)
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", UserWarning)  # advice on trades that are made already
-        with showing("replay", len(steps), shown=True) as begin:
-            sender.run(steps, begin, is_whole=is_whole)
-        twins = [_Twin(world, left_out, None, simulate)]
-        if any(ahead for _, ahead in sender.heights):
-            twins.append(_Twin(world, left_out, sender.heights, simulate))
+        with showing("replay", len(steps), shown=True) as on_step:
+            replayer.replay_steps(steps, on_step, is_complete=is_complete)
+        twins = [_TwinReplayer(world, left_out, None, simulate)]
+        if any(ahead for _, ahead in replayer.heights):
+            twins.append(_TwinReplayer(world, left_out, replayer.heights, simulate))
         with redirect_stdout(StringIO()):  # an app's prints
             for twin in twins:
-                twin.run(steps, lambda _: None, is_whole=is_whole)
-    sender.compare_with(twins[0], twins[-1])
-    return Replay(sender.receipts, [world.app_name(a) for a in deployed if a.key in left_out])
+                twin.replay_steps(steps, lambda _: None, is_complete=is_complete)
+    replayer.compare_with_twins(twins[0], twins[-1])
+    return Replay(
+        replayer.receipts, [world.app_name(app) for app in deployed if app.key in left_out]
+    )
 
 
 def _is_left_out(world: World, app: Deployed) -> bool:
     """Whether an app was replaced and cannot be deployed. Raises for another edited class."""
     if is_replaced(world, app):
-        return is_edited(app) or refusal(world, app) is not None
+        return is_edited(app) or find_deploy_error(world, app) is not None
     if is_edited(app):
         raise InvalidInput(
             f"{app.outline.name} was edited after the simulation deployed it",
@@ -150,27 +152,34 @@ def _is_left_out(world: World, app: Deployed) -> bool:
     return False
 
 
-def _pairs(ours: Any, real: Any) -> Iterator[tuple[Any, Any]]:
+def _iter_value_pairs(simulated: Any, real: Any) -> Iterator[tuple[Any, Any]]:
     """Yield the single values of two results. Lists of different lengths are one pair."""
-    if isinstance(ours, Event) and isinstance(real, Event):
-        ours, real = (ours.name, *ours.values.values()), (real.name, *real.values.values())
-    if isinstance(ours, list | tuple) and isinstance(real, list | tuple) and len(ours) == len(real):
-        for pair in zip(ours, real, strict=True):
-            yield from _pairs(*pair)
+    if isinstance(simulated, Event) and isinstance(real, Event):
+        simulated, real = (
+            (simulated.name, *simulated.values.values()),
+            (real.name, *real.values.values()),
+        )
+    if (
+        isinstance(simulated, list | tuple)
+        and isinstance(real, list | tuple)
+        and len(simulated) == len(real)
+    ):
+        for pair in zip(simulated, real, strict=True):
+            yield from _iter_value_pairs(*pair)
     else:
-        yield ours, real
+        yield simulated, real
 
 
 def _is_hash(value: Any) -> bool:
     return isinstance(value, Digest) or (type(value) is str and bool(_HASH.fullmatch(value)))
 
 
-class _Compared(NamedTuple):
+class _Comparison(NamedTuple):
     """A part of a result, in the simulation and on the network."""
 
     what: str
     part: str
-    ours: Any
+    simulated: Any
     real: Any
 
 
@@ -184,7 +193,7 @@ class _Counterparts(dict[Any, Any]):
         )
 
 
-def _first(world: World, calls: int | None) -> Iterator[Row]:
+def _iter_first_steps(world: World, calls: int | None) -> Iterator[Row]:
     """Yield the steps up to this many calls of actions."""
     for step in world.steps:
         if calls is not None and step[0] == "use":
@@ -201,184 +210,210 @@ def _is_outage(error: GrailError) -> bool:
     return isinstance(error, Unavailable) and not isinstance(error, ChainFull)
 
 
-class _Sender:
-    """Sends steps to a network. It knows the network's counterpart of each simulated thing."""
+class _Replayer:
+    """Sends steps to a network, and maps simulated wallets, tokens and apps to the real ones."""
 
     def __init__(self, world: World, net: Any, left_out: Collection[bytes]) -> None:
         self._world, self._net, self._left_out = world, net, left_out
         self.receipts: list[Any] = []
         self.heights: list[tuple[int, int]] = []
         """For each step, the network's height, and by how many blocks it was ahead."""
-        self.compared: list[_Compared] = []
-        self.paid: list[tuple[str, dict[str, list[int]]]] = []
+        self.comparisons: list[_Comparison] = []
+        self.payments: list[tuple[str, dict[str, list[int]]]] = []
         """Each call, and the amounts that it has paid to others."""
         self._tokens = _Counterparts({SATS_NUMBER: SATS, ZKBTC.fe: net.zkbtc})
         self._apps = _Counterparts()
-        self._sent = Counter[bytes]()
+        self._sent_counts = Counter[bytes]()
         self._coins: dict[object, Any] = {}
         """The network's deposits, and the txids of its orders."""
-        self._unsure = set[int]()
+        self._unchecked_tokens = set[int]()
         """The tokens that an app has moved which is left out."""
         self._names: dict[str, str] = {}
         """The simulation's name of each of the network's wallets, by its name there."""
         self._oracles: dict[int, Any] = {}
         self._hashes: dict[tuple[bool, str], str] = {}
         self._has_unknown_hash = False
-        self._ahead: list[int] = [0]
+        self._height_offsets: list[int] = [0]
         """By how many blocks the network has been ahead of the simulation."""
 
-    def run(self, steps: Sequence[Row], begin: Callable[[str], object], *, is_whole: bool) -> None:
+    def replay_steps(
+        self, steps: Sequence[Row], on_step: Callable[[str], object], *, is_complete: bool
+    ) -> None:
         """Send steps of `World.steps`, and compare the results. Raises `SimulationDiffers`."""
         for step in steps:
-            begin(step[0])
+            on_step(step[0])
             with notebook.quiet():
-                if not self._leaves_out(step):
-                    self._send(step)
+                if not self._skip_if_left_out(step):
+                    self._send_step(step)
         self._compare_states()
-        if is_whole:
+        if is_complete:
             self._compare_holdings()
 
-    def _leaves_out(self, step: Row) -> bool:
+    def _skip_if_left_out(self, step: Row) -> bool:
         """Whether a step concerns only apps that are left out."""
-        called = [key for part in step if step[0] == "use" and type(part) is tuple for key in part]
-        keys = [*(part for part in step if type(part) is bytes), *called]
+        callee_keys = [
+            key for part in step if step[0] == "use" and type(part) is tuple for key in part
+        ]
+        keys = [*(part for part in step if type(part) is bytes), *callee_keys]
         if not keys or any(key not in self._left_out for key in keys):
             return False
         for state in map(self._world.apps.__getitem__, keys):
-            if not self._sent[state.app.key]:
-                self._sent[state.app.key] = 1
-                rows = (logged(state, at) for at in range(state.actions))
-                self._unsure.update(token for row in rows for token in row.tokens)
+            if not self._sent_counts[state.app.key]:
+                self._sent_counts[state.app.key] = 1
+                rows = (read_logged_call(state, index) for index in range(state.actions))
+                self._unchecked_tokens.update(token for row in rows for token in row.tokens)
         return True
 
-    def _send(self, step: Row) -> None:
-        what, net = step[0], self._net
-        if what == "use":
-            called = next((each for each in step if isinstance(each, tuple)), ())
-            self._use([self._world.apps[key] for key in step[1:] if isinstance(key, bytes)], called)
-            return
-        if what == DEPLOY:
-            self._deploy(self._world.apps[step[1]], *step[2:5])
-            return
-        self._reach(step[1])
-        who, rest = self._owner(step[2]), step[3:]
-        if what == "wallet":
-            self._names[who.name] = self._world.directory.owners[step[2]]
-        elif what == "faucet":
-            net.faucet(who, rest[0])
-        elif what == "issue":
-            self._tokens[rest[0]] = self._retried(lambda: who.issue(rest[1], rest[2])).token
-        elif what == "payment":
-            self._retried(lambda: who.pay(rest[1], self._owner(rest[2])))
-        elif what == "transfer":
-            self._retried(
-                lambda: who.transfer(self._tokens[rest[0]], rest[1], self._owner(rest[2]))
+    def _send_step(self, step: Row) -> None:
+        kind, net = step[0], self._net
+        if kind == "use":
+            callee_keys = next((part for part in step if isinstance(part, tuple)), ())
+            self._replay_calls(
+                [self._world.apps[key] for key in step[1:] if isinstance(key, bytes)], callee_keys
             )
-        elif what == "order":
-            self._place(who, self._world.apps[rest[0]], *rest[1:4])
-        elif what == "take back":
-            self._retried(lambda: who.take_back(self._apps[rest[0]], self._order(*rest[:2])))
-        elif what == "deposit":
-            terms = {"max_fee": rest[2], "delay": rest[3]}
-            self._coins[rest[0]] = self._retried(lambda: who.deposit(rest[1], **terms))
-        elif what == "peg-in":
-            self._retried(lambda: who.peg_in(self._coins[rest[0]], fee_rate=rest[1]))
-        elif what == RECOVERY:
-            fees = {"fee_rate": rest[1], "fee_limit": rest[2]}
-            self._retried(lambda: who.recover(self._coins[rest[0]], **fees))
-        elif what == "peg-out":
-            fees = {"fee_rate": rest[2], "fee_limit": rest[3]}
-            self._retried(lambda: who.peg_out(rest[0], self._owner(rest[1]), **fees))
+            return
+        if kind == DEPLOY:
+            self._replay_deploy(self._world.apps[step[1]], *step[2:5])
+            return
+        self._mine_to_height(step[1])
+        wallet, args = self._translate_owner(step[2]), step[3:]
+        if kind == "wallet":
+            self._names[wallet.name] = self._world.directory.owners[step[2]]
+        elif kind == "faucet":
+            net.faucet(wallet, args[0])
+        elif kind == "issue":
+            self._tokens[args[0]] = self._send_with_retry(
+                lambda: wallet.issue(args[1], args[2])
+            ).token
+        elif kind == "payment":
+            self._send_with_retry(lambda: wallet.pay(args[1], self._translate_owner(args[2])))
+        elif kind == "transfer":
+            self._send_with_retry(
+                lambda: wallet.transfer(
+                    self._tokens[args[0]], args[1], self._translate_owner(args[2])
+                )
+            )
+        elif kind == "order":
+            self._replay_order(wallet, self._world.apps[args[0]], *args[1:4])
+        elif kind == "take back":
+            self._send_with_retry(
+                lambda: wallet.take_back(self._apps[args[0]], self._find_order(*args[:2]))
+            )
+        elif kind == "deposit":
+            terms = {"max_fee": args[2], "delay": args[3]}
+            self._coins[args[0]] = self._send_with_retry(lambda: wallet.deposit(args[1], **terms))
+        elif kind == "peg-in":
+            self._send_with_retry(lambda: wallet.peg_in(self._coins[args[0]], fee_rate=args[1]))
+        elif kind == RECOVERY:
+            fees = {"fee_rate": args[1], "fee_limit": args[2]}
+            self._send_with_retry(lambda: wallet.recover(self._coins[args[0]], **fees))
+        elif kind == "peg-out":
+            fees = {"fee_rate": args[2], "fee_limit": args[3]}
+            self._send_with_retry(
+                lambda: wallet.peg_out(args[0], self._translate_owner(args[1]), **fees)
+            )
 
-    def _reach(self, height: int) -> None:
-        """Mine up to a height of the simulation. A network that is beyond it stays so far ahead."""
-        while (behind := height + self._ahead[-1] - self._net.height) > 0:
-            self._net.travel(min(behind, FURTHEST))
-        if behind:
-            self._ahead.append(self._ahead[-1] - behind)
-        self.heights.append((height + self._ahead[-1], self._ahead[-1]))
+    def _mine_to_height(self, height: int) -> None:
+        """Mine up to a height of the simulation. A network that is past it keeps its lead."""
+        while (missing_blocks := height + self._height_offsets[-1] - self._net.height) > 0:
+            self._net.travel(min(missing_blocks, MAX_BLOCKS_PER_CALL))
+        if missing_blocks:
+            self._height_offsets.append(self._height_offsets[-1] - missing_blocks)
+        self.heights.append((height + self._height_offsets[-1], self._height_offsets[-1]))
 
-    def _retried(self, send: Callable[[], Any]) -> Any:
-        """Send again after a block, if that is what the call lacks. A simulation needs none."""
+    def _send_with_retry(self, send: Callable[[], Any]) -> Any:
+        """Call `send`, and retry after a block if it fails in a history without `automine`."""
         try:
             return send()
         except (ChainFull, InvalidInput):
             if self._world.automine:
                 raise
-            self.heights[-1] = self._net.mine(), self._ahead[-1]
+            self.heights[-1] = self._net.mine(), self._height_offsets[-1]
             return send()
 
     # ---- the network's counterparts
 
-    def _owner(self, number: int) -> Any:
+    def _translate_owner(self, number: int) -> Any:
         if key := self._world.directory.apps.get(number):
             return self._apps[key]
         name = self._world.directory.owners.get(number)
-        return self._wallet(name) if name in self._world.wallets else name or NOBODY
+        return self._get_wallet(name) if name in self._world.wallets else name or NOBODY
 
-    def _wallet(self, name: str) -> Any:
+    def _get_wallet(self, name: str) -> Any:
         return self._net.wallet(name)
 
-    def _number(self, owner: int) -> int:
+    def _translate_owner_number(self, owner: int) -> int:
         """Return the number of an owner's counterpart."""
-        found = self._owner(owner)
+        counterpart = self._translate_owner(owner)
         if owner in self._world.directory.apps:
-            return script_fe(getattr(found, "inner", found).guarded_script)
-        return script_fe(found.script) if hasattr(found, "script") else owner
+            return script_fe(getattr(counterpart, "inner", counterpart).guarded_script)
+        return script_fe(counterpart.script) if hasattr(counterpart, "script") else owner
 
-    def _labels(self) -> Any:
+    def _get_labels(self) -> Any:
         return self._net.labels
 
-    def _history(self, app: Any) -> Iterable[Any]:
-        found: Iterable[Any] = app.portal.call(real_history, app.inner)
-        return found
+    def _fetch_history(self, app: Any) -> Iterable[Any]:
+        history: Iterable[Any] = app.portal.call(real_history, app.inner)
+        return history
 
-    def _show(self, app: Any) -> Show:
+    def _get_key_decoder(self, app: Any) -> Show:
         """Return the function with which the network shows a part of a map's key."""
-        show: Show = app.inner.views(app.inner.now()).part
-        return show
+        decode: Show = app.inner.views(app.inner.now()).part
+        return decode
 
-    def _placed(self, _app: Any, receipt: Any) -> object:
+    def _get_order_txid(self, _app: Any, receipt: Any) -> object:
         return receipt.txid
 
-    def _oracle(self, state: AppState, key: int) -> Any:
+    def _get_substitute_oracle(self, state: AppState, key: int) -> Any:
         """Return an oracle in place of the one with this key, whose secret is not known here."""
         if key not in self._oracles:
             hints = [
-                hint for each in state.app.plain.methods.values() for hint in each.types.values()
+                hint
+                for method in state.app.plain.methods.values()
+                for hint in method.types.values()
             ]
-            is_group = any(isinstance(h, type) and issubclass(h, AgreedPrice) for h in hints)
+            is_group = any(
+                isinstance(hint, type) and issubclass(hint, AgreedPrice) for hint in hints
+            )
             self._oracles[key] = OracleGroup() if is_group else Oracle()
         return self._oracles[key]
 
     @cached_property
     def _signers(self) -> Mapping[int, tuple[str, type]]:
-        return signers(self._world)
+        return map_keys_to_signers(self._world)
 
-    def _message(self, state: AppState, of: MessageType, inputs: Sequence[int]) -> str:
+    def _sign_message(
+        self, state: AppState, message_type: MessageType, inputs: Sequence[int]
+    ) -> str:
         """Let the signer's wallet on the network sign the same message."""
         *numbers, x, y, _, _, _ = inputs
-        fields = zip(of.shape.fields, numbers, strict=True)
-        values = {name: self._value(state, type_, n) for (name, type_), n in fields}
-        signer = self._wallet(self._signers[poseidon([x, y])][0])
-        signed: str = signer.sign(self._apps[state.app.key], of.shape.name, **values)
+        fields = zip(message_type.shape.fields, numbers, strict=True)
+        values = {
+            name: self._translate_value(state, type_, number) for (name, type_), number in fields
+        }
+        signer = self._get_wallet(self._signers[poseidon([x, y])][0])
+        signed: str = signer.sign(self._apps[state.app.key], message_type.shape.name, **values)
         return signed
 
-    def _order(self, app: bytes, at: object) -> Any:
+    def _find_order(self, app: bytes, outpoint: object) -> Any:
         positions = self._apps[app].positions
-        return next(c for c in positions if getattr(c.handle, "txid", None) == self._coins[at])
+        return next(
+            coin
+            for coin in positions
+            if getattr(coin.handle, "txid", None) == self._coins[outpoint]
+        )
 
-    def _value(self, state: AppState, name: str, number: int) -> Any:
-        type_ = scalar(name)
+    def _translate_value(self, state: AppState, type_name: str, number: int) -> Any:
+        type_ = scalar(type_name)
         if isinstance(type_, Compound):
-            return type_.shown(number, lambda part, n: self._value(state, part.name, n))
+            return type_.shown(number, lambda part, n: self._translate_value(state, part.name, n))
         if type_ is OWNER:
-            return self._owner(number)
+            return self._translate_owner(number)
         if type_ is PUBLIC_KEY:
             wallet, app = self._signers.get(number, ("", None))
-            return self._wallet(wallet).public_key(app) if app else number
+            return self._get_wallet(wallet).public_key(app) if app else number
         if type_ is ORACLE_KEY:
-            return self._oracle(state, number)
+            return self._get_substitute_oracle(state, number)
         if type_ is APP:
             return self._tokens[number] if number else NOBODY
         if type_ is HASH and number in self._world.directory.preimages:
@@ -395,54 +430,59 @@ class _Sender:
         if number in directory.tokens and number in self._tokens:
             return int(self._tokens[number].fe)
         is_owner = number in directory.owners or directory.apps.get(number) in self._apps
-        return self._number(number) if is_owner else number
+        return self._translate_owner_number(number) if is_owner else number
 
-    def _arguments(self, state: AppState, row: Logged) -> dict[str, Any]:
-        found = {}
+    def _translate_arguments(self, state: AppState, row: LoggedCall) -> dict[str, Any]:
+        arguments = {}
         types = state.app.plain.methods[row.action].types
-        for (name, hint), given in zip(types.items(), row.arguments, strict=True):
+        for (name, hint), argument in zip(types.items(), row.arguments, strict=True):
             if hint in FIELD_CLASSES:
-                found[name] = self._value(state, stored_name(FIELD_CLASSES[hint]), given)
+                arguments[name] = self._translate_value(
+                    state, stored_name(FIELD_CLASSES[hint]), argument
+                )
             elif isinstance(hint, ListType):
-                found[name] = hint.made(
-                    given.rows, lambda t, n: self._value(state, stored_name(t), n)
+                arguments[name] = hint.made(
+                    argument.rows, lambda t, n: self._translate_value(state, stored_name(t), n)
                 )
             elif isinstance(hint, MessageType):
-                found[name] = self._message(state, hint, given)
+                arguments[name] = self._sign_message(state, hint, argument)
             elif escrows_of(hint):
                 orders = (
-                    [self._order(state.app.key, at) for at in given]
-                    if isinstance(given, list)
+                    [self._find_order(state.app.key, outpoint) for outpoint in argument]
+                    if isinstance(argument, list)
                     else None
                 )
-                found[name] = orders or self._order(state.app.key, given)
+                arguments[name] = orders or self._find_order(state.app.key, argument)
             elif coins_of(hint):
-                found[name] = given
+                arguments[name] = argument
             elif issubclass(hint, Price):
-                found[name] = self._price(state, *given)
+                arguments[name] = self._sign_price(state, *argument)
             else:
-                found[name] = self._secret(hint, given)
-        return found
+                arguments[name] = self._restore_secret(hint, argument)
+        return arguments
 
-    def _price(
-        self, state: AppState, values: Sequence[int], at: int, signed_for: Sequence[int] | None
+    def _sign_price(
+        self, state: AppState, values: Sequence[int], height: int, signed_for: Sequence[int] | None
     ) -> SignedPrice:
         key, token, *callee = signed_for or (0, 0)
         if callee:
             state = self._world.apps[self._world.directory.tokens[callee[0]].contract.identity]
-        app, oracle = self._apps.get(state.app.key), self._oracle(state, key)
+        app, oracle = self._apps.get(state.app.key), self._get_substitute_oracle(state, key)
         contract, network = (app.contract.fe, app.network) if app else (0, fe(b""))
-        scope, at = (token and self._tokens[token].fe, contract, network), at + self._ahead[-1]
+        scope, height = (
+            (token and self._tokens[token].fe, contract, network),
+            height + self._height_offsets[-1],
+        )
         if len(values) == 1:
-            price: SignedPrice = oracle.signed(values[0], at, scope)
+            price: SignedPrice = oracle.signed(values[0], height, scope)
         else:
             price = oracle.agreed(
-                *(o.signed(n, at, scope) for o, n in zip(oracle.oracles, values, strict=False))
+                *(o.signed(n, height, scope) for o, n in zip(oracle.oracles, values, strict=False))
             )
         return price
 
-    def _secret(self, hint: type, at: int) -> Secret | Note:
-        if (parts := self._world.secrets[at]) is None:
+    def _restore_secret(self, hint: type, index: int) -> Secret | Note:
+        if (parts := self._world.secrets[index]) is None:
             raise InvalidInput(
                 f"the history has a real {hint.__name__}, and such secrets are never pickled",
                 hint="replay the simulation in the process that ran it, or use wallet.note(app, n)",
@@ -451,272 +491,338 @@ class _Sender:
 
     # ---- apps
 
-    def _deploy(
-        self, state: AppState, name: str | None, fields: Sequence[int], first: Mapping[str, Any]
+    def _replay_deploy(
+        self,
+        state: AppState,
+        name: str | None,
+        fields: Sequence[int],
+        first_entries: Mapping[str, Any],
     ) -> None:
-        row, plain = logged(state, 0), state.app.plain
-        self._reach(row.height - blocks_before(state.app.outline, self._world))
-        wanted, pool = state.app.outline.method(DEPLOY).parameters, plain.kinds[0]
-        given = {
-            field: self._value(state, stored_name(type_), number)
-            for (field, type_), number in zip(pool.classes.items(), fields, strict=True)
-            if field in wanted
+        row, plain = read_logged_call(state, 0), state.app.plain
+        self._mine_to_height(
+            row.height - count_blocks_before_deploy(state.app.outline, self._world)
+        )
+        parameters, main_kind = state.app.outline.method(DEPLOY).parameters, plain.kinds[0]
+        initial_values = {
+            field: self._translate_value(state, stored_name(type_), number)
+            for (field, type_), number in zip(main_kind.classes.items(), fields, strict=True)
+            if field in parameters
         }
-        for shape in (each.shape for each in plain.maps if each.name in first):
+        for shape in (
+            declared_map.shape for declared_map in plain.maps if declared_map.name in first_entries
+        ):
             keys, values = (
                 [
                     tuple(
-                        self._value(state, c.means, n)
-                        for c, n in zip(columns, numbers, strict=True)
+                        self._translate_value(state, column.means, number)
+                        for column, number in zip(columns, numbers, strict=True)
                     )
                     for numbers in part
                 ]
                 for columns, part in (
-                    (shape.keys, first[shape.name]),
-                    (shape.values, first[shape.name].values()),
+                    (shape.keys, first_entries[shape.name]),
+                    (shape.values, first_entries[shape.name].values()),
                 )
             )
             keys, values = (
-                [each if len(each) > 1 else each[0] for each in part] for part in (keys, values)
+                [cells if len(cells) > 1 else cells[0] for cells in part] for part in (keys, values)
             )
-            given[shape.name] = keys if shape.is_set else [*zip(keys, values, strict=True)]
-        app, who = plain.rules.app(**given | self._arguments(state, row)), self._owner(row.sender)
-        self._apps[state.app.key] = made = self._retried(lambda: who.deploy(app, name=name))
-        self._tokens[state.tokens[0]], self._sent[state.app.key] = made.token, 1
+            initial_values[shape.name] = keys if shape.is_set else [*zip(keys, values, strict=True)]
+        app, wallet = (
+            plain.rules.app(**initial_values | self._translate_arguments(state, row)),
+            self._translate_owner(row.sender),
+        )
+        self._apps[state.app.key] = deployed = self._send_with_retry(
+            lambda: wallet.deploy(app, name=name)
+        )
+        self._tokens[state.tokens[0]], self._sent_counts[state.app.key] = deployed.token, 1
         for field in own_tokens_in(state.app.outline.apps):
-            shown, (several, _, at) = made.state.fields, field.rpartition("_")
-            token = shown[field] if field in shown else shown[several][int(at)]
-            self._tokens[fields[pool.names.index(field)]] = token.token
+            real_fields, (list_name, _, index) = deployed.state.fields, field.rpartition("_")
+            token = (
+                real_fields[field] if field in real_fields else real_fields[list_name][int(index)]
+            )
+            self._tokens[fields[main_kind.names.index(field)]] = token.token
 
-    def _place(self, who: Any, state: AppState, at: object, coin: Any, delay: int) -> None:
-        left = state.app.outline.escrow
-        assert left is not None
-        terms = {name: n for (name, _), n in zip(left.fields[1:], coin.fields[1:], strict=True)}
-        holding = {self._tokens[t]: n for t, n in zip(state.tokens, coin.holds, strict=True) if n}
+    def _replay_order(
+        self, wallet: Any, state: AppState, outpoint: object, coin: Any, delay: int
+    ) -> None:
+        escrow = state.app.outline.escrow
+        assert escrow is not None
+        terms = {name: n for (name, _), n in zip(escrow.fields[1:], coin.fields[1:], strict=True)}
+        holding = {
+            self._tokens[token]: n for token, n in zip(state.tokens, coin.holds, strict=True) if n
+        }
         app = self._apps[state.app.key]
-        receipt = self._retried(lambda: who.place(app, holding, delay=delay, **terms))
-        self._coins[at] = self._placed(app, receipt)
+        receipt = self._send_with_retry(lambda: wallet.place(app, holding, delay=delay, **terms))
+        self._coins[outpoint] = self._get_order_txid(app, receipt)
 
-    def _children(self, receipt: Any) -> list[Any]:
+    def _find_children(self, receipt: Any) -> list[Any]:
         """Return the apps that a transaction has deployed."""
         net = self._net
         tx = net.portal.call(net.session.known, receipt.txid)
-        acted, identity = spell.parse(tx), identity_of(tx.inputs[0].outpoint)
+        tx_spell, identity = spell.parse(tx), identity_of(tx.inputs[0].outpoint)
         return [
-            net.app(c.token) for c in (acted.contracts if acted else ()) if c.identity == identity
+            net.app(contract.token)
+            for contract in (tx_spell.contracts if tx_spell else ())
+            if contract.identity == identity
         ]
 
-    def _count(self, called: Sequence[bytes], receipt: Any) -> None:
+    def _register_callees(self, callee_keys: Sequence[bytes], receipt: Any) -> None:
         """Count the action of each callee, and find the counterpart of each child."""
-        unseen = (self._world.apps[key] for key in called if not self._sent[key])
+        unseen = (self._world.apps[key] for key in callee_keys if not self._sent_counts[key])
         # The minter of an own token has come with its app.
-        if new := [state for state in unseen if state.tokens[0] not in self._tokens]:
-            made = {self._class_of(each): each for each in self._children(receipt)}
-            for state in new:
-                self._apps[state.app.key] = child = made[state.app.outline.name]
+        if new_children := [state for state in unseen if state.tokens[0] not in self._tokens]:
+            children_by_class = {
+                self._get_class_name(app): app for app in self._find_children(receipt)
+            }
+            for state in new_children:
+                self._apps[state.app.key] = child = children_by_class[state.app.outline.name]
                 self._tokens[state.tokens[0]] = child.token
-        self._sent.update(called)
+        self._sent_counts.update(callee_keys)
 
-    def _class_of(self, app: Any) -> str:
+    def _get_class_name(self, app: Any) -> str:
         return str(app.inner.description.name)
 
-    def _use(self, states: Sequence[AppState], called: Sequence[bytes]) -> None:
+    def _replay_calls(self, states: Sequence[AppState], callee_keys: Sequence[bytes]) -> None:
         apps = [self._apps[state.app.key] for state in states]
-        rows = [logged(state, self._sent[state.app.key]) for state in states]
-        self._reach(rows[0].height)
-        who = self._owner(rows[0].sender)
-        what = f"call {len(self.receipts) + 1:,}, " + " and ".join(
+        rows = [read_logged_call(state, self._sent_counts[state.app.key]) for state in states]
+        self._mine_to_height(rows[0].height)
+        wallet = self._translate_owner(rows[0].sender)
+        label = f"call {len(self.receipts) + 1:,}, " + " and ".join(
             f"{self._world.app_name(s.app)} {r.action}" for s, r in zip(states, rows, strict=True)
         )
 
-        def send() -> Any:
+        def send_calls() -> Any:
             calls = [
-                app.action(row.action)(**self._arguments(state, row))
+                app.action(row.action)(**self._translate_arguments(state, row))
                 for app, state, row in zip(apps, states, rows, strict=True)
             ]
             if len(calls) == 1:
-                return who.use(calls[0], **LIMITS)
-            with who.together(**LIMITS) as together:
+                return wallet.use(calls[0], **NO_SLIPPAGE_LIMIT)
+            with wallet.together(**NO_SLIPPAGE_LIMIT) as together:
                 for call in calls:
                     together.use(call)
             return together.receipt
 
         try:
-            receipt = self._retried(send)
+            receipt = self._send_with_retry(send_calls)
         except GrailError as exc:
             if _is_outage(exc):
-                exc.add_note(f"the replay has stopped at {what}")
+                exc.add_note(f"the replay has stopped at {label}")
                 raise
-            said = f"{what}: the simulation accepts it, and the network does not: {exc}"
-            hint = POORER if isinstance(exc, InsufficientFunds) else exc.hint or self._hint()
-            raise SimulationDiffers(said, hint=hint) from exc
+            message = f"{label}: the simulation accepts it, and the network does not: {exc}"
+            hint = (
+                FUNDS_HINT
+                if isinstance(exc, InsufficientFunds)
+                else exc.hint or self._choose_hint()
+            )
+            raise SimulationDiffers(message, hint=hint) from exc
         self.receipts.append(receipt)
-        self._count(called, receipt)
-        for state, row, real in zip(
+        self._register_callees(callee_keys, receipt)
+        for state, row, real_step in zip(
             states, rows, getattr(receipt, "steps", [receipt]), strict=True
         ):
-            self._sent[state.app.key] += 1
-            self.paid.append((what, self._by_owner(real.paid)))
-            self._compare(
-                what, "the result", Views(self._world, state).answer(row.answer), real.returned
+            self._sent_counts[state.app.key] += 1
+            self.payments.append((label, self._group_amounts_by_owner(real_step.paid)))
+            self._compare_values(
+                label,
+                "the result",
+                Views(self._world, state).decode_result(row.answer),
+                real_step.returned,
             )
 
-    def _by_owner(self, paid: Mapping[Any, Mapping[str, int]]) -> dict[str, list[int]]:
+    def _group_amounts_by_owner(
+        self, paid: Mapping[Any, Mapping[str, int]]
+    ) -> dict[str, list[int]]:
         """Return the amounts that each wallet gets, by its name in the simulation; and the rest."""
-        found = defaultdict[str, list[int]](list)
-        for who, gets in paid.items():
-            found[self._names.get(who, "others")] += gets.values()
-        return {who: sorted(amounts) for who, amounts in found.items() if amounts}
+        amounts_by_owner = defaultdict[str, list[int]](list)
+        for owner, gets in paid.items():
+            amounts_by_owner[self._names.get(owner, "others")] += gets.values()
+        return {owner: sorted(amounts) for owner, amounts in amounts_by_owner.items() if amounts}
 
     def _compare_states(self) -> None:
         """Compare each action that was sent with the app's history on the network."""
         for key, app in self._apps.items():
             state = self._world.apps[key]
             views = Views(self._world, state)
-            history, count = [*islice(self._history(app), self._sent[key])], self._sent[key]
-            self._compare(views.name, "its history", f"{count:,} rows", f"{len(history):,} rows")
-            shown = self._key_parts(views, self._show(app))
-            for at, real in enumerate(history):
-                row = logged(state, at)
-                what, pool = (
-                    f"{views.name} {row.action}, row {at:,} of its history",
+            history, count = (
+                [*islice(self._fetch_history(app), self._sent_counts[key])],
+                self._sent_counts[key],
+            )
+            self._compare_values(
+                views.name, "its history", f"{count:,} rows", f"{len(history):,} rows"
+            )
+            decode_key = self._make_key_translator(views, self._get_key_decoder(app))
+            for index, real in enumerate(history):
+                row = read_logged_call(state, index)
+                label, main_utxo = (
+                    f"{views.name} {row.action}, row {index:,} of its history",
                     views.coin(row.pool),
                 )
-                self._compare(
-                    what,
+                self._compare_values(
+                    label,
                     "what the sender gets",
-                    self._units(row.gets, row.tokens),
-                    self._real_units(real.gets, row.tokens),
+                    self._label_amounts(row.gets, row.tokens),
+                    self._label_real_amounts(real.gets, row.tokens),
                 )
                 holds, tokens = views.held(row.pool)
-                both = self._units(holds, tokens), self._real_units(real.state.holds, tokens)
-                self._compare(what, "what the pool holds", *both)
-                for name, value in pool.fields.items():
-                    self._compare(what, name, value, real.state.fields[name])
-                self._compare(what, "the events", views.events(row.events), real.events)
-                for of, writes in zip(state.app.plain.maps, row.writes, strict=True):
-                    ours = {
-                        entry_name(of.shape, k, shown): shown_value(of.shape, n, views.part)
+                sides = (
+                    self._label_amounts(holds, tokens),
+                    self._label_real_amounts(real.state.holds, tokens),
+                )
+                self._compare_values(label, "what the pool holds", *sides)
+                for name, value in main_utxo.fields.items():
+                    self._compare_values(label, name, value, real.state.fields[name])
+                self._compare_values(label, "the events", views.events(row.events), real.events)
+                for declared_map, writes in zip(state.app.plain.maps, row.writes, strict=True):
+                    simulated_writes = {
+                        entry_name(declared_map.shape, k, decode_key): shown_value(
+                            declared_map.shape, n, views.part
+                        )
                         for k, n in writes.items()
                     }
-                    self._compare_writes(what, of.name, ours, real.wrote)
+                    self._compare_writes(label, declared_map.name, simulated_writes, real.wrote)
 
     def _compare_holdings(self) -> None:
         """Compare the wallets' tokens and the apps' coins, after the whole history."""
-        world, what = self._world, "after the last call"
+        world, label = self._world, "after the last call"
         for name, owner in world.wallets.items():
-            ours, real = world.balances.get(owner, {}), self._wallet(name).balance()
+            simulated, real = world.balances.get(owner, {}), self._get_wallet(name).balance()
             for number, token in self._tokens.items():
-                if number != SATS_NUMBER and number not in self._unsure:
-                    units = {world.shown(number): ours.get(number, 0)}
-                    held = {world.shown(number): real.units(token)}
-                    self._compare(what, f"what {name} holds", units, held)
+                if number != SATS_NUMBER and number not in self._unchecked_tokens:
+                    units = {world.shown(number): simulated.get(number, 0)}
+                    real_units = {world.shown(number): real.units(token)}
+                    self._compare_values(label, f"what {name} holds", units, real_units)
         for key, app in self._apps.items():
             state = world.apps[key]
             views = Views(world, state)
             waiting = sorted(filter(None, map(sum, state.waiting.values())))
             if "waiting" not in state.app.outline.methods:
-                theirs = str(sorted(filter(None, app.waiting.values())))
-                self._compare(what, f"what waits for {views.name}", str(waiting), theirs)
+                real_waiting = str(sorted(filter(None, app.waiting.values())))
+                self._compare_values(
+                    label, f"what waits for {views.name}", str(waiting), real_waiting
+                )
             positions = app.positions
             counts = (f"{n:,}" for n in (len(state.coins) + len(state.orders), len(positions)))
-            self._compare(what, f"the number of positions of {views.name}", *counts)
-            there = {(coin.what, coin.fields.get("serial")): coin for coin in positions}
-            for each in state.coins.values():
-                coin = views.coin(each.coin)
+            self._compare_values(label, f"the number of positions of {views.name}", *counts)
+            real_coins = {(coin.what, coin.fields.get("serial")): coin for coin in positions}
+            for position in state.coins.values():
+                coin = views.coin(position.coin)
                 part = f"{coin.what} {coin.serial} of {views.name}"
-                self._compare(what, f"that {part} exists", True, (coin.what, coin.serial) in there)
-                other = there[coin.what, coin.serial]
-                holds, tokens = views.held(each.coin)
-                both = self._units(holds, tokens), self._real_units(other.holds, tokens)
-                self._compare(what, f"what {part} holds", *both)
+                self._compare_values(
+                    label, f"that {part} exists", True, (coin.what, coin.serial) in real_coins
+                )
+                real_coin = real_coins[coin.what, coin.serial]
+                holds, tokens = views.held(position.coin)
+                sides = (
+                    self._label_amounts(holds, tokens),
+                    self._label_real_amounts(real_coin.holds, tokens),
+                )
+                self._compare_values(label, f"what {part} holds", *sides)
                 for name, value in coin.fields.items():
-                    self._compare(what, f"{name} of {part}", value, other.fields[name])
+                    self._compare_values(label, f"{name} of {part}", value, real_coin.fields[name])
 
-    def _key_parts(self, views: Views, theirs: Show) -> Show:
+    def _make_key_translator(self, views: Views, decode_real: Show) -> Show:
         """Return a function that shows a part of a simulated key as the network would."""
 
-        def show(column: Column, number: int) -> Any:
-            ours = views.part(column, number)
-            if isinstance(ours, OwnerName):
-                return theirs(column, self._number(number))
-            return theirs(column, self._tokens[number].fe) if isinstance(ours, TokenName) else ours
+        def decode_key_part(column: Column, number: int) -> Any:
+            simulated = views.part(column, number)
+            if isinstance(simulated, OwnerName):
+                return decode_real(column, self._translate_owner_number(number))
+            return (
+                decode_real(column, self._tokens[number].fe)
+                if isinstance(simulated, TokenName)
+                else simulated
+            )
 
-        return show
+        return decode_key_part
 
     def _compare_writes(
-        self, what: str, name: str, ours: Mapping[str, Any], real: Mapping[str, Any]
+        self, label: str, name: str, simulated: Mapping[str, Any], real: Mapping[str, Any]
     ) -> None:
         """Compare the writes to a map in their order. The hashes in a key count as hashes."""
         written = (
             [(*_HASH.split(entry), n) for entry, n in side.items() if entry.startswith(f"{name}[")]
-            for side in (ours, real)
+            for side in (simulated, real)
         )
-        self._compare(what, f"what it writes to {name}", *written)
+        self._compare_values(label, f"what it writes to {name}", *written)
 
-    def _units(self, holds: Sequence[int], tokens: Sequence[int]) -> dict[str, int]:
+    def _label_amounts(self, holds: Sequence[int], tokens: Sequence[int]) -> dict[str, int]:
         return {self._world.shown(t): n for t, n in zip(tokens, holds, strict=True) if n}
 
-    def _real_units(self, units: Mapping[Any, int], tokens: Sequence[int]) -> dict[str, int]:
-        names = [self._labels().show(self._tokens[token]) for token in tokens[:-1]]
-        return self._units([units.get(name, 0) for name in (*names, "sats")], tokens)
+    def _label_real_amounts(
+        self, units: Mapping[Any, int], tokens: Sequence[int]
+    ) -> dict[str, int]:
+        names = [self._get_labels().show(self._tokens[token]) for token in tokens[:-1]]
+        return self._label_amounts([units.get(name, 0) for name in (*names, "sats")], tokens)
 
-    def _compare(self, what: str, part: str, ours: Any, real: Any) -> None:
-        """Raise for a difference that no height or hash explains. `compare_with` does the rest."""
-        self.compared.append(found := _Compared(what, part, ours, real))
-        if not all(self._may_be_same(*pair) for pair in _pairs(ours, real)):
-            self._differs(found)
+    def _compare_values(self, label: str, part: str, simulated: Any, real: Any) -> None:
+        """Raise for a difference that no height or hash explains. Twins check the rest later."""
+        self.comparisons.append(comparison := _Comparison(label, part, simulated, real))
+        if not all(self._can_be_equivalent(*pair) for pair in _iter_value_pairs(simulated, real)):
+            self._raise_difference(comparison)
 
-    def _differs(self, found: _Compared) -> NoReturn:
-        what, part, ours, real = found
-        said = f"{what}: {part} is {real} on the network, and {ours} in the simulation"
-        raise SimulationDiffers(said, hint=self._hint())
+    def _raise_difference(self, comparison: _Comparison) -> NoReturn:
+        label, part, simulated, real = comparison
+        message = f"{label}: {part} is {real} on the network, and {simulated} in the simulation"
+        raise SimulationDiffers(message, hint=self._choose_hint())
 
-    def _may_be_same(self, ours: Any, real: Any) -> bool:
-        if isinstance(ours, TokenName):
-            return bool(real == self._tokens[ours.token.fe])
-        if isinstance(ours, OwnerName):
-            return bool(real == self._owner(ours.number))
-        if _is_hash(ours):  # two hashes always stand in each other's places
-            a, b, known = f"{ours}", f"{real}", self._hashes
-            return (known.setdefault((True, a), b), known.setdefault((False, b), a)) == (b, a)
-        if type(ours) is int and type(real) is int:
-            return real - ours in self._ahead
-        return bool(ours == real)
+    def _can_be_equivalent(self, simulated: Any, real: Any) -> bool:
+        if isinstance(simulated, TokenName):
+            return bool(real == self._tokens[simulated.token.fe])
+        if isinstance(simulated, OwnerName):
+            return bool(real == self._translate_owner(simulated.number))
+        if _is_hash(simulated):  # two hashes always stand in each other's places
+            a, b, hash_pairs = f"{simulated}", f"{real}", self._hashes
+            return (hash_pairs.setdefault((True, a), b), hash_pairs.setdefault((False, b), a)) == (
+                b,
+                a,
+            )
+        if type(simulated) is int and type(real) is int:
+            return real - simulated in self._height_offsets
+        return bool(simulated == real)
 
-    def compare_with(self, twin: _Twin, moved: _Twin) -> None:
+    def compare_with_twins(self, twin: _TwinReplayer, shifted_twin: _TwinReplayer) -> None:
         """Raise for a difference that other heights, wallets and tokens do not cause in a twin.
 
-        `twin` has run at the simulation's heights, and `moved` at the network's.
+        `twin` has run at the simulation's heights, and `shifted_twin` at the network's.
         """
-        for (what, real), (_, ours) in zip(self.paid, moved.paid, strict=True):
-            if real != ours:
-                self._differs(_Compared(what, "what others get", ours, real))
+        for (label, real), (_, simulated) in zip(self.payments, shifted_twin.payments, strict=True):
+            if real != simulated:
+                self._raise_difference(_Comparison(label, "what others get", simulated, real))
         # zkBTC has one id in all simulations, so a twin does not show that a hash covers it
         has_zkbtc = bool(self._world.deposits)
         has_zkbtc |= any(ZKBTC.fe in state.tokens for state in self._world.apps.values())
-        for found, *twins in zip(self.compared, twin.compared, moved.compared, strict=False):
-            sides = (_pairs(found.ours, each.real) for each in (found, *twins))
-            for (ours, real), (_, before), (_, after) in zip(*sides, strict=False):
-                if all(type(each) is int for each in (ours, real, before, after)):
-                    is_wrong = real - ours != after - before
+        for comparison, *twins in zip(
+            self.comparisons, twin.comparisons, shifted_twin.comparisons, strict=False
+        ):
+            sides = (
+                _iter_value_pairs(comparison.simulated, side.real) for side in (comparison, *twins)
+            )
+            for (simulated, real), (_, in_twin), (_, in_shifted_twin) in zip(*sides, strict=False):
+                if all(type(value) is int for value in (simulated, real, in_twin, in_shifted_twin)):
+                    is_wrong = real - simulated != in_shifted_twin - in_twin
                 else:
-                    is_wrong = _is_hash(ours) and not has_zkbtc and real != ours == after
+                    is_wrong = (
+                        _is_hash(simulated)
+                        and not has_zkbtc
+                        and real != simulated == in_shifted_twin
+                    )
                 if is_wrong:
-                    self._differs(found)
+                    self._raise_difference(comparison)
 
-    def _hint(self) -> str:
+    def _choose_hint(self) -> str:
         if self._has_unknown_hash:
-            return PICKLED
-        if self._ahead[-1]:
+            return PICKLED_HINT
+        if self._height_offsets[-1]:
             return (
-                f"the network was {self._ahead[-1]:,} blocks ahead, which changes "
+                f"the network was {self._height_offsets[-1]:,} blocks ahead, which changes "
                 "what depends on time: replay on a new grail.local(), with the same automine="
             )
         return "sim.check() finds Python that a circuit cannot do; docs/simulation.md has the rest"
 
 
-class _Twin(_Sender):
+class _TwinReplayer(_Replayer):
     """Sends the steps to a new simulation: at their own heights, or else at those of a network."""
 
     def __init__(
@@ -727,42 +833,42 @@ class _Twin(_Sender):
         simulate: Callable[..., Any],
     ) -> None:
         super().__init__(world, simulate(automine=world.automine, funds=MAX_MONEY), left_out)
-        self._planned = iter(heights or ())
+        self._planned_heights = iter(heights or ())
 
-    def _reach(self, height: int) -> None:
-        self._net.world.height, ahead = next(self._planned, (height, 0))
-        self._ahead = [ahead]
+    def _mine_to_height(self, height: int) -> None:
+        self._net.world.height, ahead = next(self._planned_heights, (height, 0))
+        self._height_offsets = [ahead]
 
-    def _retried(self, send: Callable[[], Any]) -> Any:
+    def _send_with_retry(self, send: Callable[[], Any]) -> Any:
         return send()
 
-    def _wallet(self, name: str) -> Any:
+    def _get_wallet(self, name: str) -> Any:
         return self._net.wallet(f"twin-{self._world.wallets[name] % 10**12}")
 
-    def _labels(self) -> Any:
+    def _get_labels(self) -> Any:
         return self._net.world.labels
 
-    def _state(self, app: Any) -> tuple[World, AppState]:
+    def _get_world_and_state(self, app: Any) -> tuple[World, AppState]:
         return self._net.world, self._net.world.apps[app.contract.identity]
 
-    def _children(self, receipt: Any) -> list[Any]:
-        plans = (each for step in getattr(receipt, "steps", [receipt]) for each in step.plan.called)
+    def _find_children(self, receipt: Any) -> list[Any]:
+        plans = (plan for step in getattr(receipt, "steps", [receipt]) for plan in step.plan.called)
         return [
-            self._net.app(each.state.app.contract.token) for each in plans if each.name == DEPLOY
+            self._net.app(plan.state.app.contract.token) for plan in plans if plan.name == DEPLOY
         ]
 
-    def _class_of(self, app: Any) -> str:
-        return self._state(app)[1].app.outline.name
+    def _get_class_name(self, app: Any) -> str:
+        return self._get_world_and_state(app)[1].app.outline.name
 
-    def _history(self, app: Any) -> Iterable[Any]:
-        rows = LoggedRows(*self._state(app))
+    def _fetch_history(self, app: Any) -> Iterable[Any]:
+        rows = LoggedRows(*self._get_world_and_state(app))
         return map(rows.__getitem__, range(len(rows)))
 
-    def _show(self, app: Any) -> Show:
-        return Views(*self._state(app)).part
+    def _get_key_decoder(self, app: Any) -> Show:
+        return Views(*self._get_world_and_state(app)).part
 
-    def _placed(self, app: Any, _receipt: Any) -> object:
-        return next(reversed(self._state(app)[1].orders)).txid
+    def _get_order_txid(self, app: Any, _receipt: Any) -> object:
+        return next(reversed(self._get_world_and_state(app)[1].orders)).txid
 
-    def _compare(self, what: str, part: str, ours: Any, real: Any) -> None:
-        self.compared.append(_Compared(what, part, ours, real))
+    def _compare_values(self, label: str, part: str, simulated: Any, real: Any) -> None:
+        self.comparisons.append(_Comparison(label, part, simulated, real))

@@ -8,16 +8,16 @@ from grail.client.apps.messages import derive_public_key
 from grail.simulation.world import World
 
 
-def secret_of(world: World, wallet: str, class_name: str) -> bytes:
-    """Return a wallet's secret for a class of apps. Only who has the simulation can compute it."""
+def derive_signing_secret(world: World, wallet: str, class_name: str) -> bytes:
+    """Return a wallet's secret for a class of apps, derived from the simulation's id."""
     return sha256(world.directory.network_id + f"{class_name} {wallet}".encode()).digest()
 
 
-def signers(world: World) -> dict[int, tuple[str, type]]:
+def map_keys_to_signers(world: World) -> dict[int, tuple[str, type]]:
     """Return the wallet's name and the app's class for each key of the deployed apps."""
     classes = {state.app.outline.name: state.app.plain.rules.app for state in world.apps.values()}
     return {
-        int(derive_public_key(secret_of(world, wallet, name)), 16): (wallet, app)
+        int(derive_public_key(derive_signing_secret(world, wallet, name)), 16): (wallet, app)
         for wallet in world.wallets
         for name, app in classes.items()
     }

@@ -32,19 +32,19 @@ from grail.contract.plain.interfaces import check_children
 from grail.contract.plain.other_apps import check_order
 from grail.display import Cell
 from grail.errors import InsufficientFunds
-from grail.simulation.apps import SimulatedAction, SimulatedApp, call_of
+from grail.simulation.apps import SimulatedAction, SimulatedApp, unpack_call
 from grail.simulation.arguments import Owned
-from grail.simulation.changes import Balances, Flow, balances_after, commit
-from grail.simulation.once import call_identity, paid_once
-from grail.simulation.payees import check_collected
-from grail.simulation.plans import Plan, effects_of, step_of
+from grail.simulation.changes import BalanceChange, NewBalances, commit, compute_balances
+from grail.simulation.once import make_call_identity, pay_once
+from grail.simulation.payees import check_payments_to_apps
+from grail.simulation.plans import Plan, collect_effects, make_step_row
 from grail.simulation.receipts import (
     Simulated,
     SimulatedPreview,
     SimulatedReceipt,
     SimulatedTransaction,
-    quoted,
-    size_warning,
+    format_size_warning,
+    quote_plan,
 )
 from grail.simulation.views import Views
 from grail.simulation.world import Deployed, World
@@ -62,14 +62,14 @@ class SimulatedSum(SimulatedTransaction, TogetherReceipt):
         parts = [
             object.__new__(SimulatedReceipt) for _ in self._results
         ]  # a repeat shares `_results`
-        for part, first in zip(parts, self._results, strict=True):
-            vars(part).update(vars(first), earlier=self.earlier, _sent_at=self._sent_at)
-        return _with_carriers(parts)
+        for part, original in zip(parts, self._results, strict=True):
+            vars(part).update(vars(original), earlier=self.earlier, _sent_at=self._sent_at)
+        return _add_carrier_sats(parts)
 
     @cached_property
     def gets(self) -> Mapping[str, int]:
         """What the sender got in all, by token; negative for what the sender paid."""
-        return _sum(self.steps)
+        return _sum_gets(self.steps)
 
     def __getstate__(self) -> dict[str, Any]:
         _ = self.steps, self.gets
@@ -101,87 +101,103 @@ class _Step:
     def identity(self) -> object:
         """Return what `once=` compares. A linked amount may differ when the block runs again."""
         plan = self.plan
-        given = zip(plan.state.app.plain.methods[plan.name].types, plan.arguments, strict=True)
-        return call_identity(
-            plan.state.app, plan.name, [n for p, n in given if p not in self.links]
+        arguments = zip(plan.state.app.plain.methods[plan.name].types, plan.arguments, strict=True)
+        return make_call_identity(
+            plan.state.app,
+            plan.name,
+            [value for name, value in arguments if name not in self.links],
         )
 
 
-def _gains(plans: Sequence[Plan]) -> list[Gain]:
-    """Return what each step gives. Apps without names may share a class, so ids stand for them."""
+def _list_gains(plans: Sequence[Plan]) -> list[Gain]:
+    """Return what each step gives. Unnamed apps may share a class, so their ids are the keys."""
     gains: list[Gain] = []
     for plan in plans:
-        own, gets = plan.world.shown(plan.state.tokens[0]), SimulatedReceipt(plan).gets
-        gains.append(({own if t == plan.app_name else t: n for t, n in gets.items()}, plan.carrier))
+        own_token, gets = plan.world.shown(plan.state.tokens[0]), SimulatedReceipt(plan).gets
+        gains.append(
+            (
+                {
+                    own_token if token == plan.app_name else token: units
+                    for token, units in gets.items()
+                },
+                plan.carrier,
+            )
+        )
     return gains
 
 
-def _with_carriers(steps: Sequence[Any]) -> tuple[Any, ...]:
-    """Give the results of steps the sats that make their sum true."""
-    for step, gets in zip(steps, add_carrier_sats(_gains([s.plan for s in steps])), strict=True):
+def _add_carrier_sats(steps: Sequence[Any]) -> tuple[Any, ...]:
+    """Add carrier sats to the steps' results, so that they sum to the true total."""
+    for step, gets in zip(
+        steps, add_carrier_sats(_list_gains([s.plan for s in steps])), strict=True
+    ):
         step.gets = Views(step.plan.world, step.plan.state).named(gets)
     return tuple(steps)
 
 
-def _sum(steps: Sequence[Any]) -> Gets:
+def _sum_gets(steps: Sequence[Any]) -> Gets:
     plans = [step.plan for step in steps]
-    return Gets(total(add_carrier_sats(_gains(plans))), plans[0].world.labels)
+    return Gets(total(add_carrier_sats(_list_gains(plans))), plans[0].world.labels)
 
 
-def _check_acting(plans: Sequence[Plan]) -> None:
-    acting = (each for plan in plans for each in (plan, *plan.called))
-    check_one_action_per_app((each.state.app.contract, each.app_name) for each in acting)
-    check_children([each.tx for plan in plans for each in plan.called])
+def _check_steps_compatible(plans: Sequence[Plan]) -> None:
+    calls = (call for plan in plans for call in (plan, *plan.called))
+    check_one_action_per_app((call.state.app.contract, call.app_name) for call in calls)
+    check_children([call.tx for plan in plans for call in plan.called])
     check_order({plan.state.tokens[0]: plan.tx for plan in plans})
 
 
-def _own_outputs(plan: Plan) -> Iterator[Flow]:
-    """Yield what the sender gets through his own orders and by `to=`, as negative flows."""
+def _iter_self_payments(plan: Plan) -> Iterator[BalanceChange]:
+    """Yield what the sender gets from their own orders and by `to=`, as negative flows."""
     sender, tokens = plan.sender, plan.state.tokens
-    for order, left in zip(plan.orders.values(), plan.tx.payouts, strict=True):
+    for order, payout in zip(plan.orders.values(), plan.tx.payouts, strict=True):
         if order.owner == sender:
-            yield from ((sender, token, -n) for token, n in zip(tokens, left.holds, strict=True))
-    for each in (plan, *plan.called):
-        yield from ((sender, token, -n) for owner, token, n in each.payments() if owner == sender)
+            yield from (
+                (sender, token, -units) for token, units in zip(tokens, payout.holds, strict=True)
+            )
+    for call in (plan, *plan.called):
+        yield from (
+            (sender, token, -units) for owner, token, units in call.payments() if owner == sender
+        )
 
 
-def _checked(plans: Sequence[Plan], what: str) -> Balances:
+def _check_transaction(plans: Sequence[Plan], label: str) -> NewBalances:
     """Return the balances after a transaction of these calls. Raises what a chain's wallet does."""
     for plan in plans:
         plan.show()
-        check_collected(plan)
+        check_payments_to_apps(plan)
     if len(plans) == 1:
         return plans[0].balances()
-    _check_acting(plans)
+    _check_steps_compatible(plans)
     world, flows = plans[0].world, [flow for plan in plans for flow in plan.flows()]
-    balances = balances_after(world, flows, lambda: what)
-    if own := [flow for plan in plans for flow in _own_outputs(plan)]:
+    balances = compute_balances(world, flows, lambda: label)
+    if self_payments := [flow for plan in plans for flow in _iter_self_payments(plan)]:
         try:
-            balances_after(world, flows + own, lambda: what)
+            compute_balances(world, flows + self_payments, lambda: label)
         except InsufficientFunds as exc:
             exc.hint = OWN_OUTPUT_HINT
             raise
     return balances
 
 
-def carry_out(plans: Sequence[Plan], what: str) -> dict[str, Any]:
+def execute_plans(plans: Sequence[Plan], label: str) -> dict[str, Any]:
     """Check and apply a transaction of calls that are planned for the present state.
 
     Returns the members of its `SimulatedSum`.
     """
-    world, balances = plans[0].world, _checked(plans, what)
-    sent_at, parts = (world.height + 1, world.count), [*map(SimulatedReceipt, plans)]
-    commit(world, (*step_of(plans), what), balances, effects_of(plans))
+    world, balances = plans[0].world, _check_transaction(plans, label)
+    sent_at, receipts = (world.height + 1, world.count), [*map(SimulatedReceipt, plans)]
+    commit(world, (*make_step_row(plans), label), balances, collect_effects(plans))
     world.last = plans
-    return {"what": what, "_results": parts, "_sent_at": sent_at}
+    return {"what": label, "_results": receipts, "_sent_at": sent_at}
 
 
-def _quoted(plans: Sequence[Plan]) -> Quoted:
-    return sum_quotes([(plan.app_name, quoted(plan)) for plan in plans])
+def _quote_plans(plans: Sequence[Plan]) -> Quoted:
+    return sum_quotes([(plan.app_name, quote_plan(plan)) for plan in plans])
 
 
 class SimulatedTogether(Block[SimulatedSum]):
-    """The actions of one simulated transaction. The end of its `with` block carries them out."""
+    """The actions of one simulated transaction. The end of its `with` block executes them."""
 
     def __init__(self, wallet: Owned, limits: Limits, once: str | None) -> None:
         self._wallet, self._limits, self._once = wallet, limits, once
@@ -198,99 +214,111 @@ class SimulatedTogether(Block[SimulatedSum]):
         """The sum of the steps so far, by token; negative for what the sender pays."""
         if not self._steps:
             return Gets({}, self._world.labels)
-        return self._receipt.gets if self._receipt else _sum(self._so_far())
+        return self._receipt.gets if self._receipt else _sum_gets(self._build_step_receipts())
 
-    def _so_far(self) -> tuple[Any, ...]:
-        return _with_carriers([SimulatedReceipt(step.plan) for step in self._steps])
+    def _build_step_receipts(self) -> tuple[Any, ...]:
+        return _add_carrier_sats([SimulatedReceipt(step.plan) for step in self._steps])
 
-    def _check_new(self, app: Deployed) -> None:
-        """Refuse a second step of one app before its action runs, as a chain's wallet does."""
-        apps = *(each.plan.state.app for each in self._steps), app
-        check_apps_fit_one_tx([SimulatedApp(self._wallet.simulation, each) for each in apps])
+    def _check_app_unused(self, app: Deployed) -> None:
+        """Reject a second step of one app before its action runs, as a chain's wallet does."""
+        apps = *(step.plan.state.app for step in self._steps), app
+        check_apps_fit_one_tx(
+            [SimulatedApp(self._wallet.simulation, deployed) for deployed in apps]
+        )
 
-    def use(self, action: Any, /, *given: object, **named: object) -> SimulatedPreview:
+    def use(self, action: Any, /, *args: object, **kwargs: object) -> SimulatedPreview:
         """Add an action, given as for `wallet.use`, and return its preview."""
         self._check_open()
         world, sender = self._world, self._wallet.number
         if isinstance(action, SimulatedPreview):
-            self._check_new(action.plan.state.app)
-            plan = action.again(world, sender, given, named, shows=False)
-            step = _Step(plan, shown=quoted(action.plan))
+            self._check_app_unused(action.plan.state.app)
+            plan = action.again(world, sender, args, kwargs, shows=False)
+            step = _Step(plan, shown=quote_plan(action.plan))
         else:
-            wanted, arguments, keywords = call_of(self._wallet, action, given, named)
-            links = self._collect_links(wanted.method, arguments, keywords)
-            read = wanted.parameters.read(world, arguments, keywords)
-            state = world.state_of(wanted.deployed)
-            self._check_new(state.app)
-            plan = Plan(world, state, wanted.name, read, sender, shows=False)
-            values = {**dict(zip(wanted.method.parameters, arguments, strict=False)), **keywords}
-            step = _Step(plan, wanted, values, links)
-        _check_acting([each.plan for each in (*self._steps, step)])
-        if step.shown is None and not self._limits.wants_gain and (said := size_warning(plan)):
-            warn(UserWarning(said))
-        seen = SimulatedPreview(plan)
-        gets, seen.returned = self._link_results(seen.gets, seen.returned, world.labels)
-        seen.gets = Views(world, plan.state).named(gets)
+            target, arguments, keywords = unpack_call(self._wallet, action, args, kwargs)
+            links = self._collect_links(target.method, arguments, keywords)
+            parsed_arguments = target.parameters.read(world, arguments, keywords)
+            state = world.state_of(target.deployed)
+            self._check_app_unused(state.app)
+            plan = Plan(world, state, target.name, parsed_arguments, sender, show_prints=False)
+            values = {**dict(zip(target.method.parameters, arguments, strict=False)), **keywords}
+            step = _Step(plan, target, values, links)
+        _check_steps_compatible([planned_step.plan for planned_step in (*self._steps, step)])
+        if (
+            step.shown is None
+            and not self._limits.wants_gain
+            and (message := format_size_warning(plan))
+        ):
+            warn(UserWarning(message))
+        preview = SimulatedPreview(plan)
+        gets, preview.returned = self._link_results(preview.gets, preview.returned, world.labels)
+        preview.gets = Views(world, plan.state).named(gets)
         self._steps.append(step)
         self._planned_at.add((world, world.count, world.height))
         self._limits = replace(self._limits, previewed=None)
-        return seen
+        return preview
 
-    def _plans(self) -> list[Plan]:
+    def _replan_steps(self) -> list[Plan]:
         """Return the steps' plans for the present state. Linked amounts follow their steps."""
         self._check_ready_to_send()
         world, plans = self._world, list[Plan]()
         if self._planned_at == {(world, world.count, world.height)}:
             return [step.plan for step in self._steps]
 
-        def read(source: Source) -> int:
+        def read_step_output(source: Source) -> int:
             result = SimulatedReceipt(plans[source.step])
             if source.token == RESULT:
                 return source.extract_from_result(result.returned)
             return int(result.gets.get(source.token, 0))
 
         for step in self._steps:
-            old, arguments = step.plan, step.plan.arguments
+            old_plan, arguments = step.plan, step.plan.arguments
             if step.action is not None and step.links:
-                now = evaluate_links(old.app_name, step.action.method, step.links, read)
-                arguments = step.action.parameters.read(world, (), {**step.values, **now})
-            state = world.state_of(old.state.app)
-            plans.append(Plan(world, state, old.name, arguments, old.sender, shows=False))
+                linked_values = evaluate_links(
+                    old_plan.app_name, step.action.method, step.links, read_step_output
+                )
+                arguments = step.action.parameters.read(world, (), {**step.values, **linked_values})
+            state = world.state_of(old_plan.state.app)
+            plans.append(
+                Plan(world, state, old_plan.name, arguments, old_plan.sender, show_prints=False)
+            )
         return plans
 
     def _check_limits(self, plans: Sequence[Plan]) -> None:
-        before, limits = [step.plan for step in self._steps], self._limits
-        limits.check_minimums(_gains(plans))
-        shown = [
-            (f"{plan.app_name}: {plan.name}", step.shown, quoted(plan))
+        original_plans, limits = [step.plan for step in self._steps], self._limits
+        limits.check_minimums(_list_gains(plans))
+        previews = [
+            (f"{plan.app_name}: {plan.name}", step.shown, quote_plan(plan))
             for step, plan in zip(self._steps, plans, strict=True)
             if step.shown is not None
         ]
-        if shown or plans != before:
-            expected = replace(_quoted(before), written={})  # released programs rely on this
+        if previews or plans != original_plans:
+            expected = replace(
+                _quote_plans(original_plans), written={}
+            )  # released programs rely on this
             replace(limits, expected=expected).check_against_previews(
-                _quoted(plans), OPERATION_NAME, shown
+                _quote_plans(plans), OPERATION_NAME, previews
             )
 
     def preview(self) -> SimulatedPlans:
-        """What the steps so far would do now. `send` then holds to this too, within `slippage`."""
-        plans = self._plans()
-        _checked(plans, OPERATION_NAME)
-        self._limits.check_minimums(_gains(plans))
-        self._limits = replace(self._limits, previewed=_quoted(plans))
-        steps = _with_carriers([*map(SimulatedPreview, plans)])
-        return SimulatedPlans(gets=_sum(steps), steps=steps)
+        """What the steps so far would do now. `send` then requires this, within `slippage`."""
+        plans = self._replan_steps()
+        _check_transaction(plans, OPERATION_NAME)
+        self._limits.check_minimums(_list_gains(plans))
+        self._limits = replace(self._limits, previewed=_quote_plans(plans))
+        steps = _add_carrier_sats([*map(SimulatedPreview, plans)])
+        return SimulatedPlans(gets=_sum_gets(steps), steps=steps)
 
     def send(self) -> SimulatedSum:
-        """Carry out all steps as one transaction. The end of a `with` block calls this."""
+        """Execute all steps as one transaction. The end of a `with` block calls this."""
 
         def pay() -> SimulatedSum:
-            self._check_limits(plans := self._plans())
-            return SimulatedSum(**carry_out(plans, OPERATION_NAME))
+            self._check_limits(plans := self._replan_steps())
+            return SimulatedSum(**execute_plans(plans, OPERATION_NAME))
 
         self._check_ready_to_send()
         identity = [step.identity() for step in self._steps]
-        self._receipt = paid_once(self._wallet, self._once, identity, pay)
+        self._receipt = pay_once(self._wallet, self._once, identity, pay)
         return self._receipt
 
     def __enter__(self) -> Self:
@@ -307,5 +335,5 @@ class SimulatedTogether(Block[SimulatedSum]):
         return f"{OPERATION_NAME}, simulated: {self._state()}"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        steps = self._receipt.steps if self._receipt else self._so_far()
+        steps = self._receipt.steps if self._receipt else self._build_step_receipts()
         return [*step_rows(steps), ("in all", f"the sender {flow_told(self.gets)}")]

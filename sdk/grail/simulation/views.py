@@ -1,4 +1,4 @@
-"""Shows a simulation's numbers as every network shows them: coins, maps, events and amounts."""
+"""Decodes a simulation's numbers into the views of a real network: coins, maps, events, amounts."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import Content
 from grail.contract.plain.refusal import Refusal
 from grail.simulation.arguments import SimulatedReader
-from grail.simulation.other_apps import around_of
-from grail.simulation.world import ADDRESS, AppState, Order, Position, World
+from grail.simulation.other_apps import build_call_context
+from grail.simulation.world import ADDRESS_PREFIX, AppState, Order, Position, World
 from grail.types import OutPoint
 from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
 
@@ -49,26 +49,26 @@ class Views:
     @property
     def token_names(self) -> list[str]:
         """The names of the tokens that `Coin.holds` counts."""
-        return [*map(self.shown, self._state.tokens)]
+        return [*map(self.format_token_name, self._state.tokens)]
 
-    def shown(self, token: int) -> str:
+    def format_token_name(self, token: int) -> str:
         """Return a token's name."""
         return self.name if token == self._state.tokens[0] else self._world.shown(token)
 
-    def remembering(self) -> Views:
+    def with_cached_names(self) -> Views:
         """Return views that look up each owner and token only once, for many rows."""
-        made = Views(self._world, self._state)
-        vars(made).update(owner=cache(self.owner), token=cache(self.token))
-        return made
+        views = Views(self._world, self._state)
+        vars(views).update(owner=cache(self.owner), token=cache(self.token))
+        return views
 
     def owner(self, number: int) -> OwnerName:
         """Return an owner as users see it."""
-        return owner_name(self._world, number)
+        return get_owner_name(self._world, number)
 
     def token(self, number: int) -> TokenName | None:
         """Return a token as users see it, or None for an unknown one."""
         token = self._world.directory.tokens.get(number)
-        return None if token is None else TokenName(self.shown(number), token)
+        return None if token is None else TokenName(self.format_token_name(number), token)
 
     def value(self, type_: str, number: int) -> Any:
         """Return a stored number as users see it. `type_` is its name in a description."""
@@ -78,23 +78,25 @@ class Views:
         """Return a part of a key, of a value or of an event."""
         return column.abi.to_python(number, self)
 
-    def answer(self, answer: tuple[str | type, int] | None) -> Any:
+    def decode_result(self, answer: tuple[str | type, int] | None) -> Any:
         """Return what a method has returned, given as by `PlainApp.answer_of`."""
         if answer is None:
             return None
         type_, number = answer  # an older pickle has a class
-        text = type_ if isinstance(type_, str) else stored_name(type_)
-        return result_type(text).to_python(number, self)
+        type_name = type_ if isinstance(type_, str) else stored_name(type_)
+        return result_type(type_name).to_python(number, self)
 
     def units(
         self, holds: Sequence[int], tokens: Sequence[int] = (), *, by_name: bool = False
     ) -> Gets:
         """Return amounts by the names of their tokens, without zeros. Sats come last."""
-        shown, tokens = self.shown, tokens or self._state.tokens
-        found = [(shown(token), n) for token, n in zip(tokens, holds, strict=True) if n]
+        format_name, tokens = self.format_token_name, tokens or self._state.tokens
+        amounts = [
+            (format_name(token), units) for token, units in zip(tokens, holds, strict=True) if units
+        ]
         if by_name:
-            found.sort(key=lambda each: (each[0] == "sats", each[0]))
-        return self.named(dict(found))
+            amounts.sort(key=lambda item: (item[0] == "sats", item[0]))
+        return self.named(dict(amounts))
 
     def held(self, coin: Coin) -> tuple[Sequence[int], Sequence[int]]:
         """Return what a coin holds, and the token of each amount."""
@@ -104,9 +106,13 @@ class Views:
         return moved.holds(coin), widened(self._state.tokens, moved.tokens)
 
     def named(self, units: Mapping[str, int]) -> Gets:
-        """Return amounts in which the app's own token is found by its id too, if it has no name."""
-        labels, own = self._world.labels, self._world.shown(self._state.tokens[0])
-        return Renamed(units, own, self.name, labels) if "/" in own else Gets(units, labels)
+        """Return amounts in which an unnamed app's own token can also be looked up by its id."""
+        labels, own_token = self._world.labels, self._world.shown(self._state.tokens[0])
+        return (
+            Renamed(units, own_token, self.name, labels)
+            if "/" in own_token
+            else Gets(units, labels)
+        )
 
     def paid(
         self, payments: Iterable[tuple[int, Sequence[int]]], tokens: Sequence[int]
@@ -115,83 +121,93 @@ class Views:
         total: dict[int, list[int]] = {}
         for owner, holds in payments:
             *units, sats = holds
-            more = [*units, sats + CARRIER * (not any(units))]
-            total[owner] = [*map(sum, zip(total.get(owner, [0] * len(more)), more, strict=True))]
-        return ByOwner({self.owner(o): self.units(n, tokens) for o, n in total.items()})
+            amounts = [*units, sats + CARRIER * (not any(units))]
+            total[owner] = [
+                *map(sum, zip(total.get(owner, [0] * len(amounts)), amounts, strict=True))
+            ]
+        return ByOwner(
+            {self.owner(owner): self.units(sums, tokens) for owner, sums in total.items()}
+        )
 
     def fields(self, kind: int, numbers: Sequence[int]) -> dict[str, Any]:
         """Return a coin's fields by name. The items of a list are one list."""
         return self._outline.coins[kind].shown(numbers, lambda type_, n: type_.to_python(n, self))
 
     def coin(self, coin: Coin, seen: Position | None = None) -> CoinView:
-        """Return the view of the pool, or of a guarded coin."""
+        """Return the view of the main UTXO, or of a guarded coin."""
         fields = self.fields(coin.kind, coin.fields)
         serial = coin.fields[0] if coin.kind else 0
         handle = CoinHandle(coin.kind, serial, self._state.app.contract, cast(Any, seen))
-        what = self._outline.coins[coin.kind].name if coin.kind else self.name
-        return CoinView(what, fields, self.units(*self.held(coin)), handle)
+        name = self._outline.coins[coin.kind].name if coin.kind else self.name
+        return CoinView(name, fields, self.units(*self.held(coin)), handle)
 
-    def pool(self, pool: Coin, maps: Sequence[Content]) -> CoinView:
-        """Return the view of the pool, with the app's maps as fields."""
-        view = self.coin(pool)
+    def pool(self, main_utxo: Coin, maps: Sequence[Content]) -> CoinView:
+        """Return the view of the main UTXO, with the app's maps as fields."""
+        view = self.coin(main_utxo)
         if not maps:
             return view
-        read = SimulatedReader(self._world, self._state.app).part
-        shown = {
-            each.name: (SetView if each.shape.is_set else MapView)(
-                each.shape, entries, self.part, read
+        read_key_part = SimulatedReader(self._world, self._state.app).part
+        map_views = {
+            declared_map.name: (SetView if declared_map.shape.is_set else MapView)(
+                declared_map.shape, entries, self.part, read_key_part
             )
-            for each, entries in zip(self._plain.maps, maps, strict=True)
+            for declared_map, entries in zip(self._plain.maps, maps, strict=True)
         }
-        return replace(view, fields={**view.fields, **shown})
+        return replace(view, fields={**view.fields, **map_views})
 
-    def positions(
+    def view_positions(
         self,
         coins: Iterable[Position],
-        pool: Coin,
+        main_utxo: Coin,
         maps: Sequence[Content],
         height: int,
         *,
         follow: bool = False,
     ) -> Positions:
-        """Return guarded coins, each with the answers of the questions that take only this coin.
+        """Return guarded coins, each with the results of the view methods that take only it.
 
         With `follow`, a view stands for its coin even after the coin has changed.
         """
-        found, around = Positions(), around_of(self._world, self._state)
-        for each in coins:
-            view = self.coin(each.coin, Position(cast(Any, None), each.birth) if follow else each)
+        positions, context = Positions(), build_call_context(self._world, self._state)
+        for position in coins:
+            view = self.coin(
+                position.coin, Position(cast(Any, None), position.birth) if follow else position
+            )
             answers: dict[str, Any] = {}
             for name, method in self._outline.methods.items():
-                if method.is_about(each.coin.kind) and name not in view.fields:
+                if method.is_about(position.coin.kind) and name not in view.fields:
                     answers[name] = None
                     with suppress(Refusal):
                         tx = self._plain.run(
-                            name, pool, [each.coin], maps, height=height, around=around
+                            name, main_utxo, [position.coin], maps, height=height, around=context
                         )
-                        answers[name] = self.answer(self._plain.answer_of(tx))
+                        answers[name] = self.decode_result(self._plain.answer_of(tx))
                         if tx.answer is None:
                             del answers[name]
-            found.append(replace(view, fields={**view.fields, **answers}))
-        return found
+            positions.append(replace(view, fields={**view.fields, **answers}))
+        return positions
 
-    def order(self, at: OutPoint, order: Order) -> CoinView:
+    def order(self, outpoint: OutPoint, order: Order) -> CoinView:
         """Return the view of an escrow that waits for the app."""
-        left = self._outline.escrow
-        assert left is not None
-        own = {name: n for (name, _), n in zip(left.fields[1:], order.coin.fields[1:], strict=True)}
+        escrow = self._outline.escrow
+        assert escrow is not None
+        terms = {
+            name: n for (name, _), n in zip(escrow.fields[1:], order.coin.fields[1:], strict=True)
+        }
         first, last = (
             {"owner": self.owner(order.owner)},
             {"take_back_at": order.take_back_at},
         )
-        return CoinView(left.name, beside(first, own, last), self.units(order.coin.holds), at)
+        return CoinView(
+            escrow.name, beside(first, terms, last), self.units(order.coin.holds), outpoint
+        )
 
     def wrote(self, writes: Writes) -> dict[str, Any]:
         """Return the new values of maps' entries by name, such as `balances[bob]`."""
         rows = [
-            (each.shape, key, numbers)
-            for each, written in zip(self._plain.maps, writes, strict=True)
-            for key, numbers in written.items()
+            (declared_map.shape, key, numbers)
+            for declared_map, map_writes in zip(self._plain.maps, writes, strict=True)
+            for key, numbers in map_writes.items()
         ]
         return decode_writes(rows, self.part)
 
@@ -206,9 +222,9 @@ class Views:
         )
 
 
-def owner_name(world: World, number: int) -> OwnerName:
+def get_owner_name(world: World, number: int) -> OwnerName:
     """Return an owner as users see it."""
     if state := world.apps.get(world.directory.apps.get(number, b"")):
         return OwnerName(world.app_name(state.app), number, "")
     name = world.directory.owners.get(number, f"{number:064x}") if number else "nobody"
-    return OwnerName(name, number, ADDRESS + name if name in world.wallets else "")
+    return OwnerName(name, number, ADDRESS_PREFIX + name if name in world.wallets else "")

@@ -45,48 +45,54 @@ from grail.simulation.apps import (
     SimulatedAction,
     SimulatedApp,
     SimulatedCall,
-    call_of,
-    deployed_of,
+    get_deployed_app,
+    unpack_call,
 )
 from grail.simulation.arguments import Parameters, SimulatedReader
-from grail.simulation.call_warnings import warn_of_leaks, warn_of_order, warn_of_size
-from grail.simulation.changes import Effect, Flow, balances_after, commit
-from grail.simulation.compiling import warn_if_undeployable, with_all_mistakes
+from grail.simulation.call_warnings import warn_of_large_trade, warn_of_leaks, warn_of_order_limit
+from grail.simulation.changes import BalanceChange, Effect, commit, compute_balances
+from grail.simulation.compiling import report_all_errors, warn_if_undeployable
 from grail.simulation.keeping.backend import InSimulation
-from grail.simulation.lacking import lacks, missing
+from grail.simulation.lacking import raise_missing_attribute, raise_needs_chain
 from grail.simulation.log import Row
-from grail.simulation.once import call_identity, earlier_deploy, paid_once
-from grail.simulation.options import OF_DEPLOY, OF_USE, WITHOUT_EFFECT, ignore, split
-from grail.simulation.other_apps import blocks_before, check_apps
-from grail.simulation.payees import check_collected
-from grail.simulation.plans import Plan, effects_of, step_of
+from grail.simulation.once import find_earlier_deploy, make_call_identity, pay_once
+from grail.simulation.options import (
+    DEPLOY_OPTIONS,
+    IGNORED_OPTIONS,
+    USE_OPTIONS,
+    check_ignored_options,
+    split_options,
+)
+from grail.simulation.other_apps import check_app_fields, count_blocks_before_deploy
+from grail.simulation.payees import check_payments_to_apps
+from grail.simulation.plans import Plan, collect_effects, make_step_row
 from grail.simulation.receipts import (
     SimulatedIssue,
     SimulatedPayment,
     SimulatedPreview,
     SimulatedReceipt,
-    quoted,
+    quote_plan,
 )
 from grail.simulation.shipped.pools import PoolCalls
 from grail.simulation.shipped.zkbtc import ZkbtcCalls
-from grail.simulation.signers import secret_of
+from grail.simulation.signers import derive_signing_secret
 from grail.simulation.world import (
-    ADDRESS,
+    ADDRESS_PREFIX,
     SATS_NUMBER,
     AppState,
     Deployed,
     Order,
     ToyNote,
     World,
-    new_contract,
-    script_of,
+    make_random_contract,
+    make_simulated_script,
 )
 from grail.types import OutPoint, Txid
 from grail.wallet.coins import Balance
 
 W = TypeVar("W", bound=Wallet)
 
-ANOTHERS_PREVIEW = "the preview was made for another wallet"
+CAUSE_FOREIGN_PREVIEW = "the preview was made for another wallet"
 
 WALLET_DUST = dust_limit(b"\x51\x20" + bytes(32))
 """The smallest payment to a real wallet, which has a Taproot address."""
@@ -100,12 +106,12 @@ class SimulatedHoldings(Holdings):
         return {name: n for name, n in super().held().items() if name != "sats under charms"}
 
 
-def _like_a_wallet(cls: type[W]) -> type[W]:
-    """Give each call the errors of `Wallet` for wrong arguments. The others say what they need."""
+def _add_wallet_errors(cls: type[W]) -> type[W]:
+    """Give each method `Wallet`'s argument errors, and make unsupported methods raise."""
 
-    def checked(method: Any, example: str) -> Any:
+    def wrap_with_checks(method: Any, example: str) -> Any:
         @wraps(method)
-        def call(*args: object, **kwargs: object) -> Any:
+        def wrapper(*args: object, **kwargs: object) -> Any:
             try:
                 return method(*args, **kwargs)
             except TypeError:
@@ -115,20 +121,20 @@ def _like_a_wallet(cls: type[W]) -> type[W]:
                 shorten_traceback(error)
                 raise
 
-        return call
+        return wrapper
 
-    for name, real in vars(Wallet).items():
+    for name, real_member in vars(Wallet).items():
         if name.startswith("_") or name == "use":  # which is too frequent for another frame
             continue
-        if (own := getattr(cls, name)) is real:
-            setattr(cls, name, property(lambda _, name=name: lacks(f"wallet.{name}")))  # type: ignore[misc]
-        elif hasattr(real, "example") or name == "deploy":
-            setattr(cls, name, checked(own, getattr(real, "example", "")))
+        if (own_member := getattr(cls, name)) is real_member:
+            setattr(cls, name, property(lambda _, name=name: raise_needs_chain(f"wallet.{name}")))  # type: ignore[misc]
+        elif hasattr(real_member, "example") or name == "deploy":
+            setattr(cls, name, wrap_with_checks(own_member, getattr(real_member, "example", "")))
     return cls
 
 
 @inherit_help_from(Wallet, "In a simulation")
-@_like_a_wallet
+@_add_wallet_errors
 class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     """A `grail.Wallet` in a simulation."""
 
@@ -136,8 +142,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     script = b""
 
     def __init__(self, simulation: Running, name: str) -> None:
-        self.simulation, self.name, self.address = simulation, name, ADDRESS + name
-        self.script = script_of(name)
+        self.simulation, self.name, self.address = simulation, name, ADDRESS_PREFIX + name
+        self.script = make_simulated_script(name)
         self.number = script_fe(self.script)
 
     @property
@@ -151,7 +157,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         return world
 
     def __getattr__(self, name: str) -> Any:
-        missing(self, name, Wallet, "wallet")
+        raise_missing_attribute(self, name, Wallet, "wallet")
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, SimulatedWallet):
@@ -176,10 +182,14 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     def balance(self) -> Holdings:
         """The wallet's sats and tokens."""
         world = self._world
-        held, known = world.balances.get(self.number, {}), world.directory.tokens
-        tokens = {known[token]: n for token, n in held.items() if n and token != SATS_NUMBER}
+        holdings, tokens_by_number = world.balances.get(self.number, {}), world.directory.tokens
+        tokens = {
+            tokens_by_number[token]: units
+            for token, units in holdings.items()
+            if units and token != SATS_NUMBER
+        }
         labels = {token: world.shown(token.fe) for token in tokens}
-        balance = Balance(held.get(SATS_NUMBER, 0), 0, 0, tokens, {})
+        balance = Balance(holdings.get(SATS_NUMBER, 0), 0, 0, tokens, {})
         return SimulatedHoldings(self.name, balance, labels, names=world.labels)
 
     def note(self, app: Any, number: int) -> ToyNote:
@@ -187,7 +197,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
         A note is not secret: anybody can compute it from the wallet's name.
         """
-        contract = bytes(deployed_of(self, app).contract)
+        contract = bytes(get_deployed_app(self, app).contract)
         if not 0 <= (number := whole(number, "")) < 1 << 32:
             hint = "write wallet.note(app, 0)"
             raise InvalidInput(f"note: got {number}, expected 0 to 2^32 - 1", hint=hint)
@@ -198,56 +208,58 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
     def public_key(self, app: Any) -> str:
         """The key with which this wallet signs for an app, or for the apps of a class."""
-        name = messages.get_app_class_name(app) or deployed_of(self, app).outline.name
-        return messages.derive_public_key(secret_of(self._world, self.name, name))
+        name = messages.get_app_class_name(app) or get_deployed_app(self, app).outline.name
+        return messages.derive_public_key(derive_signing_secret(self._world, self.name, name))
 
     def sign(self, app: Any, message: object, /, **fields: object) -> str:
         """Sign a message for an app of this simulation."""
-        world, deployed = self._world, deployed_of(self, app)
-        about = deployed.outline, SimulatedReader(world, deployed), deployed.scope
+        world, deployed = self._world, get_deployed_app(self, app)
+        app_info = deployed.outline, SimulatedReader(world, deployed), deployed.scope
         return messages.sign_message(
-            lambda name: secret_of(world, self.name, name), about, message, fields
+            lambda name: derive_signing_secret(world, self.name, name), app_info, message, fields
         )
 
     # ---- tokens and sats
 
-    def _pay(self, step: Row, flows: Sequence[Flow], effects: Sequence[Effect] = ()) -> None:
+    def _commit_step(
+        self, step: Row, flows: Sequence[BalanceChange], effects: Sequence[Effect] = ()
+    ) -> None:
         world = self._world
-        balances = balances_after(world, flows, lambda: str(step[0]))
+        balances = compute_balances(world, flows, lambda: str(step[0]))
         commit(world, (step[0], world.height, self.number, *step[1:]), balances, effects)
 
-    def _send(self, what: str, token: int, units: int, to: Any, once: str | None) -> Any:
+    def _send_units(self, kind: str, token: int, units: int, to: Any, once: str | None) -> Any:
         world = self._world
         units, owner = whole(units, "units"), world.owner(to)
         if units <= 0:
-            raise InvalidInput(f"{what} of {units} units, expected more than 0")
+            raise InvalidInput(f"{kind} of {units} units, expected more than 0")
 
         def pay() -> SimulatedPayment:
             flows = [(self.number, token, -units), (owner, token, units)]
-            balances_after(world, flows[:1], lambda: what)  # even if he pays himself
-            self._pay((what, token, units, owner), flows)
-            paid, receiver = amount(units, world.shown(token)), world.directory.owners[owner]
-            return SimulatedPayment(what, f"{self.name} pays {paid} to {receiver}")
+            compute_balances(world, flows[:1], lambda: kind)  # even if he pays himself
+            self._commit_step((kind, token, units, owner), flows)
+            amount_text, receiver = amount(units, world.shown(token)), world.directory.owners[owner]
+            return SimulatedPayment(kind, f"{self.name} pays {amount_text} to {receiver}")
 
-        return paid_once(self, once, (what, token, units, owner), pay)
+        return pay_once(self, once, (kind, token, units, owner), pay)
 
     def pay(
         self, sats: Any = None, to: Any = None, *, once: str | None = None, **options: object
     ) -> Any:
         """Pay sats to somebody, or pay a `bitcoin:` link. Raises `InsufficientFunds`."""
-        ignore(options, "pay")
+        check_ignored_options(options, "pay")
         sats, to = payment(sats, to)
-        least = dust_limit(self._world.script(to)) if _is_address(self._world, to) else WALLET_DUST
-        if sats < least:
-            raise InvalidInput(f"output of {amount(sats)}, expected at least {least:,}")
-        return self._send("payment", SATS_NUMBER, sats, to, once)
+        dust = dust_limit(self._world.script(to)) if _is_address(self._world, to) else WALLET_DUST
+        if sats < dust:
+            raise InvalidInput(f"output of {amount(sats)}, expected at least {dust:,}")
+        return self._send_units("payment", SATS_NUMBER, sats, to, once)
 
     def transfer(
         self, app: Any, units: int, to: Any, *, once: str | None = None, **options: object
     ) -> Any:
         """Send units of a token to somebody. Raises `InsufficientFunds`."""
-        ignore(options, "transfer")
-        return self._send("transfer", self._world.token(app), units, to, once)
+        check_ignored_options(options, "transfer")
+        return self._send_units("transfer", self._world.token(app), units, to, once)
 
     def issue(
         self, supply: int, name: str | None = None, *, once: str | None = None, **options: object
@@ -256,41 +268,43 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
         An older token of this name becomes `NAME.1`.
         """
-        ignore(options, "issue")
+        check_ignored_options(options, "issue")
         supply = whole(supply, "units")
         if not 0 < supply < 1 << 64:
             raise InvalidInput(f"supply of {supply} units, expected 1 to 2^64 - 1")
 
         def pay() -> SimulatedIssue:
-            token = self._new_token(new_contract().token, name, "")
-            number, shown = token.fe, name or "of a token without a name"
-            effects = [(self._enter, (token, name))]
-            self._pay(("issue", number, supply, name), [(self.number, number, supply)], effects)
-            return SimulatedIssue("token issue", f"{self.name} gets {amount(supply, shown)}", token)
+            token = self._prepare_token(make_random_contract().token, name, "")
+            number, label = token.fe, name or "of a token without a name"
+            effects = [(self._register_token, (token, name))]
+            self._commit_step(
+                ("issue", number, supply, name), [(self.number, number, supply)], effects
+            )
+            return SimulatedIssue("token issue", f"{self.name} gets {amount(supply, label)}", token)
 
-        return paid_once(self, once, ("issue", supply, name), pay)
+        return pay_once(self, once, ("issue", supply, name), pay)
 
-    def _new_token(self, token: App, name: str | None, of_class: str) -> App:
-        """Only an app takes an older app's name, and only a token takes an older token's."""
+    def _prepare_token(self, token: App, name: str | None, class_name: str) -> App:
+        """Name a new token. An app may reuse only an app's name, and a token only a token's."""
         world = self._world
-        if name is not None and (taken := world.labels.taken(name)):
-            is_app = taken[1].identity in world.apps
-            if taken[0] == "zkBTC" or is_app != bool(of_class):
+        if name is not None and (existing := world.labels.taken(name)):
+            is_app = existing[1].identity in world.apps
+            if existing[0] == "zkBTC" or is_app != bool(class_name):
                 raise InvalidInput(
-                    f"{taken[0]} is {'an app' if is_app else 'a token'} here already",
+                    f"{existing[0]} is {'an app' if is_app else 'a token'} here already",
                     hint="choose another name",
                 )
-        token = replace(token, name=name or of_class)
+        token = replace(token, name=name or class_name)
         world.directory.add_token(token)
         return token
 
-    def _enter(self, token: App, name: str | None) -> None:
+    def _register_token(self, token: App, name: str | None) -> None:
         """Make a new token a part of the world, under its name."""
         world = self._world
         world.tokens.add(token.fe)
         if name is not None:
-            if (taken := world.labels.taken(name)) and taken[1] != token:
-                world.labels.pass_on(taken[0])
+            if (existing := world.labels.taken(name)) and existing[1] != token:
+                world.labels.pass_on(existing[0])
                 world.named.clear()
             world.labels.give(name, token)
 
@@ -301,7 +315,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
         This does nothing, because a wallet has no separate coins.
         """
-        ignore(options, "merge")
+        check_ignored_options(options, "merge")
         if once is not None:
             parse_idempotency_key(once)
         if token is not None:
@@ -310,16 +324,18 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
     def earlier(self, what: str, spending: Any = None, *, once: str | None = None) -> Receipts:  # noqa: ARG002
         """The receipt of the call with the key `once`, if there was one."""
-        done = (
+        earlier_call = (
             None
             if once is None
             else self._world.done.get((self.number, parse_idempotency_key(once)))
         )
-        if done is None:
+        if earlier_call is None:
             return Receipts()
-        receipt = done[1] if isinstance(done[1], Receipt) else SimulatedPayment(what)
-        told = SimulatedPayment(receipt.what, receipt.told, earlier=True)
-        return Receipts([told])
+        receipt = (
+            earlier_call[1] if isinstance(earlier_call[1], Receipt) else SimulatedPayment(what)
+        )
+        repeat = SimulatedPayment(receipt.what, receipt.told, earlier=True)
+        return Receipts([repeat])
 
     def retry(self) -> Receipts:
         """See `Wallet.retry`.
@@ -333,7 +349,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
         This does nothing, because an interrupted call has taken place as a whole, or not at all.
         """
-        ignore(options, "give_up")
+        check_ignored_options(options, "give_up")
         return Receipts()
 
     def move(self, most: int = 40) -> Receipts:
@@ -351,120 +367,143 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
         The app keeps the rules that its class has now. An older app of its name becomes `NAME.1`.
         """
-        world, given = self._world, first_values(app) or {}
+        world, initial_values = self._world, first_values(app) or {}
         app = type(app) if isinstance(app, PooledApp) else app
         if not (isinstance(app, type) and issubclass(app, PooledApp)):
             raise InvalidInput(
                 f"got {as_given(app, 60)}, expected a class of an app",
                 hint="give the class itself: wallet.deploy(Lending)",
             )
-        with with_all_mistakes(app):
-            deployed = Deployed(app, new_contract(), world.directory)
-        lacking = deployed.outline.method(DEPLOY).parameters.keys() - given.keys()
-        options, parameters = split(parameters, OF_DEPLOY, lacking)
-        if twice := given.keys() & parameters.keys():
-            raise InvalidInput(f"{DEPLOY}: {min(twice)} is given twice", hint="give it once")
-        given = given | parameters
+        with report_all_errors(app):
+            deployed = Deployed(app, make_random_contract(), world.directory)
+        missing_names = deployed.outline.method(DEPLOY).parameters.keys() - initial_values.keys()
+        options, parameters = split_options(parameters, DEPLOY_OPTIONS, missing_names)
+        if duplicates := initial_values.keys() & parameters.keys():
+            raise InvalidInput(f"{DEPLOY}: {min(duplicates)} is given twice", hint="give it once")
+        initial_values = initial_values | parameters
         if options.get("keys") is not None:
-            lacks("deploy(keys=..)")
+            raise_needs_chain("deploy(keys=..)")
         name, outline, plain = options.get("name"), deployed.outline, deployed.plain
         warn_of_hidden_names(outline)
         warn_of_hidden_event_values(plain.layout.code.functions)
         warn_if_undeployable(deployed)
-        read = SimulatedReader(world, deployed).part
-        lists = read_lists(outline, given, read)
-        given |= {each.shape.name: [item.cells[0] for item in each.entries] for each in lists}
-        arguments, fields = Parameters(deployed, DEPLOY).read_all(world, (), given)
-        check_apps(world, deployed, fields)
-        entries, once = read_maps(outline, given, read), options.get("once")
-        first, numbers = (
-            {e.shape.name: dict(e.iter_pairs()) for e in entries},
+        read_part = SimulatedReader(world, deployed).part
+        lists = read_lists(outline, initial_values, read_part)
+        initial_values |= {
+            parsed_list.shape.name: [item.cells[0] for item in parsed_list.entries]
+            for parsed_list in lists
+        }
+        arguments, fields = Parameters(deployed, DEPLOY).read_all(world, (), initial_values)
+        check_app_fields(world, deployed, fields)
+        entries, once = read_maps(outline, initial_values, read_part), options.get("once")
+        first_entries, numbers = (
+            {parsed_map.shape.name: dict(parsed_map.iter_pairs()) for parsed_map in entries},
             sorted(fields.items()),
         )
-        if old := earlier_deploy(self, once, deployed, name, arguments=numbers, entries=first):
-            return SimulatedApp(self.simulation, old)
+        if earlier_app := find_earlier_deploy(
+            self, once, deployed, name, arguments=numbers, entries=first_entries
+        ):
+            return SimulatedApp(self.simulation, earlier_app)
 
         def pay() -> Deployed:
-            token = self._new_token(deployed.contract.token, name, outline.name)
-            called = token_names(name, own_tokens_in(outline.apps))
-            minters = {f: self._minter(deployed, f, n) for f, n in called.items()}
-            own = {field: each.tokens[0] for field, each in minters.items()}
-            then = world.at(world.height + blocks_before(outline, world))
-            pool = plain.first_pool({**fields, **own}, then.height)
-            tokens = (token.fe, *(pool.fields[at] for at in plain.token_fields), SATS_NUMBER)
-            maps = [Stored(first.get(each.name, ())) for each in plain.maps]
-            state = AppState(deployed, tokens, pool, maps)
-            new = {each.app.key: each for each in minters.values()}
-            then.apps = world.apps | new
-            plan = Plan(then if new else world, state, DEPLOY, arguments, self.number)
+            token = self._prepare_token(deployed.contract.token, name, outline.name)
+            names_by_field = token_names(name, own_tokens_in(outline.apps))
+            minters = {
+                field: self._make_minter_state(deployed, field, token_name)
+                for field, token_name in names_by_field.items()
+            }
+            own_tokens = {field: minter.tokens[0] for field, minter in minters.items()}
+            deploy_world = world.at(world.height + count_blocks_before_deploy(outline, world))
+            main_utxo = plain.first_pool({**fields, **own_tokens}, deploy_world.height)
+            tokens = (
+                token.fe,
+                *(main_utxo.fields[index] for index in plain.token_fields),
+                SATS_NUMBER,
+            )
+            maps = [Stored(first_entries.get(declared_map.name, ())) for declared_map in plain.maps]
+            state = AppState(deployed, tokens, main_utxo, maps)
+            new_apps = {minter.app.key: minter for minter in minters.values()}
+            deploy_world.apps = world.apps | new_apps
+            plan = Plan(deploy_world if new_apps else world, state, DEPLOY, arguments, self.number)
             plan.world = world
-            plans = [plan, *(Plan(world, each, DEPLOY, (), self.number) for each in new.values())]
+            plans = [
+                plan,
+                *(Plan(world, minter, DEPLOY, (), self.number) for minter in new_apps.values()),
+            ]
             pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < -CARRIER
             report_entries([*lists, *entries], lambda _: None, pays_in=pays_in)
             world.directory.apps[deployed.owner] = deployed.key
             world.directory.owners[deployed.owner] = token.name
-            effects = effects_of(plans)
-            effects.append((world.apps.update, ({deployed.key: state} | new,)))
-            for field, number in own.items():
-                effects.append((self._enter, (world.directory.tokens[number], called[field])))
-            flows = [flow for each in plans for flow in each.flows()]
-            balances = balances_after(world, flows, plan.what)
-            step = (DEPLOY, deployed.key, name, pool.fields, first)
-            blocks = then.height - world.height + world.automine
-            commit(world, step, balances, [*effects, (self._enter, (token, name))], blocks)
-            old_handles.check_again()
+            effects = collect_effects(plans)
+            effects.append((world.apps.update, ({deployed.key: state} | new_apps,)))
+            for field, number in own_tokens.items():
+                effects.append(
+                    (self._register_token, (world.directory.tokens[number], names_by_field[field]))
+                )
+            flows = [flow for call in plans for flow in call.flows()]
+            balances = compute_balances(world, flows, plan.what)
+            step = (DEPLOY, deployed.key, name, main_utxo.fields, first_entries)
+            blocks = deploy_world.height - world.height + world.automine
+            commit(world, step, balances, [*effects, (self._register_token, (token, name))], blocks)
+            old_handles.reset_checks()
             return deployed
 
         identity = outline.name, name, numbers
-        return SimulatedApp(self.simulation, paid_once(self, once, identity, pay))
+        return SimulatedApp(self.simulation, pay_once(self, once, identity, pay))
 
-    def _minter(self, app: Deployed, field: str, name: str | None) -> AppState:
+    def _make_minter_state(self, app: Deployed, field: str, name: str | None) -> AppState:
         """Return the minter of an own token of an app, before its deploy."""
         world = self._world
-        minter = Deployed(app.plain.apps[field], new_contract(), world.directory)
-        token = self._new_token(minter.contract.token, name, f"{app.outline.name}.{field}")
-        pool = minter.plain.first_pool({"owner": app.owner}, world.height)
-        return AppState(minter, (token.fe, SATS_NUMBER), pool, [])
+        minter = Deployed(app.plain.apps[field], make_random_contract(), world.directory)
+        token = self._prepare_token(minter.contract.token, name, f"{app.outline.name}.{field}")
+        main_utxo = minter.plain.first_pool({"owner": app.owner}, world.height)
+        return AppState(minter, (token.fe, SATS_NUMBER), main_utxo, [])
 
-    def use(self, action: Any, /, *given: object, **named: Any) -> SimulatedReceipt:  # type: ignore[override]
-        """Carry out an action of an app, as `Wallet.use` does: `alice.use(market.supply(100))`."""
+    def use(self, action: Any, /, *args: object, **kwargs: Any) -> SimulatedReceipt:  # type: ignore[override]
+        """Execute an action of an app, as `Wallet.use` does: `alice.use(market.supply(100))`."""
         is_plain = type(action) is SimulatedCall and action.action.simulation is self.simulation
-        if not is_plain or given or named or self.simulation.hooks:
-            return self._use_with_options(action, given, named)
-        action.unused_at, wanted, world = None, action.action, self.simulation.world
-        arguments = wanted.parameters.read(world, action.given, action.named)
-        state = world.state_of(wanted.deployed)
-        warn_of_size(plan := Plan(world, state, wanted.name, arguments, self.number))
-        if wanted.may_leak:
+        if not is_plain or args or kwargs or self.simulation.hooks:
+            return self._use_with_options(action, args, kwargs)
+        action.unused_at, target, world = None, action.action, self.simulation.world
+        arguments = target.parameters.read(world, action.given, action.named)
+        state = world.state_of(target.deployed)
+        warn_of_large_trade(plan := Plan(world, state, target.name, arguments, self.number))
+        if target.may_leak:
             warn_of_leaks(plan, *action.given, *action.named.values())
-        return _carry_out(plan)
+        return _execute_plan(plan)
 
     def _use_with_options(
-        self, action: Any, given: Sequence[object], named: dict[str, Any]
+        self, action: Any, args: Sequence[object], kwargs: dict[str, Any]
     ) -> SimulatedReceipt:
         world = self._world
-        own = action.method.parameters if isinstance(action, SimulatedAction) else ()
-        options, named = split(named, OF_USE, own)
+        app_parameters = action.method.parameters if isinstance(action, SimulatedAction) else ()
+        options, kwargs = split_options(kwargs, USE_OPTIONS, app_parameters)
         slippage = read_total_limits(world.labels, None, options.get("slippage")).slippage or 0
         if isinstance(action, SimulatedPreview):
             app, name, arguments = action.plan.state.app, action.plan.name, action.plan.arguments
         else:
-            wanted, given, keywords = call_of(self, action, given, named)
-            app, name = wanted.deployed, wanted.name
-            arguments = wanted.parameters.read(world, given, keywords)
+            target, args, keywords = unpack_call(self, action, args, kwargs)
+            app, name = target.deployed, target.name
+            arguments = target.parameters.read(world, args, keywords)
 
         def pay() -> SimulatedReceipt:
             if not isinstance(action, SimulatedPreview):
-                warn_of_size(plan := Plan(world, world.state_of(app), name, arguments, self.number))
-                warn_of_leaks(plan, *given, *keywords.values())
-                return _carry_out(plan)
-            plan = action.again(world, self.number, given, named)
-            cause = CAUSE_OTHERS_FASTER if plan.sender == action.plan.sender else ANOTHERS_PREVIEW
-            quoted(action.plan).check_all(quoted(plan), f"{plan.app_name}: {name}", slippage, cause)
+                warn_of_large_trade(
+                    plan := Plan(world, world.state_of(app), name, arguments, self.number)
+                )
+                warn_of_leaks(plan, *args, *keywords.values())
+                return _execute_plan(plan)
+            plan = action.again(world, self.number, args, kwargs)
+            cause = (
+                CAUSE_OTHERS_FASTER if plan.sender == action.plan.sender else CAUSE_FOREIGN_PREVIEW
+            )
+            quote_plan(action.plan).check_all(
+                quote_plan(plan), f"{plan.app_name}: {name}", slippage, cause
+            )
             warn_of_leaks(plan)
-            return _carry_out(plan)
+            return _execute_plan(plan)
 
-        return paid_once(self, options.get("once"), call_identity(app, name, arguments), pay)
+        return pay_once(self, options.get("once"), make_call_identity(app, name, arguments), pay)
 
     def keep(self) -> Keeper:
         """Start a keeper, as `Wallet.keep` does.
@@ -486,40 +525,45 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     ) -> SimulatedPayment:
         """Place an escrow for an app, such as an order, as `Wallet.place` does."""
         world, delay = self._world, whole(delay, "blocks")
-        state = world.state_of(deployed_of(self, app))
-        if (left := state.app.outline.escrow) is None:
+        state = world.state_of(get_deployed_app(self, app))
+        if (escrow := state.app.outline.escrow) is None:
             hint = "call the app's actions with wallet.use()"
             raise InvalidInput(f"{app.name} has no orders", hint=hint)
-        _, own = split(numbers, WITHOUT_EFFECT, dict(left.fields))
-        fields = (mark_of(self.number), *read_escrow_fields(left, own))
+        _, terms = split_options(numbers, IGNORED_OPTIONS, dict(escrow.fields))
+        fields = (mark_of(self.number), *read_escrow_fields(escrow, terms))
         check_delay(delay)
-        holds = _holds(world, state, left.name, holding)
+        holds = _read_escrow_holdings(world, state, escrow.name, holding)
 
         def pay() -> SimulatedPayment:
-            at = OutPoint(Txid(secrets.token_bytes(32)), 0)
+            outpoint = OutPoint(Txid(secrets.token_bytes(32)), 0)
             order = Order(Coin(ESCROW, fields, holds), self.number, world.height + 1 + delay)
-            flows = [(self.number, t, -n) for t, n in zip(state.tokens, holds, strict=True)]
+            flows = [
+                (self.number, token, -units)
+                for token, units in zip(state.tokens, holds, strict=True)
+            ]
             flows.append((self.number, SATS_NUMBER, -CARRIER))
-            balances_after(world, flows, lambda: "order")
-            warn_of_order(world, state, order)
-            step = ("order", state.app.key, at, order.coin, delay)
-            self._pay(step, flows, [(state.orders.__setitem__, (at, order))])
-            return SimulatedPayment(f"{app.name} {left.name}", f"{self.name} places it")
+            compute_balances(world, flows, lambda: "order")
+            warn_of_order_limit(world, state, order)
+            step = ("order", state.app.key, outpoint, order.coin, delay)
+            self._commit_step(step, flows, [(state.orders.__setitem__, (outpoint, order))])
+            return SimulatedPayment(f"{app.name} {escrow.name}", f"{self.name} places it")
 
-        return paid_once(self, once, (state.app.key, fields, holds), pay)
+        return pay_once(self, once, (state.app.key, fields, holds), pay)
 
     def take_back(
         self, app: Any, placed: CoinView, *, once: str | None = None, **options: object
     ) -> SimulatedPayment:
         """Take back an escrow that no action has settled, after its delay."""
-        ignore(options, "take_back")
-        world, at = self._world, getattr(placed, "handle", None)
-        state = world.state_of(deployed_of(self, app))
+        check_ignored_options(options, "take_back")
+        world, outpoint = self._world, getattr(placed, "handle", None)
+        state = world.state_of(get_deployed_app(self, app))
 
         def pay() -> SimulatedPayment:
-            if (order := state.orders.get(at) if isinstance(at, OutPoint) else None) is None:
-                said = f"{app.name}: this is no open order: it may be settled, or taken back"
-                raise InvalidInput(said, hint="choose an order from app.positions")
+            if (
+                order := state.orders.get(outpoint) if isinstance(outpoint, OutPoint) else None
+            ) is None:
+                message = f"{app.name}: this is no open order: it may be settled, or taken back"
+                raise InvalidInput(message, hint="choose an order from app.positions")
             if order.owner != self.number:
                 raise InvalidInput(f"{app.name}: this order does not belong to {self.name}")
             if world.height + 1 < order.take_back_at:
@@ -528,44 +572,61 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
                     f"block is {world.height + 1:,}",
                     hint="wait until then: net.travel(blocks)",
                 )
-            held = zip(state.tokens, order.coin.holds, strict=True)
-            flows = [*((self.number, t, n) for t, n in held), (self.number, SATS_NUMBER, CARRIER)]
-            self._pay(("take back", state.app.key, at), flows, [(state.orders.pop, (at, None))])
+            holdings = zip(state.tokens, order.coin.holds, strict=True)
+            flows = [
+                *((self.number, token, units) for token, units in holdings),
+                (self.number, SATS_NUMBER, CARRIER),
+            ]
+            self._commit_step(
+                ("take back", state.app.key, outpoint),
+                flows,
+                [(state.orders.pop, (outpoint, None))],
+            )
             return SimulatedPayment("recovery", f"{self.name} takes the order back")
 
-        return paid_once(self, once, ("take back", at), pay)
+        return pay_once(self, once, ("take back", outpoint), pay)
 
 
 def _is_address(world: World, payee: Any) -> bool:
     return world.directory.owners[world.owner(payee)] not in world.wallets
 
 
-def _carry_out(plan: Plan) -> SimulatedReceipt:
+def _execute_plan(plan: Plan) -> SimulatedReceipt:
     if plan.called or plan.others or plan.tx.collected:
         balances = plan.balances()
-        check_collected(plan)
-        commit(plan.world, step_of([plan]), balances, effects_of([plan]))
+        check_payments_to_apps(plan)
+        commit(plan.world, make_step_row([plan]), balances, collect_effects([plan]))
     else:  # the same, but faster
         commit(plan.world, ("use", plan.state.app.key), plan.balances(), (plan.effect(),))
     plan.world.last = (plan,)
     return SimulatedReceipt(plan)
 
 
-def _holds(world: World, state: AppState, what: str, holding: Mapping[Any, int]) -> tuple[int, ...]:
+def _read_escrow_holdings(
+    world: World, state: AppState, escrow_name: str, holding: Mapping[Any, int]
+) -> tuple[int, ...]:
     """Return what a user puts into an escrow, in the order of `Coin.holds`."""
     if not isinstance(holding, Mapping):
         raise InvalidInput(
-            f"{what}: got {as_given(holding, 40)}, expected units by token",
+            f"{escrow_name}: got {as_given(holding, 40)}, expected units by token",
             hint="give a dict, such as {usd: 100}",
         )
-    held = {
+    amounts = {
         SATS_NUMBER if isinstance(token, Sats) else world.token(token): whole(units, "units")
         for token, units in holding.items()
     }
-    units, known = {t: n for t, n in held.items() if t != SATS_NUMBER}, state.tokens[1:-1]
-    if not units or units.keys() - known or min(units.values()) < 1 or min(held.values()) < 0:
-        got = ", ".join(amount(n, world.shown(token)) for token, n in held.items())
-        names = ", ".join(map(world.shown, known))
+    units, allowed_tokens = (
+        {t: n for t, n in amounts.items() if t != SATS_NUMBER},
+        state.tokens[1:-1],
+    )
+    if (
+        not units
+        or units.keys() - allowed_tokens
+        or min(units.values()) < 1
+        or min(amounts.values()) < 0
+    ):
+        amounts_text = ", ".join(amount(n, world.shown(token)) for token, n in amounts.items())
+        names = ", ".join(map(world.shown, allowed_tokens))
         hint = f"give at least one unit, and only of these tokens: {names}"
-        raise InvalidInput(f"{what}: got {got or 'none'}", hint=hint)
-    return tuple(held.get(token, 0) for token in state.tokens)
+        raise InvalidInput(f"{escrow_name}: got {amounts_text or 'none'}", hint=hint)
+    return tuple(amounts.get(token, 0) for token in state.tokens)

@@ -36,29 +36,29 @@ from grail.wallet.names import Labels
 
 SATS_NUMBER = 0
 
-ADDRESS = "simulated:"
+ADDRESS_PREFIX = "simulated:"
 """The beginning of a simulated wallet's address. No real network takes such an address."""
 
-NO_RULES = bytes(32)
+PLACEHOLDER_VK = bytes(32)
 """Stands in the ids of simulated tokens and apps in place of the hash of their keys."""
 
 
-ZKBTC = replace(Contract(NO_RULES, NO_RULES).token, name="zkBTC")
+ZKBTC = replace(Contract(PLACEHOLDER_VK, PLACEHOLDER_VK).token, name="zkBTC")
 """zkBTC in every simulation."""
 
 
-def script_of(name: str) -> bytes:
+def make_simulated_script(name: str) -> bytes:
     """Return the script of the simulated wallet with this name. No key can spend it."""
-    return b"\x6a\x20" + sha256(f"{ADDRESS}{name}".encode()).digest()
+    return b"\x6a\x20" + sha256(f"{ADDRESS_PREFIX}{name}".encode()).digest()
 
 
-def new_contract() -> Contract:
-    """Return the id of a new token or app. An undo never gives an id to something else."""
-    return Contract(secrets.token_bytes(32), NO_RULES)
+def make_random_contract() -> Contract:
+    """Return the id of a new token or app. Ids are never reused, even after an undo."""
+    return Contract(secrets.token_bytes(32), PLACEHOLDER_VK)
 
 
 class Directory(Immutable):
-    """The owners and tokens that a simulation has met. Its copies and snapshots share this."""
+    """The owners and tokens that a simulation has seen. Its copies and snapshots share this."""
 
     has_lost_preimages = False
     """Whether it comes from a pickle that has left out some."""
@@ -100,7 +100,7 @@ class Deployed(Immutable):
     def __init__(self, app: Any | Rules, contract: Contract, directory: Directory) -> None:
         self.contract, self.directory = contract, directory
         self.key = contract.identity
-        self.script = script_of(f"app {self.key.hex()}")
+        self.script = make_simulated_script(f"app {self.key.hex()}")
         self.owner = script_fe(self.script)
         trace_if_needed(app.app if isinstance(app, Rules) else app)
         self.plain = PlainApp(app, directory.name_of)
@@ -148,7 +148,7 @@ class Deposited(NamedTuple):
 
 @dataclass(slots=True)
 class AppState:
-    """A deployed app now.
+    """The current state of a deployed app.
 
     - `tokens`: the number of each token that `Coin.holds` counts.
     - `coins`: the guarded coins by kind and serial number.
@@ -167,7 +167,7 @@ class AppState:
     waiting: Waiting = field(default_factory=dict)
 
     def copy(self) -> AppState:
-        """Return a state that changes apart from this one."""
+        """Return an independent copy."""
         maps, log = [*map(Stored, self.maps)], self.log.copy()
         return replace(self, maps=maps, coins={**self.coins}, orders={**self.orders}, log=log)
 
@@ -190,11 +190,11 @@ class Secrets(list[Mapping[str, int] | None]):
     """The notes and secrets of calls, for a replay. A pickle has only the toys among them."""
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Secrets, ([each if isinstance(each, ToyParts) else None for each in self],)
+        return Secrets, ([parts if isinstance(parts, ToyParts) else None for parts in self],)
 
 
 class World:
-    """All that an undo sets back.
+    """The mutable state of a simulation: everything that an undo resets.
 
     - `steps`: what users have done, in order, for a replay. An app's own log has its calls.
     - `done`: the calls with a `once=` key, and their results.
@@ -231,21 +231,25 @@ class World:
 
     def at(self, height: int) -> World:
         """Return a world that keeps this height, and shares all else with this one."""
-        made = World.__new__(World)
-        made.__dict__ = {**self.__dict__, "height": height, "last": ()}
-        return made
+        clone = World.__new__(World)
+        clone.__dict__ = {**self.__dict__, "height": height, "last": ()}
+        return clone
 
     def copy(self) -> World:
-        """Return a world that changes apart from this one."""
-        made = World(self.directory, self.height, automine=self.automine)
-        made.labels.store.write(names.FILE, self.labels.store.read(names.FILE) or b"{}")
-        made.labels.read()
-        made.wallets, made.tokens, made.done = {**self.wallets}, {*self.tokens}, {**self.done}
-        made.deposits, made.vault, made.keepers = {**self.deposits}, self.vault, self.keepers
-        made.balances = {owner: {**held} for owner, held in self.balances.items()}
-        made.apps = {key: state.copy() for key, state in self.apps.items()}
-        made.steps, made.count, made.secrets = self.steps.copy(), self.count, Secrets(self.secrets)
-        return made
+        """Return an independent copy."""
+        clone = World(self.directory, self.height, automine=self.automine)
+        clone.labels.store.write(names.FILE, self.labels.store.read(names.FILE) or b"{}")
+        clone.labels.read()
+        clone.wallets, clone.tokens, clone.done = {**self.wallets}, {*self.tokens}, {**self.done}
+        clone.deposits, clone.vault, clone.keepers = {**self.deposits}, self.vault, self.keepers
+        clone.balances = {owner: {**holdings} for owner, holdings in self.balances.items()}
+        clone.apps = {key: state.copy() for key, state in self.apps.items()}
+        clone.steps, clone.count, clone.secrets = (
+            self.steps.copy(),
+            self.count,
+            Secrets(self.secrets),
+        )
+        return clone
 
     def state_of(self, app: Deployed) -> AppState:
         """Return an app's state. Raises `InvalidInput` if it is not deployed here."""
@@ -273,10 +277,10 @@ class World:
 
     def app_name(self, app: Deployed) -> str:
         """Return the name of an app, or else that of its class, as `AppReader.name` does."""
-        shown, chosen = self.labels.show(app.contract.token), app.outline.name
-        if "/" not in shown:
-            return shown
-        return f"another {chosen}" if self.labels.resembling(chosen) else chosen
+        label, class_name = self.labels.show(app.contract.token), app.outline.name
+        if "/" not in label:
+            return label
+        return f"another {class_name}" if self.labels.resembling(class_name) else class_name
 
     def script(self, payee: Any) -> bytes:
         """Return the script of a wallet, of a wallet's name, or of an address."""
@@ -292,18 +296,20 @@ class World:
                     f"{name} is a wallet of another network: nothing was paid",
                     hint=f"use this network's wallet: net.wallet({name!r}), or the name {name!r}",
                 )
-            return script_of(name)
-        name = user_input.pasted(payee).removeprefix(ADDRESS)
+            return make_simulated_script(name)
+        name = user_input.pasted(payee).removeprefix(ADDRESS_PREFIX)
         if name in self.wallets:
-            return script_of(name)
+            return make_simulated_script(name)
         with suppress(InvalidInput):
             script = addresses.from_address(user_input.address(payee), "bcrt")
             self.directory.owners[script_fe(script)] = addresses.to_address(script, "bcrt")
             return script
-        here = f"wallets here: {', '.join([*self.wallets][:20]) or 'none'}; or give an address"
+        wallets_hint = (
+            f"wallets here: {', '.join([*self.wallets][:20]) or 'none'}; or give an address"
+        )
         raise InvalidInput(
             f"no wallet is called {name[:90]!a} here, and it is no address of regtest",
-            hint=" ".join(filter(None, (user_input.nearest(name, [*self.wallets]), here))),
+            hint=" ".join(filter(None, (user_input.nearest(name, [*self.wallets]), wallets_hint))),
         )
 
     def owner(self, payee: Any) -> int:

@@ -95,7 +95,7 @@ class Theft(Renderable):
         rows += [(name, said) for name, said in told if said]
         return rows
 
-    def _told(self) -> Sequence[Sequence[Cell]]:
+    def _describe_picture(self) -> Sequence[Sequence[Cell]]:
         stopped = gates.gate_of(self.rule)
         passed = [gate.name for gate in gates.GATES[:stopped]]
         rows: list[Sequence[Cell]] = [("passed", ", ".join(passed) or "nothing")]

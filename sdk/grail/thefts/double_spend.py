@@ -72,7 +72,7 @@ class DoubleSpend(Renderable):
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return ()
 
-    def _told(self) -> Sequence[Sequence[Cell]]:
+    def _describe_picture(self) -> Sequence[Sequence[Cell]]:
         votes = (f"{sum(each.votes.values())} of {len(each.votes)}" for each in self.rivals)
         signed = ("signed by", f"{self.receipt.signers} operators", "nobody")
         return [self._made, ("voted for it", *votes), signed, self._afterwards]

@@ -171,7 +171,7 @@ class PoolView(Table):
             ("shares", self._state.lp),
         ]
 
-    def _told(self) -> Sequence[Sequence[Cell]]:
+    def _describe_picture(self) -> Sequence[Sequence[Cell]]:
         return [(f"price in {self.names[1]}", format_price(self.price))]
 
     def _picture(self) -> Html:

@@ -90,7 +90,7 @@ def test_logs_compare_like_lists_wherever_their_chunks_end(common, ours, theirs,
         return new
 
     count = min(count, len(common + theirs))
-    with patch.object(log, "CHUNK", 3):
+    with patch.object(log, "CHUNK_ROWS", 3):
         base = extended(log.Log(), common)
         same = extended(base, ours).starts_with(extended(base, theirs), count)
     assert same == ((common + ours)[:count] == (common + theirs)[:count])

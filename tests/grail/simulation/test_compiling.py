@@ -17,7 +17,7 @@ RIGHT, IDLE = "self.fee = n", "self.fee == n"
 
 @pytest.fixture(autouse=True)
 def _nothing_is_checked_yet(monkeypatch):
-    monkeypatch.setattr(compiling, "_checked", set())
+    monkeypatch.setattr(compiling, "_checked_versions", set())
 
 
 @pytest.fixture

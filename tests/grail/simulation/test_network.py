@@ -142,7 +142,7 @@ def test_an_interrupt_leaves_a_call_whole(sim, alice, till, monkeypatch):
         raise KeyboardInterrupt
 
     height = sim.height
-    monkeypatch.setattr(changes, "_apply", interrupted)
+    monkeypatch.setattr(changes, "_apply_changes", interrupted)
     with pytest.raises(KeyboardInterrupt):
         alice.use(till.add(5))
     assert (till.state.holds["GOLD"], alice.balance().units("GOLD")) == (5, 10**9 - 5)
@@ -342,13 +342,13 @@ def test_a_replay_refuses_an_edited_class(sim, real, monkeypatch):
 
 
 def test_a_long_history_keeps_every_row(alice, till):
-    count = 2 * log.CHUNK + 5
+    count = 2 * log.CHUNK_ROWS + 5
     for amount in range(count):
         alice.use(till.add(amount))
     history = till.history()
     frame = history.to_frame()
     assert frame["paid GOLD"].tolist() == [0, *range(count)]
-    assert history[log.CHUNK].gets == {"GOLD": 1 - log.CHUNK}
+    assert history[log.CHUNK_ROWS].gets == {"GOLD": 1 - log.CHUNK_ROWS}
     assert history[-1].wrote == frame["wrote"].iloc[-1] == {"paid[alice]": sum(range(count))}
 
 
@@ -358,13 +358,13 @@ CELLS = st.one_of(st.none(), st.integers(-(2**70), 2**70), st.sampled_from(("a",
 @given(st.lists(st.lists(CELLS, min_size=1, max_size=3).map(tuple), max_size=12))
 def test_a_log_gives_back_its_rows(rows):
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(log, "CHUNK", 4)
+        patch.setattr(log, "CHUNK_ROWS", 4)
         kept = log.Log()
         for at, row in enumerate(rows):
             kept.put(at, row)
             kept.put(at, row)
         assert [each[: len(row)] for each, row in zip(kept, rows, strict=True)] == rows
-        assert kept.column(0) == [row[0] for row in rows]
+        assert kept.read_column(0) == [row[0] for row in rows]
 
 
 SWEEP = """

@@ -8,7 +8,7 @@ import grail
 from grail import SATS, U64, Hash, Map, Owner, PooledApp, Token, action
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, SimulationDiffers
-from grail.simulation.replay import PICKLED
+from grail.simulation.replay import PICKLED_HINT
 
 
 class Notes(PooledApp):
@@ -217,4 +217,4 @@ def test_a_replay_of_a_pickle_says_that_it_cannot_hash_anew(sim, alice, net):
     alice.use(alice.deploy(Commitment(promised=grail.hash(gold, alice))).reveal(gold))
     with pytest.raises(SimulationDiffers) as caught:
         pickle.loads(pickle.dumps(sim)).replay(net)
-    assert caught.value.hint == PICKLED
+    assert caught.value.hint == PICKLED_HINT

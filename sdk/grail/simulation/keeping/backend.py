@@ -8,16 +8,16 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from grail.client.app_history import AppEvent
 from grail.keeper.backend import Log, PaymentState
 from grail.keeper.progress import ProgressFile
-from grail.simulation.apps import Running, deployed_of
+from grail.simulation.apps import Running, get_deployed_app
 from grail.simulation.arguments import Owned
-from grail.simulation.history import LoggedRows, count_up_to
+from grail.simulation.history import LoggedRows, count_actions_up_to
 from grail.simulation.keeping.event_names import check_event_name
-from grail.simulation.lacking import lacks
+from grail.simulation.lacking import raise_needs_chain
 from grail.simulation.world import AppState, Deployed
 
 
 class SimulatedFeed:
-    """See `Feed`. The number of a row in the app's log stands for a call."""
+    """See `Feed`. A call's id is the number of its row in the app's log."""
 
     def __init__(self, simulation: Running, app: Deployed) -> None:
         self._simulation, self._app = simulation, app
@@ -30,13 +30,13 @@ class SimulatedFeed:
     def after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
         """See `Feed.after`."""
         log = self._state.log
-        first = int(call) + 1 if call else count_up_to(log, height)
-        end = count_up_to(log, self._simulation.world.height + 1 - confirmations)
-        return [(str(at), log[at][0] + 1) for at in range(first, end)]
+        first = int(call) + 1 if call else count_actions_up_to(log, height)
+        end = count_actions_up_to(log, self._simulation.world.height + 1 - confirmations)
+        return [(str(index), log[index][0] + 1) for index in range(first, end)]
 
     def newest(self) -> str:
         """See `Feed.newest`."""
-        count = count_up_to(self._state.log, self._simulation.world.height)
+        count = count_actions_up_to(self._state.log, self._simulation.world.height)
         return str(count - 1) if count else ""
 
     def depth(self, call: str) -> int | None:
@@ -55,13 +55,13 @@ class InSimulation:
         self._wallet, self._simulation = wallet, wallet.simulation
         self.owner: object = wallet.simulation
         self.hooks = wallet.simulation.hooks
-        self.progress = ProgressFile("the simulation", self._read, self._write)
+        self.progress = ProgressFile("the simulation", self._read_progress, self._write_progress)
 
-    def _read(self) -> bytes | None:
+    def _read_progress(self) -> bytes | None:
         raw: bytes | None = self._simulation.world.keepers.get(self._wallet.number)
         return raw
 
-    def _write(self, raw: bytes) -> None:
+    def _write_progress(self, raw: bytes) -> None:
         world = self._simulation.world
         world.keepers = {**world.keepers, self._wallet.number: raw}
 
@@ -75,7 +75,7 @@ class InSimulation:
 
     def poll(self) -> object:
         """Raise `NotOnThisNetwork`, because nobody else makes blocks."""
-        lacks("keeper.run", hint="the handlers run after each block of net.mine()")
+        raise_needs_chain("keeper.run", hint="the handlers run after each block of net.mine()")
 
     def lock(self) -> AbstractContextManager[object]:
         """Lock nothing: no other program has the wallet."""
@@ -83,7 +83,7 @@ class InSimulation:
 
     def feed(self, app: object, event: str) -> SimulatedFeed:
         """See `Backend.feed`."""
-        deployed = deployed_of(self._wallet, app)
+        deployed = get_deployed_app(self._wallet, app)
         feed = SimulatedFeed(self._simulation, deployed)
         check_event_name(deployed, feed.name, event)
         return feed
@@ -91,9 +91,9 @@ class InSimulation:
     @contextmanager
     def sending(self, sent: Log, keyed: Log | None = None) -> Iterator[None]:  # noqa: ARG002
         """See `Backend.sending`."""
-        before = self._simulation.world.count
+        count_before = self._simulation.world.count
         yield
-        for _ in range(before, self._simulation.world.count):
+        for _ in range(count_before, self._simulation.world.count):
             sent("a simulated transaction")
 
     def unfinished(self) -> list[str]:

@@ -18,7 +18,9 @@ from grail.simulation.world import Deployed
 def check_event_name(app: Deployed, app_name: str, event: str) -> None:
     """Raise `InvalidInput` if an app never emits `event`. Warn if that is only likely."""
     functions = app.plain.layout.code.functions
-    literals = {name for each in functions for name in find_first_strings(each.__code__, "emit")}
+    literals = {
+        name for function in functions for name in find_first_strings(function.__code__, "emit")
+    }
     if event in literals:
         return
     names = _trace_names(app)  # slow, but it also finds computed names

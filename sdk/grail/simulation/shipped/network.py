@@ -21,7 +21,7 @@ from grail.draft.draft import CARRIER
 from grail.protocol.charms.app import App
 from grail.simulation import exchanges
 from grail.simulation.history import LoggedRows
-from grail.simulation.options import ignore
+from grail.simulation.options import check_ignored_options
 from grail.simulation.world import SATS_NUMBER, ZKBTC, World
 from grail.types import TxOut
 from grail.views.loans import LoansView, is_bank, loans_of, not_a_bank
@@ -43,26 +43,28 @@ class MarketViews:
     def books(self) -> Reserves:
         """The supply of zkBTC, the sats in the vault, and the guarded coins of apps."""
         world = self.world
-        held = list[int]()
+        app_sats = list[int]()
         for state in world.apps.values():
-            held += [c.holds[-1] for c in (state.pool, *(p.coin for p in state.coins.values()))]
-            held += [
-                n * (token == SATS_NUMBER) for token, paid in state.waiting.items() for n in paid
+            app_sats += [c.holds[-1] for c in (state.pool, *(p.coin for p in state.coins.values()))]
+            app_sats += [
+                n * (token == SATS_NUMBER)
+                for token, payments in state.waiting.items()
+                for n in payments
             ]
-        ports = tuple(Coin(NO_COIN, TxOut(CARRIER + sats, b"")) for sats in held)
-        return Reserves(sum(coin.sats for coin in world.vault), world.vault, ports, 0, 0)
+        app_utxos = tuple(Coin(NO_COIN, TxOut(CARRIER + sats, b"")) for sats in app_sats)
+        return Reserves(sum(coin.sats for coin in world.vault), world.vault, app_utxos, 0, 0)
 
     def pool(self, contract: Any) -> PoolView:
         """The present state of an exchange, with its price and quotes. Raises `InvalidInput`."""
         world = self.world
-        state = exchanges.state_of(world, world.labels.contract(contract))
-        market = exchanges.market_of(world, state)
-        return PoolView.of(market, world.labels, exchanges.port_of(world, state))
+        state = exchanges.get_exchange_state(world, world.labels.contract(contract))
+        market = exchanges.build_market(world, state)
+        return PoolView.of(market, world.labels, exchanges.get_builtin_pool_state(world, state))
 
     def prices(self, pool: Any, last: int | None = None) -> Prices:
         """The price of an exchange after each of its actions, or after the `last` ones."""
-        state = exchanges.state_of(self.world, self.world.labels.contract(pool))
-        return exchanges.price_history(self.world, state, read_last_count(last))
+        state = exchanges.get_exchange_state(self.world, self.world.labels.contract(pool))
+        return exchanges.compute_price_history(self.world, state, read_last_count(last))
 
     def route(
         self,
@@ -75,21 +77,26 @@ class MarketViews:
         **options: object,
     ) -> Route:
         """The best path of up to three exchanges, as `Connection.route` finds it."""
-        ignore(options, "route")
+        check_ignored_options(options, "route")
         world, labels = self.world, self.world.labels
         ends, size = (labels.token(give), labels.token(take)), read_size(amount, buy, ROUTE_EXAMPLE)
         if among is None:
-            return find_best_route([*exchanges.markets(world)], labels, ends, size)
-        states = [exchanges.state_of(world, c) for c in dict.fromkeys(read_pools(labels, among))]
-        markets = (m for state in states for m in exchanges.market_of(world, state).each_pair())
+            return find_best_route([*exchanges.iter_markets(world)], labels, ends, size)
+        states = [
+            exchanges.get_exchange_state(world, c) for c in dict.fromkeys(read_pools(labels, among))
+        ]
+        markets = (m for state in states for m in exchanges.build_market(world, state).each_pair())
         return find_best_route([replace(m, is_declared=True) for m in markets], labels, ends, size)
 
     def loans(self, bank: Any, *prices: int) -> LoansView:
         """The loans of a lending app, and the price at which each loan is liquidated."""
         app = self.app(self.world.labels.contract(bank))
-        state, coming = self.world.apps[app.contract.identity], [whole(n, "units") for n in prices]
+        state, future_prices = (
+            self.world.apps[app.contract.identity],
+            [whole(n, "units") for n in prices],
+        )
         fields, rows = app.state.fields, LoggedRows(self.world, state)
         if not is_bank({*fields, *state.app.outline.methods}):
             raise not_a_bank(app.name)
-        past = map(rows.__getitem__, range(len(rows)))
-        return loans_of(app.name, fields, app.positions, past, coming)
+        history = map(rows.__getitem__, range(len(rows)))
+        return loans_of(app.name, fields, app.positions, history, future_prices)

@@ -23,12 +23,18 @@ from grail.draft.fee_limit import FeeLimit
 from grail.payments.receipt import Opened
 from grail.simulation.apps import SimulatedApp
 from grail.simulation.arguments import Owned
-from grail.simulation.exchanges import SimulatedSwap, market_of, plan_of, port_of, state_of
-from grail.simulation.once import paid_once
-from grail.simulation.options import ignore
+from grail.simulation.exchanges import (
+    SimulatedSwap,
+    build_market,
+    get_builtin_pool_state,
+    get_exchange_state,
+    plan_quoted_trade,
+)
+from grail.simulation.once import pay_once
+from grail.simulation.options import check_ignored_options
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import SimulatedPayment, SimulatedReceipt
-from grail.simulation.together import SimulatedTogether, carry_out
+from grail.simulation.together import SimulatedTogether, execute_plans
 
 
 class SimulatedOpened(SimulatedPayment, Opened):
@@ -67,7 +73,7 @@ class PoolCalls(Owned):
         **options: object,
     ) -> SimulatedOpened:
         """Open a pool with reserves of two tokens, as `Wallet.create_pool` does."""
-        ignore(options, "create_pool")
+        check_ignored_options(options, "create_pool")
         world = self.simulation.world
         first, second = world.labels.token(asset_a), world.labels.token(asset_b)
         a, b = whole(a, unit(first.name)), whole(b, unit(second.name))
@@ -82,7 +88,7 @@ class PoolCalls(Owned):
                 "pool creation", f"{self.name} opens {name or Pool.__name__}", pool=pool
             )
 
-        return paid_once(self, once, ("pool creation", first, a, second, b, fee, name), pay)
+        return pay_once(self, once, ("pool creation", first, a, second, b, fee, name), pay)
 
     def swap(
         self,
@@ -100,27 +106,31 @@ class PoolCalls(Owned):
     ) -> SimulatedSwap:
         """Swap at an exchange, or along a path of exchanges, as `Wallet.swap` does."""
         if options:
-            ignore(options, "swap")
+            check_ignored_options(options, "swap")
         world = self.simulation.world
         order = read_swap_order(world.labels, pool, give, amount, buy, least, most, deadline, get)
-        states = [state_of(world, contract) for contract in order.pools]
+        states = [get_exchange_state(world, contract) for contract in order.pools]
 
         def pay() -> SimulatedSwap:
-            markets = [market_of(world, state, self.number) for state in states]
+            markets = [build_market(world, state, self.number) for state in states]
             if len(markets) > 1:
                 check_apps_fit_one_tx(markets)
             quote = order.quote(markets, world.height)
             names = quote.names
             if order.shown is not None and order.bound is None:
-                shown, now = (
-                    order.make_expected_result(each, names) for each in (order.shown, quote)
+                expected, actual = (
+                    order.make_expected_result(route_quote, names)
+                    for route_quote in (order.shown, quote)
                 )
                 Limits(
-                    FeeLimit(None), SLIPPAGE, expected=shown, hint=OWN_LIMIT_HINT
-                ).check_against_previews(now, "swap")
-            plans = [plan_of(world, *each) for each in zip(states, quote.fills, strict=True)]
+                    FeeLimit(None), SLIPPAGE, expected=expected, hint=OWN_LIMIT_HINT
+                ).check_against_previews(actual, "swap")
+            plans = [
+                plan_quoted_trade(world, *state_and_fill)
+                for state_and_fill in zip(states, quote.fills, strict=True)
+            ]
             return SimulatedSwap(
-                **carry_out(plans, "swap"),
+                **execute_plans(plans, "swap"),
                 gave=quote.paid,
                 got=quote.taken,
                 names=(names[0], names[-1]),
@@ -129,13 +139,15 @@ class PoolCalls(Owned):
             )
 
         if once is None:
-            return paid_once(self, None, None, pay) if self.simulation.hooks else pay()
+            return pay_once(self, None, None, pay) if self.simulation.hooks else pay()
         identity = "swap", [state.app.key for state in states], order.give, order.size, order.buying
-        path = build_hops([market_of(world, state) for state in states], order.give, order.gets)
+        path = build_hops([build_market(world, state) for state in states], order.give, order.gets)
         takes = [hop.take for hop in path if hop.market.siblings]
-        sent = paid_once(self, once, (*identity, *takes), pay)
-        order.check(sent.gave, sent.got, sent.names, "an earlier call with other limits made you")
-        return sent
+        receipt = pay_once(self, once, (*identity, *takes), pay)
+        order.check(
+            receipt.gave, receipt.got, receipt.names, "an earlier call with other limits made you"
+        )
+        return receipt
 
     def add_liquidity(
         self,
@@ -149,8 +161,8 @@ class PoolCalls(Owned):
         **options: object,
     ) -> SimulatedReceipt:
         """Pay at most `a` and `b` units into a pool for shares, as `Wallet.add_liquidity` does."""
-        ignore(options, "add_liquidity")
-        return self._liquidity(
+        check_ignored_options(options, "add_liquidity")
+        return self._change_liquidity(
             pool, AddLiquidityRequest.from_arguments(a, b, least), deadline, once
         )
 
@@ -165,35 +177,37 @@ class PoolCalls(Owned):
         **options: object,
     ) -> SimulatedReceipt:
         """Burn shares of a pool for both reserves, as `Wallet.remove_liquidity` does."""
-        ignore(options, "remove_liquidity")
-        return self._liquidity(
+        check_ignored_options(options, "remove_liquidity")
+        return self._change_liquidity(
             pool, RemoveLiquidityRequest.from_arguments(shares, least), deadline, once
         )
 
     add, remove = add_liquidity, remove_liquidity
 
-    def _liquidity(
+    def _change_liquidity(
         self,
         pool: Any,
-        asked: AddLiquidityRequest | RemoveLiquidityRequest,
+        request: AddLiquidityRequest | RemoveLiquidityRequest,
         deadline: int | None,
         once: str | None,
     ) -> SimulatedReceipt:
         world, deadline = self.simulation.world, limit(deadline, "blocks")
-        state = state_of(world, world.labels.contract(pool))
+        state = get_exchange_state(world, world.labels.contract(pool))
 
         def pay() -> SimulatedReceipt:
             check_deadline(world.height, deadline)
-            if (port := port_of(world, state)) is None:
+            if (port := get_builtin_pool_state(world, state)) is None:
                 raise not_a_pool(world.app_name(state.app))
             names = world.labels.show(port.asset_a), world.labels.show(port.asset_b)
-            action = SimulatedApp(self.simulation, state.app).action(asked.action)
-            arguments = action.parameters.read(world, [asked.compute_shares(port.state, names)], {})
-            plan = Plan(world, state, asked.action, arguments, self.number)
-            carry_out([plan], asked.what)
+            action = SimulatedApp(self.simulation, state.app).action(request.action)
+            arguments = action.parameters.read(
+                world, [request.compute_shares(port.state, names)], {}
+            )
+            plan = Plan(world, state, request.action, arguments, self.number)
+            execute_plans([plan], request.what)
             return SimulatedLiquidity(plan)
 
-        return paid_once(self, once, (asked.what, state.app.key, asked.sizes), pay)
+        return pay_once(self, once, (request.what, state.app.key, request.sizes), pay)
 
     def together(
         self,
@@ -204,6 +218,6 @@ class PoolCalls(Owned):
         **options: object,
     ) -> Any:
         """Use several apps in one transaction, as `Wallet.together` does."""
-        ignore(options, "together")
+        check_ignored_options(options, "together")
         limits = read_total_limits(self.simulation.world.labels, at_least, slippage)
         return SimulatedTogether(self, limits, once)

@@ -35,7 +35,7 @@ def bare(method):
 @pytest.fixture
 def load(tmp_path, monkeypatch):
     """Return a function that gives the class `App` of a text, and the place of a comment."""
-    monkeypatch.setattr(compiling, "_checked", set())
+    monkeypatch.setattr(compiling, "_checked_versions", set())
 
     def loaded(text):
         (path := tmp_path / "app.py").write_text(whole := HEAD + textwrap.dedent(text))

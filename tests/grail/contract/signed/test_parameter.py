@@ -22,7 +22,7 @@ from grail.errors import InvalidInput, Unsatisfied
 from grail.page.api.arguments import parameters as on_page
 from grail.page.api.arguments import read as from_page
 from grail.page.app_forms import _field
-from grail.simulation.signers import secret_of
+from grail.simulation.signers import derive_signing_secret
 from grail.storage.store import MemoryStore
 
 
@@ -84,7 +84,7 @@ def test_a_message_of_another_key_app_or_network_is_refused(net):
     if isinstance(net, grail.Connection):
         secret = alice.inner.account.message_secret("Cheques")
     else:
-        secret = secret_of(net.world, "alice", "Cheques")
+        secret = derive_signing_secret(net.world, "alice", "Cheques")
     shape = text.parse(alice.sign(app, Cheque(bob, 900, 0))).shape
 
     def for_network(network):

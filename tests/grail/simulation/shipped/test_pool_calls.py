@@ -205,11 +205,13 @@ def test_the_last_price_reads_one_row(monkeypatch):
     pair, read, logged = (
         alice.deploy(Bonus(coin=gold, usd=usd, extra={2: 50})),
         [],
-        exchanges.logged,
+        exchanges.read_logged_call,
     )
     for key in range(20):
         alice.use(pair.put(key, 1))
-    monkeypatch.setattr(exchanges, "logged", lambda s, at: read.append(at) or logged(s, at))
+    monkeypatch.setattr(
+        exchanges, "read_logged_call", lambda s, at: read.append(at) or logged(s, at)
+    )
     sim.prices(pair, last=1)
     assert read == [20]
 
@@ -232,7 +234,7 @@ def test_the_quick_check_of_a_swap_decides_as_measuring_the_price_does(a, b, uni
     sim = grail.simulate()
     alice, gold, usd = rich(sim, "GOLD", "USD")
     pool = alice.deploy(grail.Pool(asset_a=gold, asset_b=usd, fee=fee), a=a + 10**7, b=b)
-    market = exchanges.market_of(sim.world, sim.world.apps[pool.contract.identity])
+    market = exchanges.build_market(sim.world, sim.world.apps[pool.contract.identity])
     order = Order([pool.contract], gold, units, buying=False, bound=None)
 
     def measured():
