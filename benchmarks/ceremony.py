@@ -18,7 +18,7 @@ from typing import TypeVar
 import reference
 
 from grail.apps.shipped import network_apps
-from grail.contract.ceremony.layout import circuits_of
+from grail.contract.ceremony.layout import list_circuits
 from grail.zk import phase2
 
 T = TypeVar("T")
@@ -32,7 +32,7 @@ def timed(work: Callable[..., T], *arguments: object) -> tuple[T, float]:
 
 def main(ptau: Path, chosen: list[str]) -> None:
     """Print a line for each action."""
-    circuits = {f"{each.app}/{each.action}": each.r1cs for each in circuits_of(network_apps())}
+    circuits = {f"{each.app}/{each.action}": each.r1cs for each in list_circuits(network_apps())}
     powers = phase2.Powers(ptau.read_bytes(), max(map(phase2.power_for, circuits.values())))
     print(f"check of the powers of tau: {timed(powers.check)[1]:.2f}")
     print("action: new, contribute, verify (snarkjs)")

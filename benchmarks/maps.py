@@ -196,7 +196,7 @@ def opening(sizes: list[int]) -> None:
         def opened(store: MemoryStore, *, traced: bool) -> list[float]:
             """The time, or the peak of Python's memory in MB, for the chain, the app, its map."""
             net.network.store, found, held = store, [], []
-            shipped_cache.forget()
+            shipped_cache.clear_cache()
             gc.collect()
             for step in (
                 net.connect,

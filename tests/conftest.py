@@ -82,7 +82,7 @@ def _without_a_guard() -> Iterator[None]:
     guard = os.environ.get("WITHOUT")
     with without(guard) if guard else nullcontext(), pytest.MonkeyPatch.context() as patch:
         if guard:  # what was compiled with it would hide that it is gone
-            patch.setattr(app_cache, "find", lambda *_: None)
+            patch.setattr(app_cache, "load_path", lambda *_: None)
         yield
 
 
@@ -107,7 +107,7 @@ def _verdicts_once() -> Iterator[None]:
         for name in ("groth16_verify", "poseidon"):
             patch.setattr(native, name, once(getattr(native, name)))
         # Their hosts all unpack the same description of an app, of up to 128 MB, to hash it.
-        patch.setattr(compression, "digest", lru_cache(maxsize=2)(compression.digest))
+        patch.setattr(compression, "hash_unpacked", lru_cache(maxsize=2)(compression.hash_unpacked))
         yield
 
 

@@ -80,7 +80,7 @@ class CoveragePlugin:
 
     def __init__(self, config: pytest.Config) -> None:
         from grail.contract.measure.coverage import Coverage
-        from grail.contract.measure.recording import recording
+        from grail.contract.measure.recording import record_calls
 
         self._config, here = config, config.invocation_params.dir
         self._sources = [(here / p).resolve() for p in config.option.grail_coverage_source or ()]
@@ -89,7 +89,7 @@ class CoveragePlugin:
                 raise pytest.UsageError(f"--grail-coverage-source: there is no {path}")
         stack = ExitStack()
         config.add_cleanup(stack.close)
-        self._recorded = stack.enter_context(recording())
+        self._recorded = stack.enter_context(record_calls())
         self._coverage = Coverage()
         self._failures: list[str] = []
 
@@ -140,7 +140,7 @@ class CoveragePlugin:
 
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
-            write_all({path: self._coverage.lcov(self._config.rootpath)})
+            write_all({path: self._coverage.format_lcov(self._config.rootpath)})
         except (OSError, InvalidInput) as exc:
             self._failures.append(f"the LCOV file was not written: {exc}")
 
@@ -150,20 +150,20 @@ class CoveragePlugin:
         Of a base class that was not deployed, only those methods count whose lines no derived class
         runs.
         """
-        from grail.contract.measure.coverage import items_of
-        from grail.contract.measure.other_apps import refused_by_callees
+        from grail.contract.measure.coverage import measure_app_coverage
+        from grail.contract.measure.other_apps import find_callee_rejections
 
         deployed, imported = self._recorded.deployed, self._imported()
         with warnings.catch_warnings(action="ignore"):  # deploying has shown them
             apps = _distinct([*deployed, *imported])
             endings = [*self._recorded.endings]
             for app in {rules: each for each, rules in apps.items()}.values():
-                endings += refused_by_callees(app, self._recorded.endings)
+                endings += find_callee_rejections(app, self._recorded.endings)
             lines: dict[type, set[tuple[str, int]]] = {}
             for app in sorted(filter(self._is_measured, apps), key=lambda a: -len(a.__mro__)):
                 alike = [each for each in apps if apps[each] == apps[app]]
                 is_only = ([each for each in alike if each in deployed] or alike) == [app]
-                items = [*items_of(app, _home(app), endings, opened=is_only)]
+                items = [*measure_app_coverage(app, _home(app), endings, include_opened=is_only)]
                 derived = [found for each, found in lines.items() if issubclass(each, app)]
                 ran = [item for item, _ in items if item.kind == "line"]
                 lines[app] = {(item.file, item.line) for item in ran}
@@ -194,14 +194,14 @@ class CoveragePlugin:
 
 def _distinct(apps: Iterable[Any]) -> dict[type[PooledApp], object]:
     """Return each app with its rules. A function may make the same class in each test."""
-    from grail.contract.measure.recording import circuits_of, origin
+    from grail.contract.measure.recording import fingerprint_app, format_class_origin
     from grail.contract.pooled_compiler import describe
     from grail.errors import GrailError
 
     first: dict[tuple[str, object], type[PooledApp]] = {}
     for app in dict.fromkeys(apps):
         with suppress(GrailError):  # nobody can deploy the class, so it has no calls to cover
-            first.setdefault((origin(app), circuits_of(describe(app))), app)
+            first.setdefault((format_class_origin(app), fingerprint_app(describe(app))), app)
     return {app: rules for (_, rules), app in first.items()}
 
 

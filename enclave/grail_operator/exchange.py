@@ -18,7 +18,7 @@ from typing import Final
 import msgspec
 
 from grail.bitcoin.addresses import Roster
-from grail.contract.keys.key_file import zkey_hashes
+from grail.contract.keys.key_file import get_zkey_hashes
 from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, Unavailable
 from grail.node.node import Node
 from grail.protocol.founding.card import Card
@@ -309,7 +309,7 @@ class Exchange:
         """Fetch the network's proving keys that this host lacks, so that it can serve them."""
         store = HashedFiles(self._folder / "files")
         bundles = self.board.charter.parsed_bundles
-        for digest in (each for bundle in bundles for each in zkey_hashes(bundle).values()):
+        for digest in (each for bundle in bundles for each in get_zkey_hashes(bundle).values()):
             while store.size(digest) is None:
                 try:
                     hosts = [self._host(card) for card in self.board.contacts()]

@@ -29,7 +29,7 @@ from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.invariant import promises
 from grail.contract.audit.random_steps import Players
 from grail.contract.audit.simulation import Coin, Refusal, State
-from grail.contract.plain.refusal import TOO_MUCH
+from grail.contract.plain.refusal import AMOUNT_OVERFLOW
 from grail.contract.values import Condition, Number
 from grail.errors import InvalidInput, Unsatisfied
 from grail.verification import samples, stored, stories
@@ -46,7 +46,7 @@ def random_steps(chain, seed, games, turns):
         with suppress(Refusal):
             state = chain.act(players.deployment(), None).state
             for turn in range(turns):
-                deed = players.next(state) if turn else players.market(state)
+                deed = players.choose_step(state) if turn else players.market(state)
                 with suppress(Refusal):
                     done = chain.act(deed, state)
                     players.worked[deed.action] += 1
@@ -190,7 +190,7 @@ OUTSIDE_CIRCUITS = (
     "would pay NOBODY",
     "no token has so many units",
     " twice",
-    TOO_MUCH,
+    AMOUNT_OVERFLOW,
 )
 
 
@@ -212,7 +212,7 @@ def in_circuits(app):
             seen.add(key)
             state.got = {deed.by: (2**64, *chain.nothing[1:])}
             try:
-                outcome, done = circuits._run(deed, state), chain.act(deed, state)
+                outcome, done = circuits._run_circuit(deed, state), chain.act(deed, state)
             except Unsatisfied:
                 counts["refused"] += 1
             except Refusal as refusal:
@@ -220,7 +220,7 @@ def in_circuits(app):
                     raise
                 counts["no transaction"] += 1
             else:
-                assert circuits._agrees(outcome, deed, state, done), key
+                assert circuits._has_same_effects(outcome, deed, state, done), key
                 [*samples.modelled(proof, state, deed, done.state)]
                 counts["allowed"] += 1
     return counts

@@ -20,12 +20,12 @@ from unittest import mock
 
 from grail import native
 from grail.contract import branches, pooled_compiler
-from grail.contract.checks.sample_runs import REFUSED, by_circuit, by_python
-from grail.contract.checks.samples import SampledApp, Samples
-from grail.contract.held import Layout, maps_of, own_tokens_of, stored_types
-from grail.contract.maps.recorder import journal_for
+from grail.contract.checks.sample_runs import REJECTED, run_as_python, run_on_circuits
+from grail.contract.checks.samples import SampledApp, SampleGenerator
+from grail.contract.held import Layout, get_own_tokens, get_stored_types, maps_of
+from grail.contract.maps.recorder import build_journal
 from grail.contract.plain import outline
-from grail.contract.traced.other_apps import Compiled
+from grail.contract.traced.other_apps import CompiledClass
 from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
 from grail.zk.soundness import free_signals
@@ -194,21 +194,23 @@ class Traced:
     def __init__(self, app, *, merged, proven=False):
         layout = self.layout = Layout(app)
         if merged:
-            branches.merge(layout, "run")
-            found = branches.ways(layout, "run", trial=not proven)
+            branches.enable_merging(layout, "run")
+            found = branches.find_execution_paths(layout, "run", trial=not proven)
         else:
             with mock.patch.object(branches, "MAX_WAYS", MOST_FORKED):
-                found = branches._for_all_lengths(layout, "run", trial=True)
+                found = branches._trace_all_list_lengths(layout, "run", trial=True)
         shapes = [each.shape for each in maps_of(app).values()]
-        runs = [("run", call.recorder) for call in branches.made(found)]
-        whole = outline.outline(layout)
-        if journal := journal_for(shapes, runs, len(stored_types(app))):
+        runs = [("run", call.recorder) for call in branches.list_successful_calls(found)]
+        whole = outline.describe_without_circuits(layout)
+        if journal := build_journal(shapes, runs, len(get_stored_types(app))):
             layout.add_journal(journal)
         coins = tuple(
-            replace(each, fields=kind.fields, means=outline.field_types(held, kind.fields))
+            replace(
+                each, fields=kind.fields, means=outline.list_field_type_names(held, kind.fields)
+            )
             for each, kind, held in zip(whole.coins, layout.kinds, layout.classes, strict=True)
         )
-        ways = pooled_compiler._asked(layout, found)
+        ways = pooled_compiler._describe_view_paths(layout, found)
         self.circuits = {
             way.answers: each[1].circuit
             for way, each in zip(ways, found, strict=True)
@@ -222,14 +224,14 @@ class Traced:
     @cached_property
     def sampled(self):
         app = self.layout.app
-        minters = pooled_compiler.with_other_apps(Layout(app)) if own_tokens_of(app) else {}
-        return SampledApp(Compiled(self.layout, self.whole, minters))
+        minters = pooled_compiler.compile_dependencies(Layout(app)) if get_own_tokens(app) else {}
+        return SampledApp(CompiledClass(self.layout, self.whole, minters))
 
     def ending(self, sampled, sample):
         """Return how a call ends, and its `Outcome` or the line that refuses it."""
         own = copy(sampled)
-        own.described = self.whole
-        ending, outcome, failed, _ = by_circuit(own, self.run, sample)
+        own.description = self.whole
+        ending, outcome, failed, _ = run_on_circuits(own, self.run, sample)
         if failed is None:
             return ending, outcome
         # A path that refuses all calls has no circuit, so its fork gets the blame.
@@ -274,10 +276,10 @@ def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0, given
             raise AssertionError(f"only forked: {error}") from None
         counts["methods that do not compile"] += 1
         return None
-    plain, samples = merged.sampled, Samples(merged.sampled, merged.run)
+    plain, samples = merged.sampled, SampleGenerator(merged.sampled, merged.run)
     samples.draws.random.seed(seed)
     for sample, place, python in _calls(plain, merged.run, samples, calls, given):
-        is_refused = REFUSED in python
+        is_refused = REJECTED in python
         counts["calls refused" if is_refused else "calls accepted"] += 1
         for traced in filter(None, (forked, merged)):
             ending, last = traced.ending(plain, sample)
@@ -303,11 +305,11 @@ def _calls(plain, run, samples, count, given):
         merged = sample.arguments | arguments
         sample = sample._replace(maps=merged.pop("maps", sample.maps), arguments=merged)
         try:
-            python, shape, lines, _ = by_python(plain, run, sample)
+            python, shape, lines, _ = run_as_python(plain, run, sample)
         except (InvalidInput, ArithmeticError, LookupError, NameError, ValueError):
-            python, shape, lines = {REFUSED: True}, None, ()  # a mistake must not pass either
+            python, shape, lines = {REJECTED: True}, None, ()  # a mistake must not pass either
         ranked.append((seen[shape], (sample, lines and lines[0], python)))
-        seen[shape] += 3 if REFUSED in python else 1
+        seen[shape] += 3 if REJECTED in python else 1
     return [call for _, call in sorted(ranked, key=lambda each: each[0])[: len(given) or count]]
 
 

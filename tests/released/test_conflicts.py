@@ -133,7 +133,7 @@ def test_a_class_that_prints_has_the_id_of_0_5_0_and_opens_its_app_of_0_4_0(
     assert alice.deploy(Seats, prices={1: 5_000}).contract.vk.hex() == SEATS["0.5.0"]
     with monkeypatch.context() as release:
         release.setattr(edition, "_edition", ContextVar("edition", default=Edition.THIRD))
-        release.setattr(pooled_compiler, "_apps", {})
+        release.setattr(pooled_compiler, "_compiled_apps", {})
         old = alice.deploy(Seats, prices={1: 5_000}, name="SEATS")
     assert old.contract.vk.hex() == SEATS["0.4.0"]
     with pytest.warns(UserWarning, match="earlier version"):

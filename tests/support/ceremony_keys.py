@@ -33,7 +33,7 @@ def held(apps, into: Path, *names: str) -> Path:
     power = max(phase2.power_for(each.r1cs) for app in apps for each in app.circuits.values())
     (into / "quick.ptau").write_bytes(ptau_file.quick(power))
     with patch.dict("os.environ", XDG_STATE_HOME=str(into / "state")):
-        folder.new(into / "keys", into / "quick.ptau", apps)
+        folder.create_ceremony(into / "keys", into / "quick.ptau", apps)
         for name in names:
             folder.contribute(into / "keys", apps, name)
     return into / "keys"

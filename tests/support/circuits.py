@@ -25,8 +25,8 @@ DIGEST = bytes(range(32))
 @cache
 def described(app: type[PooledApp]) -> Description:
     """An app of `grail.apps` that is a class."""
-    bundle, about = shipped_cache.compiled(app)
-    return shipped_cache.read(about, bundle.serialize())
+    bundle, about = shipped_cache.load_or_compile(app)
+    return shipped_cache.parse_description(about, bundle.serialize())
 
 
 @cache

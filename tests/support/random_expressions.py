@@ -6,7 +6,7 @@ from random import Random
 from proved_apps import induction, module_of
 
 from grail.contract.audit.simulation import OWNERS, Deed
-from grail.contract.audit.views import ordinary
+from grail.contract.audit.views import to_builtin_value
 from grail.contract.values import has_wide
 from grail.verification import samples, stories
 from grail.verification.paths import Unreadable
@@ -96,7 +96,7 @@ def compared(texts):
                 continue
             read, wide = read + 1, has_wide.set(True)
             try:
-                module.EXPECTED = ordinary(module.READ(view))
+                module.EXPECTED = to_builtin_value(module.READ(view))
             except Exception as error:  # noqa: BLE001 -- any error makes an invariant false
                 wrong.append(f"{text} raises {error!r:.80}")
             else:

@@ -19,10 +19,10 @@ import unique_apps
 
 from grail.contract import branches, pooled_compiler
 from grail.contract.checks import sample_runs
-from grail.contract.checks.samples import Sample, SampledApp, Strangers
-from grail.contract.plain.around import Around
-from grail.contract.plain.outline import outline
-from grail.contract.traced.other_apps import Compiled
+from grail.contract.checks.samples import MockAppResolver, Sample, SampledApp
+from grail.contract.plain.around import CallContext
+from grail.contract.plain.outline import describe_without_circuits
+from grail.contract.traced.other_apps import CompiledClass
 from grail.errors import InvalidInput
 
 SOURCE = """
@@ -195,7 +195,7 @@ def judge(seed, *, calls=12, unique=False):
         branches._merging_all.add(module.App)
     try:
         with warnings.catch_warnings(action="ignore"):
-            traced = pooled_compiler._compiling(module.App)
+            traced = pooled_compiler._trace_app(module.App)
     except branches.TooManyWays:
         return "too many paths"
     except InvalidInput as error:
@@ -205,10 +205,12 @@ def judge(seed, *, calls=12, unique=False):
     if not traced.runs["act"]:
         return "refuses all"
     layout = traced.layout
-    described = replace(outline(layout), coins=traced._coins(), journal=layout.journal)
-    ways = tuple(pooled_compiler._asked(layout, traced.found["act"]))
+    described = replace(
+        describe_without_circuits(layout), coins=traced._describe_coins(), journal=layout.journal
+    )
+    ways = tuple(pooled_compiler._describe_view_paths(layout, traced.action_paths["act"]))
     app, method = (
-        SampledApp(Compiled(layout, described)),
+        SampledApp(CompiledClass(layout, described)),
         replace(described.methods["act"], ways=ways),
     )
     empty = columns(module.Rec())
@@ -225,15 +227,20 @@ def judge(seed, *, calls=12, unique=False):
             expected = compared(module.run(state, **given), *stored(state))
         except (AssertionError, ValueError):
             expected = None
-        pool = app.plain.first_pool({}, 1)
+        pool = app.plain.build_initial_utxo({}, 1)
         pool = pool._replace(fields=tuple(fields.get(n, 0) for n in app.plain.kinds[0].names))
         arguments = {name: number(value) for name, value in given.items()}
         sample = Sample(
-            pool, arguments, maps, 1, 5, Around(app.token, app.owner, {}, {}, Strangers(None))
+            pool,
+            arguments,
+            maps,
+            1,
+            5,
+            CallContext(app.token, app.owner, {}, {}, MockAppResolver(None)),
         )
-        for run in (sample_runs.by_python, sample_runs.by_circuit):
-            ending, got = run(app, method, sample).ending, None
-            if sample_runs.REFUSED not in ending:
+        for run in (sample_runs.run_as_python, sample_runs.run_on_circuits):
+            ending, got = run(app, method, sample).result, None
+            if sample_runs.REJECTED not in ending:
                 writes = (ending[f"the writes to {name}"] for name in ("full", "some", "deep"))
                 after = {name: ending[f"the field {name}"] for name in fields}
                 got = compared(ending["the result"], after, map(dict.__or__, maps, writes))

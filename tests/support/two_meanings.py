@@ -41,9 +41,9 @@ from grail.contract.maps.journal import WORD_BITS, EventShape
 from grail.contract.maps.tree import Tree
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.coins import ESCROW, Coin
-from grail.contract.plain.maps import writes_of
+from grail.contract.plain.maps import get_map_writes
 from grail.contract.plain.refusal import Refusal
-from grail.contract.plain.stored import written
+from grail.contract.plain.stored import apply_map_writes
 from grail.contract.pooled_compiler import _noted
 from grail.contract.values import text_number
 from grail.errors import InvalidInput, Unsatisfied
@@ -121,9 +121,9 @@ class Compiled:
     def __init__(self, source: str, name: str = "go") -> None:
         self.source, self.name = source, name
         self.app = app_of(source)
-        pooled_compiler.syntax.check(self.app)
+        pooled_compiler.syntax.check_app(self.app)
         self.layout, self.ways, self.recorders = Layout(self.app), [], {}
-        self.found = branches.ways(self.layout, name)
+        self.found = branches.find_execution_paths(self.layout, name)
         one, paths = Field.constant(1), list[ExecutionPath | FailingPath]()
         for each in self.found:
             if isinstance(each, FailingPath):
@@ -355,7 +355,7 @@ def simulation_says(
     except Refusal as refusal:
         return Refused(refusal.place[1])
     assert all(each.kind == ESCROW for each in tx.payouts)
-    answer = app.answer_of(tx)
+    answer = app.encode_result(tx)
     return _result(
         state,
         [
@@ -371,7 +371,9 @@ def simulation_says(
             for shape, numbers in tx.events
         ],
         maps={
-            name: {k: n for (k,), (n,) in written(each._content, writes_of(each)).items()}
+            name: {
+                k: n for (k,), (n,) in apply_map_writes(each._content, get_map_writes(each)).items()
+            }
             for name, each in zip(before, tx.maps, strict=True)
         },
     )

@@ -60,13 +60,15 @@ class Choice(NamedTuple):
 
 def circuits(app, *, merged=False):
     """Yield each circuit of a class. This makes no keys. `merged` merges all branches."""
-    compiling = pooled_compiler._compiling
+    compiling = pooled_compiler._trace_app
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
         if merged:
             app = type(app.__name__, (app,), {"__module__": app.__module__})
             branches._merging_all.add(app)
-        rules = (compiling if merged else branches.merging_if_too_large(compiling))(app)._rules()
+        rules = (compiling if merged else branches.retry_merged_if_too_large(compiling))(
+            app
+        )._build_zkapp()
     fields = {*fields_of(app), "__own_address", "__own_token"} - {*defaults_of(app)}
     for spec in rules.actions():
         circuit = zkapp.trace(rules, spec).circuit

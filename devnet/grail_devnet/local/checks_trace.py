@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from grail.bitcoin.psbt import Psbt
-from grail.contract.debug.trace import CallTrace, Trace, folded
+from grail.contract.debug.trace import CallTrace, Trace, render_collapsible
 from grail.display import Cell, Html, Renderable
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.requests.evidence import SigningRequest
@@ -67,7 +67,9 @@ class RequestTrace(Trace):
     def _parts(self) -> list[Html]:
         checks = Renderable._parts(self) if self.steps else []  # noqa: SLF001 -- its base class
         if self.calls and checks:
-            checks = [folded("the operators' checks", *checks, is_open=bool(self.refusals))]
+            checks = [
+                render_collapsible("the operators' checks", *checks, is_open=bool(self.refusals))
+            ]
         return [*super()._parts(), *checks]
 
 

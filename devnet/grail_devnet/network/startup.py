@@ -20,7 +20,7 @@ from grail.apps.zkbtc.rules import ZkBtc
 from grail.bitcoin.network import REGTEST, Chain
 from grail.client.keys.network import NetworkKeys
 from grail.contract.compiler import CompiledApp, compile_app
-from grail.contract.keys.zkeys import with_bundle
+from grail.contract.keys.zkeys import with_bundle_keys
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.node.node import Node
 from grail.protocol.charms.bundle import Bundle
@@ -338,4 +338,4 @@ def zkbtc(folder: StateFolder | None = None, bundles: Sequence[bytes] = ()) -> C
     app = compile_app(ZkBtc)
     if folder is None or not bundles:
         return app
-    return with_bundle(app, Bundle.parse(bundles[0]), HashedFiles(folder.files).get)
+    return with_bundle_keys(app, Bundle.parse(bundles[0]), HashedFiles(folder.files).get)

@@ -15,7 +15,7 @@ from pathlib import Path
 import anyio
 
 from grail.contract import compression as packing
-from grail.contract.keys.key_file import zkey_hashes
+from grail.contract.keys.key_file import get_zkey_hashes
 from grail.errors import GrailError, InvalidInput, Refused
 from grail.protocol.charms.bundle import MAX_BUNDLE, Bundle, vk_of
 from grail.protocol.requests.apps import MAX_FAMILY, Part, Sizes
@@ -125,7 +125,7 @@ class AppStore:
         if (bundle := self.bundle(vk)) is not None:
             if bundle.about is not None:
                 yield self.descriptions, vk
-            yield from ((self.keys, digest) for digest in zkey_hashes(bundle).values())
+            yield from ((self.keys, digest) for digest in get_zkey_hashes(bundle).values())
 
     def lacks(self, vk: bytes) -> list[tuple[Room, bytes]]:
         """Return those of `files` that are missing, and that the store would take."""
@@ -249,6 +249,6 @@ class AppStore:
 
 
 def _description_file(bundle: Bundle, packed: bytes) -> bytes:
-    if packing.digest(packed) != bundle.about:
+    if packing.hash_unpacked(packed) != bundle.about:
         raise InvalidInput("app: the description is not the one that its bundle names")
     return hashlib.sha256(packed).digest() + packed

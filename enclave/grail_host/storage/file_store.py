@@ -14,7 +14,7 @@ from typing import IO
 
 import anyio
 
-from grail.contract.keys.key_file import zkey_hashes
+from grail.contract.keys.key_file import get_zkey_hashes
 from grail.errors import InvalidInput, Refused, Unavailable
 from grail.protocol.requests.files import MAX_FILE, PIECE, Piece, Upload
 from grail.storage.hashed_files import HashedFiles
@@ -69,7 +69,7 @@ class FileStore:
 
     def _check(self, upload: Upload) -> None:
         """Raise `Refused` unless a stored bundle names the file, and the host has room for it."""
-        digests = {*zkey_hashes(self.apps.admitted(upload.vk)).values()}
+        digests = {*get_zkey_hashes(self.apps.admitted(upload.vk)).values()}
         if upload.digest not in digests:
             raise Refused("FileUnnamed", f"the app's bundle names no file {upload.digest.hex()}")
         others = (self.keys.size(digest) or 0 for digest in digests - {upload.digest})
@@ -128,7 +128,7 @@ def keep_key(apps: AppStore, vk: bytes, digest: bytes, raw: bytes) -> None:
     bundle = apps.admitted(vk)
     if hashlib.sha256(raw).digest() != digest:
         raise InvalidInput("files: the file does not have the hash that its bundle names")
-    actions = (action for action, each in zkey_hashes(bundle).items() if each == digest)
+    actions = (action for action, each in get_zkey_hashes(bundle).items() if each == digest)
     if Zkey(raw).vk not in {bundle.action(action).vk for action in actions}:
         raise InvalidInput("files: the file is not the proving key of its action")
     if apps.keys.is_kept(digest) and apps.keys.read(digest) != raw:  # the stored one is damaged

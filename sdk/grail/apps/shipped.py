@@ -24,11 +24,11 @@ def shipped(*, simulated: bool = False) -> Apps:
     With `simulated`, zkBTC and the token make their proofs by a shortcut for tests (`CompiledApp`).
     """
     zkbtc, token = (replace(compile_app(app), simulated=simulated) for app in (ZkBtc, Token))
-    return Apps(zkbtc, token, *shipped_cache.compiled(Pool), first_pool())
+    return Apps(zkbtc, token, *shipped_cache.load_or_compile(Pool), first_pool())
 
 
 def network_apps() -> tuple[CompiledApp, CompiledApp, CompiledApp]:
     """zkBTC, the token and the pool with their circuits: what a network's ceremony is for."""
     apps = shipped()
-    pool = shipped_cache.read(apps.pool_about, apps.pool.serialize()).compiled
+    pool = shipped_cache.parse_description(apps.pool_about, apps.pool.serialize()).compiled
     return apps.zkbtc, apps.token, pool

@@ -9,11 +9,16 @@ from grail.contract.abi.scalars import OWNER
 from grail.contract.abi.types import Scalar
 from grail.contract.description import FailingPath, Method
 from grail.contract.functions.text_length import NO_TEXT
-from grail.contract.traced.call import ANOTHER_WAY
+from grail.contract.traced.call import WRONG_PATH_MESSAGE
 from grail.errors import escaped
 from grail.zk.gadgets import sha256
 
-_COMPILER_MESSAGES = (ANOTHER_WAY, "is not the Poseidon hash of its inputs", sha256.WRONG, NO_TEXT)
+_COMPILER_MESSAGES = (
+    WRONG_PATH_MESSAGE,
+    "is not the Poseidon hash of its inputs",
+    sha256.WRONG,
+    NO_TEXT,
+)
 """Messages of the compiler that look like those of the app."""
 
 

@@ -18,11 +18,11 @@ from grail.client.apps import owners
 from grail.client.maps.views import MapView, Read, SetView, plain, published, told
 from grail.contract.abi import scalars
 from grail.contract.abi.composites import ListOf
-from grail.contract.abi.results import result_type
+from grail.contract.abi.results import parse_result_type
 from grail.contract.abi.scalars import OWNER, U64
 from grail.contract.abi.types import AbiType, Scalar
-from grail.contract.app_bytes import UNSTATED
-from grail.contract.bytes32.halves import whole_fields
+from grail.contract.app_bytes import IMPLICIT_RESULT_TYPES
+from grail.contract.bytes32.halves import join_field_pieces
 from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payout
 from grail.contract.maps.journal import Column
 from grail.contract.own_tokens import identity
@@ -200,7 +200,7 @@ class CoinViews:
         value = outcome.result
         declared_type = outcome.way.answer_type
         type_ = (
-            result_type(declared_type)
+            parse_result_type(declared_type)
             if declared_type
             else self._infer_return_type(method, outcome, value)
         )
@@ -219,7 +219,7 @@ class CoinViews:
                 coin = self._app.description.coins[kind]
                 identity_types = {identity.ADDRESS: OWNER, identity.TOKEN: scalars.TOKEN}
                 type_ = identity_types.get(coin.fields[index][0], coin.types[index])
-            if isinstance(type_, Scalar) and type_.name in UNSTATED:
+            if isinstance(type_, Scalar) and type_.name in IMPLICIT_RESULT_TYPES:
                 return type_
         return U64
 
@@ -265,7 +265,9 @@ class CoinViews:
     ) -> CoinView:
         app, kind = self._app, state[0]
         coin_class = app.description.coins[kind]
-        fields = coin_class.shown(whole_fields(coin_class.means, state[1:]), self._decode_field)
+        fields = coin_class.shown(
+            join_field_pieces(coin_class.means, state[1:]), self._decode_field
+        )
         serial = int(fields.get("serial", 0))
         handle = CoinHandle(kind, serial, app.contract, coin)
         return CoinView(

@@ -29,9 +29,9 @@ from grail.client.app_coins import (
 from grail.client.apps import past_calls
 from grail.client.apps.changes import CoinChanges
 from grail.client.maps.views import Published, plain
-from grail.contract.abi.results import Record, in_line
-from grail.contract.abi.scalars import BYTES32, HexBytes, scalar
-from grail.contract.forms.enums import choice_of
+from grail.contract.abi.results import Record, format_inline
+from grail.contract.abi.scalars import BYTES32, HexBytes, get_scalar
+from grail.contract.forms.enums import get_enum_class
 from grail.contract.maps.hashes import Digest
 from grail.display import Cell, Renderable
 from grail.draft.app_call import NO_COIN, compute_carrier_sats
@@ -221,7 +221,7 @@ def format_coin_rows(
 
 def returned_rows(value: Answer) -> list[Sequence[Cell]]:
     """A row for an action's return value, if it has one."""
-    return [] if value is None else [("returned", escaped(in_line(value)))]
+    return [] if value is None else [("returned", escaped(format_inline(value)))]
 
 
 class Renamed(Gets):
@@ -293,7 +293,7 @@ def _encode_return_value(value: Answer) -> object:
     if isinstance(value, tuple):
         return [*map(_encode_return_value, value)]
     if is_member(value):
-        choice = choice_of(type(value))
+        choice = get_enum_class(type(value))
         return {"type": choice.__name__, "number": choice.number_of(value)}
     if isinstance(value, HexBytes):
         return {"type": BYTES32.name, "number": int.from_bytes(value)}
@@ -314,7 +314,7 @@ def _decode_return_value(stored: object) -> Answer:
         case list():
             return tuple(map(_decode_return_value, stored))
         case {"type": str(name), "number": int(number)}:
-            return cast(Answer, scalar(name).to_python(number))
+            return cast(Answer, get_scalar(name).to_python(number))
         case {"hash": str(digits)}:
             return Digest(int(digits, 16))
         case {"name": str(name), "owner": str(digits), "address": str(address)}:

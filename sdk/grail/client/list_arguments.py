@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from grail.contract.abi.composites import words
+from grail.contract.abi.composites import split_on_commas
 from grail.contract.abi.defined import OptionalType
-from grail.contract.abi.types import about
+from grail.contract.abi.types import prefix_errors
 from grail.contract.call import DEPLOY
 from grail.contract.description import Description, Method
 from grail.display.user_input import as_given
@@ -44,14 +44,14 @@ def _read_list_items(
     """Return the items of a list. The shell gives them as one comma-separated string."""
     values = [*value] if isinstance(value, list | tuple) else [] if value is None else [value]
     if isinstance(value, str):
-        values = [*words(value)] or [""]
+        values = [*split_on_commas(value)] or [""]
     if len(values) != len(item_names):
         problem = "is missing" if value is None else f"has {len(values)}: {as_given(value, 60)}"
         raise InvalidInput(
             f"{method.name}: {name} {problem}, expected a list of {len(item_names)}",
             hint=f"write {name}=[.., ..]; in a shell, put commas between the items",
         )
-    with about(method.name, name):
+    with prefix_errors(method.name, name):
         type_ = method.types[item_names[0]]
         if isinstance(type_, OptionalType) and not isinstance(value, str):
             type_ = type_.inner  # in Python, a text is never None

@@ -9,7 +9,7 @@ from types import FunctionType
 from grail.calls.user_warnings import warn
 from grail.contract import source
 from grail.contract.description import Description
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 
 COIN_ATTRIBUTES = frozenset({"as_dict", "fields", "handle", "what"})
 """The attributes of a `CoinView` that a field may also be called."""
@@ -37,9 +37,9 @@ def warn_of_hidden_names(description: Description) -> None:
 
 def warn_of_hidden_event_values(functions: Iterable[FunctionType]) -> None:
     """Issue the warnings about events from an app's source, where no description lists them."""
-    emitting = (each for each in functions if "emit" in summary(each.__code__).names)
+    emitting = (each for each in functions if "emit" in summarize_bytecode(each.__code__).names)
     clashes: set[tuple[str, str]] = set()
-    for tree in filter(None, map(source.tree_of, emitting)):
+    for tree in filter(None, map(source.parse_function, emitting)):
         for node in ast.walk(tree):
             match node:
                 case ast.Call(ast.Attribute(attr="emit"), [first], keywords):

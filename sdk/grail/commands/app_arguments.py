@@ -48,7 +48,7 @@ def read(
 
     A number that matches `kept` stays a text, for the caller to replace.
     """
-    from grail.contract.abi.types import about  # not needed for `--help`
+    from grail.contract.abi.types import prefix_errors  # not needed for `--help`
 
     values: list[object] = []
     keywords: dict[str, object] = {}
@@ -61,7 +61,7 @@ def read(
         elif name in keywords:
             raise InvalidInput(f"{method.name}: {name} is given twice", hint="give it once")
         type_ = method.types.get(name)  # the app's own reader reports an unknown parameter
-        with about(method.name, name):
+        with prefix_errors(method.name, name):
             is_kept = type_ and type_.kind == "number" and kept and kept.fullmatch(text)
             found = text if type_ is None or is_kept else value(type_, text)
         if is_named:

@@ -50,7 +50,7 @@ def costs(
     """
     from grail.contract.measure import saved_costs
     from grail.contract.measure.costs import costs as measure
-    from grail.contract.measure.costs import measured
+    from grail.contract.measure.costs import measure_costs
 
     if save and check:
         raise InvalidInput(
@@ -58,33 +58,33 @@ def costs(
         )
     if not math.isfinite(tolerance):
         raise InvalidInput(f"--tolerance: got {tolerance}, expected a number", hint="1 is 1 %")
-    saved: saved_costs.Saved = {}
+    saved: saved_costs.SavedCosts = {}
     if check or (save and file.is_file()):
         raw = read_file(file, MAX_FILE, hint="write it with --save, and commit it")
         with named(file):
-            saved = saved_costs.parse(raw)
+            saved = saved_costs.parse_costs_file(raw)
     with prints_apart():
         app = loaded(source)
         found = measure(app, timed=not (save or check))
     folder = file.resolve().parent
     place = _place(source, folder)
-    key = saved_costs.key_of(saved, found.app, place, partial(_exists, folder))
+    key = saved_costs.find_app_key(saved, found.app, place, partial(_exists, folder))
     if save:
-        write_all({file: saved_costs.with_app(saved, found, key, place)})
+        write_all({file: saved_costs.format_updated_file(saved, found, key, place)})
         emit(found.as_dict(), as_json=as_json, text=f"{found}\n\nsaved in {file}")
     elif check:
-        changes = saved_costs.changes(saved, found, key, tolerance)
+        changes = saved_costs.describe_cost_changes(saved, found, key, tolerance)
         said = [f"{file}: all costs are within {tolerance:g} %"]
-        if changes and saved_costs.is_of_0_4(saved, key):
+        if changes and saved_costs.is_saved_by_0_4(saved, key):
             with prints_apart():
-                as_then = measured(app, timed=False, one_token_output=True)
-            if not saved_costs.changes(saved, as_then, key, tolerance):
+                as_then = measure_costs(app, timed=False, one_token_output=True)
+            if not saved_costs.describe_cost_changes(saved, as_then, key, tolerance):
                 changes = []
                 said.append("it is from 0.4.0, which counted fewer vbytes: --save renews it")
         if changes and saved_costs.lacks_children(saved, found, key):
             with prints_apart():
-                as_then = measured(app, timed=False, children=False)
-            if not saved_costs.changes(saved, as_then, key, tolerance):
+                as_then = measure_costs(app, timed=False, include_children=False)
+            if not saved_costs.describe_cost_changes(saved, as_then, key, tolerance):
                 changes = []
                 said.append("it is from 0.6.0, which did not count children: --save renews it")
         if changes:

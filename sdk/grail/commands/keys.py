@@ -73,7 +73,7 @@ def new(folder: Folder, *, ptau: Ptau, classes: Classes = None, as_json: Json = 
     from grail.contract.ceremony import folder as ceremony
 
     with _stoppable():
-        found = ceremony.new(folder, ptau, _compiled(classes), progress=True)
+        found = ceremony.create_ceremony(folder, ptau, _compiled(classes), progress=True)
     then = f"Each party in turn runs: {_command('contribute', folder, classes)} --name NAME"
     emit(found.as_dict(), as_json=as_json, text=f"{found}\n{then}")
 

@@ -13,7 +13,7 @@ from grail.comparison.venue import TRADER, Trade, Venue
 from grail.contract import values
 from grail.contract.call import STATE
 from grail.contract.language.trades import Trades
-from grail.contract.list_fields import annotations_of
+from grail.contract.list_fields import get_own_annotations
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.numbers import NO, YES, Unsigned
 from grail.contract.plain.refusal import Refusal
@@ -83,7 +83,7 @@ class StatedFee:
 
     def _roles_of(self, method: Callable[..., object], name: str, app: type) -> dict[str, str]:
         """What each parameter without a default gets."""
-        hints, roles = annotations_of(method), dict[str, str]()
+        hints, roles = get_own_annotations(method), dict[str, str]()
         is_static = isinstance(inspect.getattr_static(app, name), staticmethod)
         for each in [*inspect.signature(method).parameters.values()][not is_static :]:
             hint = hints.get(each.name)
@@ -126,14 +126,14 @@ class StatedFee:
             "bool": NO if side else YES,
             "amount": Unsigned(paid),
         }
-        outer = values.in_python.set(tx)
+        outer = values.current_plain_call.set(tx)
         try:
             units = getattr(tx.pool, name)(**{n: given[role] for n, role in self._roles.items()})
         except Refusal as refusal:
             said = refusal.error().args[0]
             raise InvalidInput(f"{self._name} cannot state the fee of {paid:,}: {said}") from None
         finally:
-            values.in_python.reset(outer)
+            values.current_plain_call.reset(outer)
         return int(units) if isinstance(units, int) else units
 
 

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple, NoReturn
 from grail.client.exchanges.market import Fill, Market, Run, get_pair_sales
 from grail.contract.held import CARRIER
 from grail.contract.plain.app import NO_SENDER
-from grail.contract.plain.maps import writes_of
+from grail.contract.plain.maps import get_map_writes
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.protocol.charms.app import Contract, script_fe
 from grail.simulation.exchanges import build_market, get_exchange_state
@@ -65,7 +65,7 @@ class Venue:
         self._places = [self.state.tokens.index(token, 1) for token in self.tokens]
         self._calls = []
         for sale, token, other in zip(self.sales, self.tokens, self.tokens[::-1], strict=True):
-            given, names = sale.arguments(token, 0, other), [*sale.method.parameters]
+            given, names = sale.build_arguments(token, 0, other), [*sale.method.parameters]
             arguments = [given[name] for name in names]
             self._calls.append((sale.method.name, arguments, names.index(sale.amount)))
         self._renew()
@@ -106,7 +106,7 @@ class Venue:
         tx, names = _plan(fill).tx, self.state.app.plain.kinds[0].names
         fields = zip(names, self.state.pool.fields, tx.after[0].fields, strict=True)
         return any(a != b for name, a, b in fields if name != "last_block") or any(
-            map(writes_of, tx.maps)
+            map(get_map_writes, tx.maps)
         )
 
     def make(self, side: int, quoted: Fill, *, shows: bool = False) -> Trade:

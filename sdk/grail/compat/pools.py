@@ -20,7 +20,7 @@ from grail.client.wallet import AsyncWallet
 from grail.compat.first_pool import ADD, CREATE, POOL, REMOVE, SWAP, FirstPool
 from grail.contract.call import DEPLOY
 from grail.contract.compiler import CompiledApp, Private, compile_app
-from grail.contract.keys.zkeys import rekeyed
+from grail.contract.keys.zkeys import rekey_app
 from grail.contract.pooled_compiler import describe
 from grail.display import Html
 from grail.draft.assembled import Act, Assembled, Context
@@ -239,7 +239,7 @@ def compiled(app: CompiledApp | Bundle) -> CompiledApp:
         return app
     if app.vk == quotes.first_pool().vk:
         return compile_app(FirstPool)
-    return rekeyed(describe(Pool).compiled, app)
+    return rekey_app(describe(Pool).compiled, app)
 
 
 def draft_create(

@@ -1,4 +1,4 @@
-"""Declarations of an app: its kinds of state, and the ports and facts of each action.
+"""An app's declarations: its kinds of state, and each action's ports and facts.
 
 A port is an input or output that holds one state of the app. A fact is a number that the action's
 circuit reads from the transaction. Verifiers get these declarations in the app's bundle, together
@@ -35,7 +35,7 @@ class Kind:
 
     def index(self, name: str) -> int:
         """Return the position of a field. Raises: InvalidInput when the kind has no such field."""
-        names = [known for known, _ in self.fields]
+        names = [field_name for field_name, _ in self.fields]
         if name not in names:
             raise InvalidInput(f"kind {self.number} has no field {name!r}")
         return names.index(name)
@@ -45,7 +45,7 @@ class Kind:
         return self.fields[self.index(name)][1]
 
     def token(self, name: str, j: int = 0) -> FieldRef:
-        """Return a reference to the token whose id is in the field `name` of this kind's port `j`.
+        """Return a reference to the token in field `name` of this kind's input number `j`.
 
         `action()` takes such references in `tokens`. Raises: InvalidInput unless the type is "id".
         """
@@ -54,7 +54,7 @@ class Kind:
         return FieldRef(self.number, j, self.index(name))
 
     def described(self) -> state.Kind:
-        """Return the kind as the bundle stores it."""
+        """Convert the kind to the `state.Kind` that the bundle stores."""
         return state.Kind(self.free, self.fields)
 
     def state(self, **values: Data) -> list[Data]:
@@ -91,7 +91,7 @@ class ActionSpec(fact_list.Action):
     line: int = field(compare=False)
 
     def kind(self, number: int) -> Kind:
-        """Return the kind with this number. Raises: InvalidInput when no port has this kind."""
+        """Return the kind with this number. Raises `InvalidInput` if the action lacks it."""
         for kind, _ in (*self.takes, *self.gives):
             if kind.number == number:
                 return kind

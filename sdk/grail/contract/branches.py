@@ -31,27 +31,31 @@ from grail.contract.held import (
     Layout,
     Pooled,
     elements_of,
+    get_stored_types,
     is_action,
     parameters,
     place,
-    stored_types,
     units_of,
 )
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import NeedsValue
-from grail.contract.language.texts import unmarked
+from grail.contract.language.texts import clean_message
 from grail.contract.maps import recorder
 from grail.contract.merging import plan
 from grail.contract.merging.plan import CannotMerge, Plan
-from grail.contract.merging.running import NEEDS_CONSTANT, too_many, without_leaks
+from grail.contract.merging.running import (
+    NEEDS_CONSTANT,
+    make_too_many_paths_error,
+    trace_without_leaks,
+)
 from grail.contract.merging.running import TooManyWays as TooManyWays  # noqa: PLC0414
 from grail.contract.traced import results
 from grail.contract.traced.call import Places, RefusedHere, TracedCall
-from grail.contract.values import skipping
+from grail.contract.values import probing_empty_slots
 from grail.contract.watching.caught_errors import CaughtError
 from grail.contract.watching.endless_loops import LoopTooLong
-from grail.contract.watching.mistakes import explained
-from grail.contract.watching.outside import ChangedOutside, Outside
+from grail.contract.watching.mistakes import make_explained_error
+from grail.contract.watching.outside import ChangedOutside, ExternalContainers
 from grail.errors import GrailError, InvalidInput, TooLarge, Unsatisfied
 from grail.protocol.charms.bundle import MAX_ACTIONS
 from grail.protocol.charms.fact_list import Fact
@@ -65,13 +69,13 @@ MAX_WAYS = 8
 A method with list parameters may have so many for each length.
 """
 
-MAX_TRIED = 1_024
+MAX_EXPLORED_PATHS = 1_024
 """Maximum number of paths of a merged method and length, with those that refuse all calls.
 
 Another method only gets a warning: its id depends on all these paths.
 """
 
-LENGTHS = ((1, 2), (2, 3), (4, 5), (1, MAX_ROWS))
+EMPTY_SLOT_PROBES = ((1, 2), (2, 3), (4, 5), (1, MAX_ROWS))
 """Each pair has a number of orders, and a number of places for them. The compiler runs a method
 with each pair, to test whether empty places change what the method does."""
 
@@ -79,13 +83,13 @@ with each pair, to test whether empty places change what the method does."""
 class Trial:
     """Provides the facts and private inputs of one run, as wires of a temporary circuit.
 
-    If the action takes a list of orders, only the first `there` orders are present.
+    If the action takes a list of orders, only the first `order_count` orders are present.
     """
 
-    def __init__(self, there: int = MAX_ROWS) -> None:
+    def __init__(self, order_count: int = MAX_ROWS) -> None:
         self.circuit = Circuit()
         self.inputs: list[Input] = []
-        self._there = there
+        self._there = order_count
 
     def fact(self, fact: Fact) -> Field:
         """Return a fact that has one element."""
@@ -97,10 +101,10 @@ class Trial:
 
         For a list of orders, the first element is their count. Then come `each` elements per order.
         """
-        known = 1 + each * self._there if each else count
-        self.inputs += [(fact, i) for i in range(min(count, known))]
-        found = [self.circuit.private(f"{fact}[{i}]") for i in range(min(count, known))]
-        return found + [Field.constant(0)] * (count - len(found))
+        present_count = 1 + each * self._there if each else count
+        self.inputs += [(fact, i) for i in range(min(count, present_count))]
+        elements = [self.circuit.private(f"{fact}[{i}]") for i in range(min(count, present_count))]
+        return elements + [Field.constant(0)] * (count - len(elements))
 
     def private_field(self, name: str) -> Field:
         """Return the private input with this name, such as an argument of the action."""
@@ -108,13 +112,13 @@ class Trial:
         return self.circuit.private(name)
 
 
-Found = list[tuple[TracedCall, Trial] | FailingPath]
+TracedPaths = list[tuple[TracedCall, Trial] | FailingPath]
 """All execution paths of a method. They are sorted by the results of their branches: True comes
 before False."""
 
 
 @dataclass
-class _Attempt:
+class _CompileAttempt:
     """One attempt to compile a class. `circuits` counts those of each action."""
 
     app: type[Pooled]
@@ -127,7 +131,7 @@ class _Attempt:
         return self.has_forked and not self.merges_all and Correction.MERGED_BRANCHES.applies
 
 
-_attempt: ContextVar[_Attempt | None] = ContextVar("attempt", default=None)
+_attempt: ContextVar[_CompileAttempt | None] = ContextVar("attempt", default=None)
 
 _merging_all: WeakSet[type[Pooled]] = WeakSet()
 """The classes whose last compilation merged all methods. Tools that trace them do the same."""
@@ -135,58 +139,58 @@ _merging_all: WeakSet[type[Pooled]] = WeakSet()
 _Result = TypeVar("_Result")
 
 
-def ways(layout: Layout, name: str, *, trial: bool = False) -> Found:
+def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> TracedPaths:
     """Find every execution path of a method. Raises `InvalidInput` with the line that cannot work.
 
     Branches merge only if the paths would be too many, so every other method keeps its circuits.
     """
     if layout.enums:  # only the rewrite of merged methods can answer `is`
-        merge(layout, name)
+        enable_merging(layout, name)
     try:
-        return _forked_or_merged(layout, name, trial=trial)
+        return _trace_forked_or_merged(layout, name, trial=trial)
     except NeedsValue as error:
-        first = error
+        failure = error
     if (
         Correction.EXACT_MERGING.applies
         and not layout.enums
-        and source.tree_of(cast(Any, _method(layout, name)))
+        and source.parse_function(cast(Any, _get_method(layout, name)))
     ):
-        plan.of_layout.setdefault(layout, {})[name] = Plan(
-            exact={*plan.Exact}, by_value=True, raises_in_try=isinstance(first, CaughtError)
+        plan.plans_by_layout.setdefault(layout, {})[name] = Plan(
+            exact={*plan.ExactOption}, by_value=True, raises_in_try=isinstance(failure, CaughtError)
         )
         try:
-            return _forked_or_merged(layout, name, trial=trial)
+            return _trace_forked_or_merged(layout, name, trial=trial)
         except NeedsValue as error:
-            first = error
-    raise InvalidInput(*first.args, hint=first.hint).with_traceback(first.__traceback__)
+            failure = error
+    raise InvalidInput(*failure.args, hint=failure.hint).with_traceback(failure.__traceback__)
 
 
-def _forked_or_merged(layout: Layout, name: str, *, trial: bool) -> Found:
+def _trace_forked_or_merged(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
     if not Correction.MERGED_BRANCHES.applies:
-        return _for_all_lengths(layout, name, trial=trial)
-    attempt, found = _attempt.get(), None
+        return _trace_all_list_lengths(layout, name, trial=trial)
+    attempt, paths = _attempt.get(), None
     if attempt is None or attempt.app is not layout.app:
-        attempt = _Attempt(layout.app, layout.app in _merging_all)
-    if not attempt.merges_all and name not in plan.of_layout.get(layout, {}):
+        attempt = _CompileAttempt(layout.app, layout.app in _merging_all)
+    if not attempt.merges_all and name not in plan.plans_by_layout.get(layout, {}):
         with suppress(TooManyWays):
-            found = _for_all_lengths(layout, name, trial=trial)
-            calls = made(found)
+            paths = _trace_all_list_lengths(layout, name, trial=trial)
+            calls = list_successful_calls(paths)
             attempt.has_forked |= len(calls) > 1 and any(call.asked for call in calls)
-    found = found or _merged(layout, name, trial=trial)
+    paths = paths or _trace_merged(layout, name, trial=trial)
     if name == DEPLOY or is_action(getattr(layout.app, name, None)):
-        attempt.circuits[name] = len(made(found))
-    return found
+        attempt.circuits[name] = len(list_successful_calls(paths))
+    return paths
 
 
-def _merged(layout: Layout, name: str, *, trial: bool) -> Found:
+def _trace_merged(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
     try:
         return _amend_until_traced(layout, name, trial=trial)
     except TooManyWays:
-        failed = merge(layout, name)
-        if not failed.has_enum_tests or failed.merges_enum_tests:
+        failed_plan = enable_merging(layout, name)
+        if not failed_plan.has_enum_tests or failed_plan.merges_enum_tests:
             raise
-    plan.of_layout[layout][name] = Plan(
-        exact=set(plan.Exact),
+    plan.plans_by_layout[layout][name] = Plan(
+        exact=set(plan.ExactOption),
         by_value=True,
         enums=layout.enums,
         raises_in_try=True,
@@ -195,57 +199,59 @@ def _merged(layout: Layout, name: str, *, trial: bool) -> Found:
     return _amend_until_traced(layout, name, trial=trial)
 
 
-def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> Found:
-    how, mistake = merge(layout, name), None
-    trace = partial(without_leaks, how, partial(_for_all_lengths, layout, name, trial=trial))
+def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
+    merge_plan, first_error = enable_merging(layout, name), None
+    trace = partial(
+        trace_without_leaks, merge_plan, partial(_trace_all_list_lengths, layout, name, trial=trial)
+    )
     while True:
         try:
             return trace()
         except CannotMerge as exc:
-            mistake = mistake or exc.error
-            if not how.amend(exc.sites, exc.why):
+            first_error = first_error or exc.error
+            if not merge_plan.add_forks(exc.sites, exc.why):
                 raise InvalidInput(
-                    f"{place(_method(layout, name))}: {name} cannot use {exc.why}",
+                    f"{place(_get_method(layout, name))}: {name} cannot use {exc.why}",
                     hint="if another app returns that value, convert it there with U64(..)",
                 ) from None
         except TooManyWays as exc:
-            if isinstance(mistake, InvalidInput):  # its line tells more
-                raise mistake from None
+            if isinstance(first_error, InvalidInput):  # its line tells more
+                raise first_error from None
             # Merged constants may hide that two effects exclude each other.
-            if how.forks or not how.amend(how.constants, NEEDS_CONSTANT):
+            if merge_plan.forks or not merge_plan.add_forks(merge_plan.constants, NEEDS_CONSTANT):
                 raise
             with suppress(TooManyWays, CannotMerge):
                 return trace()
             raise exc from None
 
 
-def merging_if_too_large(
+def retry_merged_if_too_large(
     compile_: Callable[[type[Pooled]], _Result],
 ) -> Callable[[type[Pooled]], _Result]:
     """Compile a class once more, with all methods merged, if it has too many circuits or bytes."""
 
-    def attempt(how: _Attempt) -> _Result:
-        (_merging_all.add if how.merges_all else _merging_all.discard)(how.app)
-        token = _attempt.set(how)
+    def run_attempt(attempt: _CompileAttempt) -> _Result:
+        (_merging_all.add if attempt.merges_all else _merging_all.discard)(attempt.app)
+        token = _attempt.set(attempt)
         try:
-            return compile_(how.app)
+            return compile_(attempt.app)
         finally:
             _attempt.reset(token)
 
     @wraps(compile_)
-    def run(app: type[Pooled]) -> _Result:
-        first = _Attempt(app, merges_all=False)
+    def compile_with_retry(app: type[Pooled]) -> _Result:
+        first = _CompileAttempt(app, merges_all=False)
         try:
-            return attempt(first)
+            return run_attempt(first)
         except LoopTooLong:
             raise
         except (TooLarge, InvalidInput) as error:
             is_large = isinstance(error, TooLarge) or sum(first.circuits.values()) > MAX_ACTIONS
             if not (is_large and first.can_merge):
                 raise
-        return attempt(_Attempt(app, merges_all=True))
+        return run_attempt(_CompileAttempt(app, merges_all=True))
 
-    return run
+    return compile_with_retry
 
 
 def can_merge(app: type[Pooled]) -> bool:
@@ -254,13 +260,17 @@ def can_merge(app: type[Pooled]) -> bool:
     return attempt is not None and attempt.app is app and attempt.can_merge
 
 
-def merge(layout: Layout, name: str) -> Plan:
-    """Let the branches of a method merge from now on."""
-    new = Plan(exact={*plan.Exact}, by_value=True, enums=layout.enums) if layout.enums else Plan()
-    return plan.of_layout.setdefault(layout, {}).setdefault(name, new)
+def enable_merging(layout: Layout, name: str) -> Plan:
+    """Enable branch merging for a method, and return its merge plan."""
+    new_plan = (
+        Plan(exact={*plan.ExactOption}, by_value=True, enums=layout.enums)
+        if layout.enums
+        else Plan()
+    )
+    return plan.plans_by_layout.setdefault(layout, {}).setdefault(name, new_plan)
 
 
-def _for_all_lengths(layout: Layout, name: str, *, trial: bool) -> Found:
+def _trace_all_list_lengths(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
     """Find the execution paths for all lengths of a method's lists.
 
     A method with a list of orders must act as if the list had no empty places. If empty places have
@@ -270,162 +280,175 @@ def _for_all_lengths(layout: Layout, name: str, *, trial: bool) -> Found:
 
     Raises `InvalidInput` with the line that cannot work.
     """
-    method = None if name == STATE else _method(layout, name)
+    method = None if name == STATE else _get_method(layout, name)
     hints = [] if method is None else [hint for _, hint in parameters(method, layout.app)]
-    lengths = math.prod(len(each.lengths) for each in hints if isinstance(each, ListType))
-    if lengths > MAX_ACTIONS:
+    combinations = math.prod(len(hint.lengths) for hint in hints if isinstance(hint, ListType))
+    if combinations > MAX_ACTIONS:
         raise InvalidInput(
-            f"{place(_method(layout, name))}: the lists of {name} have {lengths} combinations of "
+            f"{place(_get_method(layout, name))}: the lists of {name} have {combinations} combinations of "
             f"lengths, expected at most {MAX_ACTIONS}",
             hint="take one list of tuples, or allow fewer lengths with grail.Length",
         )
-    if not any(map(_is_list, hints)):
-        return _ways(layout, name, Places(), trial=trial)
-    with_all = _if_possible(layout, name)
-    if with_all is not None:
-        return with_all
-    most = MAX_WAYS
+    if not any(map(_is_escrow_list, hints)):
+        return _explore_paths(layout, name, Places(), trial=trial)
+    padded_paths = _try_trace_with_empty_slots(layout, name)
+    if padded_paths is not None:
+        return padded_paths
+    max_orders = MAX_WAYS
     while True:
         try:
-            found = _ways(layout, name, Places(most, exact=True), trial=trial)
+            paths = _explore_paths(layout, name, Places(max_orders, exact=True), trial=trial)
         except TooManyWays:
-            if most == 1:
+            if max_orders == 1:
                 raise
         else:
-            runs = [call.recorder for call in made(found)]
-            if most == 1 or recorder.fits(runs, len(stored_types(layout.app))):
-                return found
-        most //= 2
+            recorders = [call.recorder for call in list_successful_calls(paths)]
+            if max_orders == 1 or recorder.can_fit_runs(
+                recorders, len(get_stored_types(layout.app))
+            ):
+                return paths
+        max_orders //= 2
 
 
-def _is_list(hint: object) -> bool:
-    found = escrows_of(hint)
-    return found is not None and hint is not found[0]
+def _is_escrow_list(hint: object) -> bool:
+    escrows = escrows_of(hint)
+    return escrows is not None and hint is not escrows[0]
 
 
-def _if_possible(layout: Layout, name: str) -> Found | None:
-    """Return the paths with 32 places for orders, or None if empty places have an effect."""
+def _try_trace_with_empty_slots(layout: Layout, name: str) -> TracedPaths | None:
+    """Return the paths with 32 slots for orders, or None if empty slots have an effect."""
     if not Correction.EMPTY_PLACES.applies:
-        return _ways(layout, name, Places(), trial=True)
-    token = skipping.set(True)
+        return _explore_paths(layout, name, Places(), trial=True)
+    token = probing_empty_slots.set(True)
     try:
-        for there, places in LENGTHS:
-            few = _ways(layout, name, Places(there), trial=True)
-            more = _ways(layout, name, Places(places), there, trial=True)
-            if [*map(_done, few)] != [*map(_done, more)]:
+        for order_count, slot_count in EMPTY_SLOT_PROBES:
+            exact_paths = _explore_paths(layout, name, Places(order_count), trial=True)
+            padded_paths = _explore_paths(layout, name, Places(slot_count), order_count, trial=True)
+            if [*map(_summarize_effects, exact_paths)] != [*map(_summarize_effects, padded_paths)]:
                 return None
     except InvalidInput:
         return None  # `ways()` then runs without empty places, and reports the error
     finally:
-        skipping.reset(token)
-    return _ways(layout, name, Places(), trial=True)
+        probing_empty_slots.reset(token)
+    return _explore_paths(layout, name, Places(), trial=True)
 
 
-def _done(way: tuple[TracedCall, Trial] | FailingPath) -> object:
+def _summarize_effects(path: tuple[TracedCall, Trial] | FailingPath) -> object:
     """Return the constraints and effects of an execution path, without empty orders at the end."""
-    if isinstance(way, FailingPath):
-        return way
-    call, trial = way
+    if isinstance(path, FailingPath):
+        return path
+    call, trial = path
     coins = [
-        (type(c), *elements_of(c), *(n.element for n in units_of(c).values())) for c in call.live
+        (type(coin), *elements_of(coin), *(amount.element for amount in units_of(coin).values()))
+        for coin in call.live
     ]
-    paid = [(to.field, *(n.element for n in units.values())) for to, units in call.paid]
-    orders = [[n.element.terms for n in units_of(c).values()] for c in call.answered]
+    payments = [
+        (to.field, *(amount.element for amount in units.values())) for to, units in call.paid
+    ]
+    orders = [
+        [amount.element.terms for amount in units_of(coin).values()] for coin in call.answered
+    ]
     while orders and not any(orders[-1]):
         orders.pop()
-    about = [
-        [getattr(part, "terms", part) for part in each]
-        for each in (*coins, *paid, (call.minted.element, call.burned.element))
+    effects = [
+        [getattr(part, "terms", part) for part in effect]
+        for effect in (*coins, *payments, (call.minted.element, call.burned.element))
     ]
     journal = [(shape, [word.terms for word in words]) for shape, words in call.recorder.entries]
-    return call.went, trial.circuit.constraints, about, orders, journal, call.recorder.accesses
+    return call.went, trial.circuit.constraints, effects, orders, journal, call.recorder.accesses
 
 
-def outline(way: tuple[TracedCall, Trial] | FailingPath) -> object:
-    """Return what an execution path does and says, to compare two runs of a method."""
-    if isinstance(way, FailingPath):
-        return way
-    call, trial = way
-    answer = [each.terms for each in results.elements(call.answer)]
-    skipped = [[each.terms for each in given] for _, given in call.left_out]
-    messages = [each.message for each in trial.circuit.statements]
-    return _done(way), trial.inputs, messages, skipped, answer
+def summarize_path(path: tuple[TracedCall, Trial] | FailingPath) -> object:
+    """Return a path's effects, inputs, messages and result, to compare two runs."""
+    if isinstance(path, FailingPath):
+        return path
+    call, trial = path
+    result = [element.terms for element in results.flatten_result(call.answer)]
+    skipped = [[argument.terms for argument in arguments] for _, arguments in call.left_out]
+    messages = [statement.message for statement in trial.circuit.statements]
+    return _summarize_effects(path), trial.inputs, messages, skipped, result
 
 
-def _ways(
-    layout: Layout, name: str, places: Places, there: int = MAX_ROWS, *, trial: bool = False
-) -> Found:
-    found: Found = []
-    waiting: list[tuple[bool, ...]] = [()]
+def _explore_paths(
+    layout: Layout, name: str, places: Places, order_count: int = MAX_ROWS, *, trial: bool = False
+) -> TracedPaths:
+    paths: TracedPaths = []
+    pending: list[tuple[bool, ...]] = [()]
     runs = Counter[tuple[int, ...]]()
-    while waiting:
-        way, tried = waiting.pop(), Trial(there)
-        call = TracedCall(layout, tried, way, trial=trial, places=places)
+    while pending:
+        decisions, inputs = pending.pop(), Trial(order_count)
+        call = TracedCall(layout, inputs, decisions, trial=trial, places=places)
         try:
             call.run(name)
-            call.check_signed()
-            found.append((call, tried))
+            call.check_arguments_verified()
+            paths.append((call, inputs))
         except (RefusedHere, AssertionError, Unsatisfied) as exc:
-            found.append(_dead_end(exc, tuple(call.went)))
+            paths.append(_make_failing_path(exc, tuple(call.went)))
         except ChangedOutside as exc:
-            again = TracedCall(layout, Trial(there), way, trial=trial, places=places)
-            at = Outside(layout).line_of_change(partial(again.run, name))
-            raise ChangedOutside.at(at, exc.kind) from None
+            rerun = TracedCall(layout, Trial(order_count), decisions, trial=trial, places=places)
+            position = ExternalContainers(layout).find_mutating_line(partial(rerun.run, name))
+            raise ChangedOutside.at(position, exc.kind) from None
         except GrailError:
             raise
         except Exception as exc:
             file, line = location.raised_at(exc)
-            at = location.place(file, line) if file else place(_method(layout, name))
+            position = location.place(file, line) if file else place(_get_method(layout, name))
             if call.lengths and isinstance(exc, IndexError | ValueError):
-                case = " and ".join(f"len({of}) is {n}" for of, n in call.lengths.items())
+                case = " and ".join(
+                    f"len({parameter}) is {length}" for parameter, length in call.lengths.items()
+                )
                 raise InvalidInput(
-                    f"{at}: {type(exc).__name__}: {exc}, if {case}",
+                    f"{position}: {type(exc).__name__}: {exc}, if {case}",
                     hint="a method must work for each length: refuse this one before with "
                     "tx.require(..), or state the lengths with grail.Length",
                 ) from exc
-            raise explained(exc, at) from exc
-        waiting += [(*call.went[:at], False) for at in range(len(way), len(call.went))]
+            raise make_explained_error(exc, position) from exc
+        pending += [(*call.went[:index], False) for index in range(len(decisions), len(call.went))]
         runs[lengths := (len(call.answered), *call.lengths.values())] += 1
-        if runs[lengths] == MAX_TRIED + 1 and Correction.MERGED_BRANCHES.applies:
-            _too_many_tried(f"{place(_method(layout, name))}: {name}", call)
-        if isinstance(found[-1], FailingPath):
+        if runs[lengths] == MAX_EXPLORED_PATHS + 1 and Correction.MERGED_BRANCHES.applies:
+            _report_too_many_paths(f"{place(_get_method(layout, name))}: {name}", call)
+        if isinstance(paths[-1], FailingPath):
             continue
-        calls = [each[0] for each in found if not isinstance(each, FailingPath)]
+        calls = [path[0] for path in paths if not isinstance(path, FailingPath)]
         if len(calls) > MAX_ACTIONS:
             raise TooManyWays(
-                f"{place(_method(layout, name))}: {name} has more than {MAX_ACTIONS} execution "
+                f"{place(_get_method(layout, name))}: {name} has more than {MAX_ACTIONS} execution "
                 "paths for all lengths of its lists",
                 hint="allow fewer lengths with grail.Length",
             )
-        calls = [each for each in calls if each.lengths == call.lengths]
+        calls = [other for other in calls if other.lengths == call.lengths]
         if len(calls) > MAX_WAYS:
-            at = place(_method(layout, name))
-            raise too_many(f"{at}: {name} has more than {MAX_WAYS} execution paths", calls)
-    return found
+            position = place(_get_method(layout, name))
+            raise make_too_many_paths_error(
+                f"{position}: {name} has more than {MAX_WAYS} execution paths", calls
+            )
+    return paths
 
 
-def _too_many_tried(method: str, last: TracedCall) -> None:
-    what = f"{method} has more than {MAX_TRIED:,} execution paths"
-    if last.plan is not None:
-        raise too_many(what, [last])
+def _report_too_many_paths(method: str, last_call: TracedCall) -> None:
+    message = f"{method} has more than {MAX_EXPLORED_PATHS:,} execution paths"
+    if last_call.plan is not None:
+        raise make_too_many_paths_error(message, [last_call])
     warnings.warn(
-        f"{what}, and nearly all refuse. Each further `if` doubles the time to compile it. Check "
+        f"{message}, and nearly all refuse. Each further `if` doubles the time to compile it. Check "
         "each condition with tx.require at once, or count with where(condition, 1, 0)",
         stacklevel=1,
     )
 
 
-def _method(layout: Layout, name: str) -> Callable[..., object]:
+def _get_method(layout: Layout, name: str) -> Callable[..., object]:
     return layout.app.start if name in {DEPLOY, STATE} else getattr(layout.app, name)
 
 
-def _dead_end(exc: Exception, went: tuple[bool, ...]) -> FailingPath:
+def _make_failing_path(exc: Exception, decisions: tuple[bool, ...]) -> FailingPath:
     if isinstance(exc, RefusedHere | Unsatisfied):
-        return FailingPath(went, getattr(exc, "message", str(exc)), exc.file, exc.line)
+        return FailingPath(decisions, getattr(exc, "message", str(exc)), exc.file, exc.line)
     frame, line = list(traceback.walk_tb(exc.__traceback__))[-1]
-    return FailingPath(went, unmarked(str(exc)) or "does not hold", frame.f_code.co_filename, line)
+    return FailingPath(
+        decisions, clean_message(str(exc)) or "does not hold", frame.f_code.co_filename, line
+    )
 
 
-def made(found: Found) -> Sequence[TracedCall]:
-    """Return the calls of all execution paths that do not end in a refusal."""
-    return [way[0] for way in found if not isinstance(way, FailingPath)]
+def list_successful_calls(paths: TracedPaths) -> Sequence[TracedCall]:
+    """Return the traced calls of all execution paths that do not always fail."""
+    return [path[0] for path in paths if not isinstance(path, FailingPath)]

@@ -23,7 +23,7 @@ from grail.contract.circuits.circuit_bytes import CircuitBytes, TracedBytes
 from grail.contract.circuits.simulator import SharingSimulator
 from grail.contract.key_cache import Cache
 from grail.contract.keys.key_file import DEVNET_SETUP as DEVNET_SETUP  # noqa: PLC0414 -- exports it
-from grail.contract.keys.key_file import KeyFile, ZkeyProver, seed_setup
+from grail.contract.keys.key_file import KeyFile, ZkeyProver, make_seed_setup
 from grail.contract.zkapp import TracedAction, ZkApp, program_inputs, trace
 from grail.crypto.schnorr import tagged_hash
 from grail.display import Cell, Table
@@ -72,7 +72,7 @@ class Files:
         """The hash that identifies the circuit, over its constraints and witness program."""
         return self.raw.digest
 
-    def _hash(self, r1cs: bytes) -> bytes:
+    def _hash_r1cs(self, r1cs: bytes) -> bytes:
         """Return the SHA-256 of a constraint system. That of this circuit is computed once."""
         is_own = "raw" in vars(self) and r1cs is vars(self.raw).get("r1cs")
         return self.raw.sha256 if is_own else hashlib.sha256(r1cs).digest()
@@ -99,13 +99,13 @@ class Files:
 
     def circuit_seed(self, r1cs: bytes) -> bytes:
         """Return the seed for the secrets of this circuit's setup."""
-        return self._seed(self._hash(r1cs))
+        return self._derive_seed(self._hash_r1cs(r1cs))
 
-    def _seed(self, sha256: bytes) -> bytes:
+    def _derive_seed(self, sha256: bytes) -> bytes:
         return tagged_hash("grail/setup", sha256 + self._setup_seed)
 
     def compiled(self) -> CompiledCircuit:
-        """Trace the action, and make its verifying key. That needs no whole constraint system."""
+        """Trace the action and make its verifying key, without serializing all constraints."""
         traced, raw = self.traced, self.raw
         assert isinstance(raw, TracedBytes)  # nothing has loaded the circuit from the cache
         return CompiledCircuit(
@@ -116,18 +116,22 @@ class Files:
             private=traced.private,
             free=traced.free,
             digest=raw.digest,
-            vk=groth16.verifying_key(raw.public_part(), self._seed(raw.sha256), sha256=raw.sha256),
+            vk=groth16.verifying_key(
+                raw.build_public_r1cs(), self._derive_seed(raw.sha256), sha256=raw.sha256
+            ),
             _files=self,
         )
 
     def pk(self, r1cs: bytes, *, anew: bool = False) -> bytes:
         """Return the proving key. If the cache lacks the key, making it takes a second."""
-        return self._pk(r1cs, self._hash(r1cs), anew=anew)
+        return self._load_or_make_proving_key(r1cs, self._hash_r1cs(r1cs), regenerate=anew)
 
-    def _pk(self, r1cs: bytes, sha256: bytes, *, anew: bool = False) -> bytes:
-        seed = self._seed(sha256)
-        name = f"{tagged_hash('grail/keys', _crate() + seed).hex()}.pk"
-        pk = None if anew else self._cache.load(name)
+    def _load_or_make_proving_key(
+        self, r1cs: bytes, sha256: bytes, *, regenerate: bool = False
+    ) -> bytes:
+        seed = self._derive_seed(sha256)
+        name = f"{tagged_hash('grail/keys', _hash_native_extension() + seed).hex()}.pk"
+        pk = None if regenerate else self._cache.load(name)
         if pk is None:
             pk, _ = groth16.setup(r1cs, seed, sha256=sha256)
             self._cache.store(name, pk)
@@ -135,21 +139,23 @@ class Files:
 
     def vk(self, r1cs: bytes) -> bytes:
         """Return the circuit's verifying key."""
-        sha256 = self._hash(r1cs)
-        return groth16.verifying_key(r1cs, self._seed(sha256), sha256=sha256)
+        sha256 = self._hash_r1cs(r1cs)
+        return groth16.verifying_key(r1cs, self._derive_seed(sha256), sha256=sha256)
 
-    def prover(self) -> groth16.Prover:
+    def load_prover(self) -> groth16.Prover:
         """Load the circuit with its proving key. A cached key that is damaged is made anew."""
         (r1cs, program), sha256 = self.made, self.raw.sha256
         try:
-            return groth16.Prover(r1cs, self._pk(r1cs, sha256), program)
+            return groth16.Prover(r1cs, self._load_or_make_proving_key(r1cs, sha256), program)
         except DecodeError:
-            return groth16.Prover(r1cs, self._pk(r1cs, sha256, anew=True), program)
+            return groth16.Prover(
+                r1cs, self._load_or_make_proving_key(r1cs, sha256, regenerate=True), program
+            )
 
     def simulator(self, r1cs: bytes, vk: bytes, program: bytes) -> groth16.Simulator:
         """Return the circuit's simulator, which makes proofs from the secrets of the setup."""
         seed = self.circuit_seed(r1cs)
-        return groth16.Simulator(r1cs, vk, program, seed, sha256=self._hash(r1cs))
+        return groth16.Simulator(r1cs, vk, program, seed, sha256=self._hash_r1cs(r1cs))
 
 
 class KnownFiles(Files):
@@ -162,7 +168,7 @@ class KnownFiles(Files):
 
     @staticmethod
     def of(raw: CircuitBytes) -> KnownFiles:
-        """Return the files of a circuit in any form."""
+        """Wrap a circuit's bytes, which may be in any encoding."""
         files = KnownFiles(b"", b"")
         files.raw = raw
         return files
@@ -194,7 +200,7 @@ class CompiledCircuit(Immutable):
 
     @property
     def raw(self) -> CircuitBytes:
-        """The circuit's bytes, their hashes and their short form."""
+        """The circuit's bytes, their hashes and their compact encoding."""
         if "raw" not in vars(self._files):
             self._files.circuit(self.digest)
         return self._files.raw
@@ -241,12 +247,12 @@ class CompiledCircuit(Immutable):
         if self.key_file is not None:
             return self._zkey
         r1cs, program = self.raw.sizes
-        return self.raw.forms.get("prover", self._files.prover, r1cs + program * 5 // 4)
+        return self.raw.forms.get("prover", self._files.load_prover, r1cs + program * 5 // 4)
 
     @cached_property
     def simulator(self) -> groth16.Simulator:
         """The circuit loaded for tests, which forge proofs quickly with the setup's secrets."""
-        return SharingSimulator(self.raw, self.vk, self._files._seed(self.raw.sha256))  # noqa: SLF001 -- of this module
+        return SharingSimulator(self.raw, self.vk, self._files._derive_seed(self.raw.sha256))  # noqa: SLF001 -- of this module
 
     def inputs(self, digest: bytes, facts: Sequence[int], private: Private) -> list[int]:
         """Return the witness program's inputs in order. Raises: InvalidInput for wrong inputs."""
@@ -299,8 +305,8 @@ class CompiledApp(Table, Immutable):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return [
-            (each.name, each.constraints, len(each.facts), len(each.private))
-            for each in self.circuits.values()
+            (circuit.name, circuit.constraints, len(circuit.facts), len(circuit.private))
+            for circuit in self.circuits.values()
         ]
 
     def report(self) -> str:
@@ -333,29 +339,29 @@ class CompiledApp(Table, Immutable):
         constraint fails; InvalidInput when inputs are missing, unknown or out of range. Finding
         the line can take seconds; with `explain=False`, the error does not have it.
         """
-        circuit = self._circuit(action)
+        circuit = self._get_circuit(action)
         inputs = circuit.inputs(digest, facts, private or {})
         simulated = self.simulated and circuit.key_file is None
         try:
-            proved = (circuit.simulator if simulated else circuit.prover).prove(inputs)
+            result = (circuit.simulator if simulated else circuit.prover).prove(inputs)
         except Unsatisfied as exc:
-            failed = exc
+            failure = exc
         else:
-            return proved.proof
+            return result.proof
         if explain:
             circuit.explain(inputs)  # if it accepts these inputs, the cached circuit is wrong
-        raise failed
+        raise failure
 
     def check(
         self, action: str, digest: bytes, facts: Sequence[int], private: Private | None = None
     ) -> None:
         """Raise the same errors as `prove()`, without making a proof."""
-        circuit = self._circuit(action)
+        circuit = self._get_circuit(action)
         inputs = circuit.inputs(digest, facts, private or {})
         if circuit.raw.loaded.run(inputs)[1] is not None:
             circuit.explain(inputs)
 
-    def _circuit(self, action: str) -> CompiledCircuit:
+    def _get_circuit(self, action: str) -> CompiledCircuit:
         if action not in self.circuits:
             raise InvalidInput(f"{self.name}: got {action!r}, expected {sorted(self.circuits)}")
         return self.circuits[action]
@@ -375,27 +381,31 @@ def compile_app(
     store = Cache(cache)
     files = {spec: Files(partial(trace, app, spec), setup_seed, store) for spec in app.actions()}
     name = manifest_name(app, setup_seed)
-    parts = {spec.name: each for spec, each in files.items()}
-    known = read_manifest(store.load(name), app.__name__, parts.__getitem__) if name else None
-    if known is not None:
-        return known
-    compiled = assembled(
-        app, {action: each.compiled() for action, each in parts.items()}, setup_seed
+    files_by_name = {spec.name: action_files for spec, action_files in files.items()}
+    cached = (
+        read_manifest(store.load(name), app.__name__, files_by_name.__getitem__) if name else None
+    )
+    if cached is not None:
+        return cached
+    compiled = assemble_app(
+        app,
+        {action: action_files.compiled() for action, action_files in files_by_name.items()},
+        setup_seed,
     )
     if name:
-        for each in files.values():
-            each.keep()
+        for action_files in files.values():
+            action_files.keep()
         store.store(name, write_manifest(compiled))
     return compiled
 
 
-def assembled(
+def assemble_app(
     app: type[ZkApp], circuits: Mapping[str, CompiledCircuit], seed: bytes = DEVNET_SETUP
 ) -> CompiledApp:
-    """Return the app that has these circuits. Raises as `compile_app` does."""
+    """Build a `CompiledApp` and its bundle from circuits. Raises as `compile_app` does."""
     kinds = {number: kind.described() for number, kind in app.kinds().items()}
     actions = {spec.number: replace(spec, vk=circuits[spec.name].vk) for spec in app.actions()}
-    bundle = Bundle(kinds, actions, seed_setup(seed), app.backed, children=app._children)  # noqa: SLF001
+    bundle = Bundle(kinds, actions, make_seed_setup(seed), app.backed, children=app._children)  # noqa: SLF001
     return CompiledApp(app.__name__, Bundle.parse(bundle.serialize()), circuits)
 
 
@@ -406,8 +416,8 @@ def manifest_name(app: type, seed: bytes = DEVNET_SETUP) -> str:
     """Return an app's cache key: a hash of all sources, or "" for an app outside `grail.apps`."""
     if not app.__module__.startswith("grail.apps."):
         return ""
-    made_by = f"{app.__module__}.{app.__qualname__}\0".encode() + seed
-    return f"{hashlib.sha256(compiler_digest() + made_by).hexdigest()}.app"
+    app_key = f"{app.__module__}.{app.__qualname__}\0".encode() + seed
+    return f"{hashlib.sha256(compiler_digest() + app_key).hexdigest()}.app"
 
 
 @cache
@@ -417,34 +427,34 @@ def compiler_digest() -> bytes:
         PACKAGE / folder for folder in ("apps", "protocol/charms", "contract", "crypto", "zk")
     )
     sources = sorted(path for folder in folders for path in folder.rglob("*.py"))
-    files = _hash_of(PACKAGE / "codec.py", *sources)
-    return hashlib.sha256(_crate() + sys.version.encode() + files).digest()
+    sources_hash = _hash_files(PACKAGE / "codec.py", *sources)
+    return hashlib.sha256(_hash_native_extension() + sys.version.encode() + sources_hash).digest()
 
 
 @cache
-def _crate() -> bytes:
+def _hash_native_extension() -> bytes:
     """Return a hash of the Rust extension, so that a new build of it makes new Groth16 keys."""
-    return _hash_of(*sorted(PACKAGE.glob("_native*")))
+    return _hash_files(*sorted(PACKAGE.glob("_native*")))
 
 
-def _hash_of(*files: Path) -> bytes:
+def _hash_files(*files: Path) -> bytes:
     """Return one hash over the names and contents of these files.
 
     Reading all files takes 30 ms. So the hash is cached, with the files' sizes and modification
     times as the cache key.
     """
-    states = [(str(path), path.stat()) for path in files]
-    seen = [(name, state.st_size, state.st_mtime_ns) for name, state in states]
-    store, name = Cache(), f"{hashlib.sha256(repr(seen).encode()).hexdigest()}.files"
-    found = store.load(name)
-    if found is None:
-        whole = hashlib.sha256()
+    stats = [(str(path), path.stat()) for path in files]
+    fingerprints = [(name, stat.st_size, stat.st_mtime_ns) for name, stat in stats]
+    store, name = Cache(), f"{hashlib.sha256(repr(fingerprints).encode()).hexdigest()}.files"
+    digest = store.load(name)
+    if digest is None:
+        hasher = hashlib.sha256()
         for path in files:
-            whole.update(path.relative_to(PACKAGE).as_posix().encode() + b"\0")
-            whole.update(hashlib.sha256(path.read_bytes()).digest())
-        found = whole.digest()
-        store.store(name, found)
-    return found
+            hasher.update(path.relative_to(PACKAGE).as_posix().encode() + b"\0")
+            hasher.update(hashlib.sha256(path.read_bytes()).digest())
+        digest = hasher.digest()
+        store.store(name, digest)
+    return digest
 
 
 def write_manifest(compiled: CompiledApp) -> bytes:
@@ -470,11 +480,11 @@ def read_manifest(
     if raw is None:
         return None
     try:
-        serialized, listed = codec.decode(raw)
+        serialized, entries = codec.decode(raw)
         bundle = Bundle.parse(serialized)
         circuits = {}
         for action in bundle.actions.values():
-            constraints, wires, facts, private, free, digest = listed[action.name]
+            constraints, wires, facts, private, free, digest = entries[action.name]
             circuits[action.name] = CompiledCircuit(
                 name=action.name,
                 constraints=constraints,

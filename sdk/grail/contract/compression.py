@@ -30,19 +30,19 @@ host."""
 
 MAX_UNPACKED = 128_000_000
 
-_MEMORY = 1 << 27
+_MAX_DECODER_MEMORY = 1 << 27
 """Maximum number of bytes of memory for the decompressor."""
 
-_PIECE = 1 << 20
+_CHUNK_SIZE = 1 << 20
 
 _WINDOW_BITS = 25
 """Both compressors look 2^25 bytes back for repetitions: an app's circuits have much in common."""
 
-_ZSTD = bytes.fromhex("28b52ffd")
+_ZSTD_MAGIC = bytes.fromhex("28b52ffd")
 """The first bytes of a Zstandard frame (RFC 8878)."""
 
 
-class Part(Protocol):
+class SizedBytes(Protocol):
     """Bytes, or something that makes them when they are needed."""
 
     def __len__(self) -> int: ...
@@ -50,9 +50,9 @@ class Part(Protocol):
     def __bytes__(self) -> bytes: ...
 
 
-def pack(raw: bytes | Sequence[Part]) -> bytes:
+def pack(raw: bytes | Sequence[SizedBytes]) -> bytes:
     """Compress a description, whole or in parts. Raises `TooLarge`."""
-    parts: Sequence[Part] = [raw] if isinstance(raw, bytes) else raw
+    parts: Sequence[SizedBytes] = [raw] if isinstance(raw, bytes) else raw
     _check_size("description", size := sum(map(len, parts)), MAX_UNPACKED)
     option = zstd.CompressionParameter
     options: dict[int, int] = {
@@ -74,80 +74,80 @@ def pack(raw: bytes | Sequence[Part]) -> bytes:
     return packed
 
 
-def _check_size(what: str, size: int, most: int) -> None:
-    if size > most:
+def _check_size(label: str, size: int, limit: int) -> None:
+    if size > limit:
         raise TooLarge(
-            f"the app's {what} has {size:,} bytes, expected at most {most:,}",
+            f"the app's {label} has {size:,} bytes, expected at most {limit:,}",
             hint="reduce the execution paths: use where(condition, a, b) in place of an `if`",
         )
 
 
 def unpack(packed: bytes) -> bytes:
     """Decompress a description. Raises `DecodeError`."""
-    whole = io.BytesIO()
-    whole.writelines(_pieces(packed))
-    return whole.getvalue()
+    buffer = io.BytesIO()
+    buffer.writelines(_decompress_chunks(packed))
+    return buffer.getvalue()
 
 
-def decode_own(packed: bytes) -> Any:
+def decode_trusted(packed: bytes) -> Any:
     """Decompress and decode a description that this user's compiler wrote. Raises `DecodeError`.
 
     It is read piece by piece, and not checked for canonical form. Otherwise a large app would be in
     memory four times. A stranger's description needs `unpack` and `codec.decode`.
     """
     try:
-        return cbor2.load(io.BufferedReader(_Unpacking(_pieces(packed))))
+        return cbor2.load(io.BufferedReader(_ChunkReader(_decompress_chunks(packed))))
     except cbor2.CBORError as exc:
         raise DecodeError(f"an app's description: {exc}") from exc
 
 
-class _Unpacking(io.RawIOBase):
-    """Pieces of bytes as a file."""
+class _ChunkReader(io.RawIOBase):
+    """A readable file over an iterator of byte chunks."""
 
-    def __init__(self, pieces: Iterator[bytes]) -> None:
-        self._pieces, self._rest = filter(None, pieces), memoryview(b"")
+    def __init__(self, chunks: Iterator[bytes]) -> None:
+        self._chunks, self._rest = filter(None, chunks), memoryview(b"")
 
     def readable(self) -> bool:
         return True
 
     def readinto(self, buffer: Any) -> int:
-        self._rest = self._rest or memoryview(next(self._pieces, b""))
+        self._rest = self._rest or memoryview(next(self._chunks, b""))
         size = min(len(buffer), len(self._rest))
         buffer[:size], self._rest = self._rest[:size], self._rest[size:]
         return size
 
 
-def digest(packed: bytes) -> bytes:
+def hash_unpacked(packed: bytes) -> bytes:
     """Return the SHA-256 of the unpacked bytes, computed piece by piece. Raises `DecodeError`."""
-    state = hashlib.sha256()
-    for piece in _pieces(packed):
-        state.update(piece)
-    return state.digest()
+    hasher = hashlib.sha256()
+    for chunk in _decompress_chunks(packed):
+        hasher.update(chunk)
+    return hasher.digest()
 
 
-def _pieces(packed: bytes) -> Iterator[bytes]:
+def _decompress_chunks(packed: bytes) -> Iterator[bytes]:
     if len(packed) > MAX_PACKED:
         raise TooLarge(
             f"an app's description has {len(packed):,} bytes, expected at most {MAX_PACKED:,}"
         )
-    reader, size = _reader(packed), 0
+    reader, size = _make_decompressor(packed), 0
     try:
         while not reader.eof:
-            piece = reader.decompress(packed, max_length=_PIECE)
-            packed, size = b"", size + len(piece)
-            if (not piece and reader.needs_input) or size > MAX_UNPACKED:
+            chunk = reader.decompress(packed, max_length=_CHUNK_SIZE)
+            packed, size = b"", size + len(chunk)
+            if (not chunk and reader.needs_input) or size > MAX_UNPACKED:
                 raise DecodeError("an app's description is cut short, or too long")
-            yield piece
+            yield chunk
     except (lzma.LZMAError, zstd.ZstdError) as exc:
         raise DecodeError(f"an app's description: {exc}") from exc
     if reader.unused_data:
         raise DecodeError("an app's description has bytes after its end")
 
 
-def _reader(packed: bytes) -> lzma.LZMADecompressor | zstd.ZstdDecompressor:
+def _make_decompressor(packed: bytes) -> lzma.LZMADecompressor | zstd.ZstdDecompressor:
     """Return the decompressor for the format of these bytes, with a limit on its memory."""
-    if packed.startswith(_ZSTD):
+    if packed.startswith(_ZSTD_MAGIC):
         return zstd.ZstdDecompressor(
             options={zstd.DecompressionParameter.window_log_max: _WINDOW_BITS}
         )
-    return lzma.LZMADecompressor(format=lzma.FORMAT_XZ, memlimit=_MEMORY)
+    return lzma.LZMADecompressor(format=lzma.FORMAT_XZ, memlimit=_MAX_DECODER_MEMORY)

@@ -1,4 +1,4 @@
-"""Lists the ways in which earlier releases may have compiled a class."""
+"""Lists the compiler variants with which earlier releases may have compiled a class."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from enum import IntFlag
 from itertools import combinations
 
 from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import Pooled, apps_of, code_of
-from grail.contract.interfaces.signatures import children_of
-from grail.contract.language.edition import Correction, Edition, Variant, differing
-from grail.contract.reflection.instructions import summary
+from grail.contract.held import Pooled, collect_app_code, get_app_fields
+from grail.contract.interfaces.signatures import find_child_classes
+from grail.contract.language.edition import Correction, Edition, Variant, list_distinct_editions
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
 
 _MAX_FLAG_CLASSES = 3
@@ -24,7 +24,7 @@ def list_compilers(app: type[Pooled]) -> Iterator[Variant]:
     enums = dict.fromkeys(enum for code in codes for enum in code.enums)
     flags = [enum for enum in enums if issubclass(enum, IntFlag)]
     may_test_enums = any(map(_may_test_enum, codes))
-    for edition in differing():
+    for edition in list_distinct_editions():
         subsets = _list_subsets(flags) if edition is Edition.SIXTH else []
         for forked_flags in [(), *subsets]:
             yield Variant(edition, forked_flags=forked_flags)
@@ -36,19 +36,23 @@ def _collect_code(app: type[Pooled]) -> list[AppCode]:
     """Return the code of a class, and of the callees and children that its id covers."""
     classes = [app]
     codes = []
-    for each in classes:
+    for app_class in classes:
         with suppress(InvalidInput):  # an earlier release may have accepted the class
-            codes.append(code_of(each))
-            others = dict.fromkeys([*apps_of(each).values(), *children_of(each)])
+            codes.append(collect_app_code(app_class))
+            others = dict.fromkeys(
+                [*get_app_fields(app_class).values(), *find_child_classes(app_class)]
+            )
             classes += [other for other in others if other not in classes]
     return codes
 
 
 def _may_test_enum(code: AppCode) -> bool:
-    summaries = (summary(function.__code__) for function in code.functions)
+    summaries = (summarize_bytecode(function.__code__) for function in code.functions)
     return code.has_enums and any(
-        "CONTAINS_OP" in each.opnames or "contains" in each.names or "__contains__" in each.names
-        for each in summaries
+        "CONTAINS_OP" in bytecode.opnames
+        or "contains" in bytecode.names
+        or "__contains__" in bytecode.names
+        for bytecode in summaries
     )
 
 

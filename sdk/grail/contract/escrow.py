@@ -21,7 +21,7 @@ from __future__ import annotations
 import typing
 from typing import NoReturn
 
-from grail.contract.held import Held, Pooled, classes_in, fields_of, running
+from grail.contract.held import Held, Pooled, classes_in, current_traced_call, fields_of
 from grail.contract.values import U64, Condition, Number, Owner, as_number, misused
 from grail.errors import InvalidInput
 from grail.protocol.charms.public_inputs import MAX_ROWS, MAX_TERMS
@@ -51,7 +51,7 @@ class Escrow(Held):
         Only 64 bits are compared. That is enough, because the operators pay each escrow out to its
         real owner, even if another owner has the same 64 bits.
         """
-        if (call := running.get(None)) is not None:
+        if (call := current_traced_call.get(None)) is not None:
             call.payees.append((owner.field, location.app_line()))
         mark = from_bits(to_bits(owner.field, OWNER_BITS)[:MARK_BITS])
         return typing.cast(bool, Condition(equal(mark, as_number(self.mark).element)))
@@ -70,23 +70,27 @@ def escrow_class(app: type[Pooled]) -> type[Escrow] | None:
     escrow of one class could pass for an escrow of another class. Raises `InvalidInput` for a
     second class, and for unsupported fields.
     """
-    found = classes_in(app, Escrow)
-    if len(found) > 1:
+    classes = classes_in(app, Escrow)
+    if len(classes) > 1:
         raise InvalidInput(
-            f"{app.__name__} has {' and '.join(each.__name__ for each in found)}, "
+            f"{app.__name__} has {' and '.join(escrow.__name__ for escrow in classes)}, "
             "expected one class of Escrow",
             hint="use one class of Escrow, with a field that tells the escrows apart",
         )
-    for held in found:
-        fields = fields_of(held)
-        wrong = [name for name, type_ in fields.items() if type_ is not Number]
-        if wrong or len(fields) > MAX_TERMS:
-            what = f"{', '.join(wrong)} must be U64" if wrong else f"{len(fields) - 1} fields"
+    for escrow in classes:
+        fields = fields_of(escrow)
+        non_numeric = [name for name, type_ in fields.items() if type_ is not Number]
+        if non_numeric or len(fields) > MAX_TERMS:
+            problem = (
+                f"{', '.join(non_numeric)} must be U64"
+                if non_numeric
+                else f"{len(fields) - 1} fields"
+            )
             raise InvalidInput(
-                f"{held.__name__}: {what}",
+                f"{escrow.__name__}: {problem}",
                 hint=f"give an escrow at most {MAX_TERMS - 1} fields, all of type U64",
             )
-    return found[0] if found else None
+    return classes[0] if classes else None
 
 
 def escrows_of(hint: object) -> tuple[type[Escrow], int] | None:
@@ -94,8 +98,8 @@ def escrows_of(hint: object) -> tuple[type[Escrow], int] | None:
 
     The number is 1 for the type `Order`, and 32 for `list[Order]`. Returns None for other types.
     """
-    several = typing.get_origin(hint) is list
-    [found] = typing.get_args(hint) if several else (hint,)
-    if not (isinstance(found, type) and issubclass(found, Escrow)):
+    is_list = typing.get_origin(hint) is list
+    [item_type] = typing.get_args(hint) if is_list else (hint,)
+    if not (isinstance(item_type, type) and issubclass(item_type, Escrow)):
         return None
-    return found, MAX_ROWS if several else 1
+    return item_type, MAX_ROWS if is_list else 1

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from grail.contract.abi.scalars import scalar
-from grail.contract.bytes32.long_texts import WithTexts
+from grail.contract.abi.scalars import get_scalar
+from grail.contract.bytes32.long_texts import TextTypeTable
 from grail.contract.bytes32.traced import Bytes32
-from grail.contract.declarations.app_values import AppId, app_type, names_an_app
-from grail.contract.declarations.stored_names import stored_name
-from grail.contract.forms.packed import form_of, is_form
+from grail.contract.declarations.app_values import AppId, is_app_type, make_app_id_class
+from grail.contract.declarations.stored_names import get_stored_type_name
+from grail.contract.forms.packed import is_structured_type, resolve_structured_type
 from grail.contract.maps.hashes import Hash
 from grail.contract.signed.keys import PublicKey
 from grail.contract.values import (
@@ -29,20 +29,22 @@ from grail.contract.values import (
 FieldClass = type[Number] | type[Condition] | type[Id]
 
 
-class _WithApps(WithTexts):
+class _FieldClassTable(TextTypeTable):
     """A table of types that also has apps' classes, interfaces, enums, records and `X | None`."""
 
     def __missing__(self, hint: Any) -> Any:
-        if is_form(hint):
-            return form_of(hint, self)
-        return app_type(hint) if names_an_app(hint) else super().__missing__(hint)
+        if is_structured_type(hint):
+            return resolve_structured_type(hint, self)
+        return make_app_id_class(hint) if is_app_type(hint) else super().__missing__(hint)
 
     def __contains__(self, hint: object) -> bool:
         is_value = isinstance(hint, type) and issubclass(hint, AppId)
-        return super().__contains__(hint) or is_value or names_an_app(hint) or is_form(hint)
+        return (
+            super().__contains__(hint) or is_value or is_app_type(hint) or is_structured_type(hint)
+        )
 
 
-FIELD_CLASSES: Mapping[object, FieldClass] = _WithApps(
+FIELD_CLASSES: Mapping[object, FieldClass] = _FieldClassTable(
     {
         Number: Number,
         int: Number,
@@ -63,7 +65,10 @@ FIELD_CLASSES: Mapping[object, FieldClass] = _WithApps(
 
 FIELD_TYPES = {
     "int",
-    *(scalar(stored_name(each)).written for each in FIELD_CLASSES.values()),
+    *(
+        get_scalar(get_stored_type_name(field_class)).written
+        for field_class in FIELD_CLASSES.values()
+    ),
     *FIELD_CLASSES,
 }
 """The types of `FIELD_CLASSES` as they stand in annotations, with and without quotes."""

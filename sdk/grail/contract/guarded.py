@@ -1,4 +1,4 @@
-"""The base classes of an app's pool, and of other coins that the operators guard.
+"""The base classes of an app's main UTXO, and of other coins that the operators guard.
 
     class Jar(grail.PooledApp):
         coin: grail.Token
@@ -18,8 +18,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from grail.contract.declarations.type_hints import type_hints
-from grail.contract.held import CARRIER, KEPT, SATS, Guarded, Pooled, action, code_of, invariant
+from grail.contract.declarations.type_hints import resolve_type_hints
+from grail.contract.held import (
+    CARRIER,
+    KEPT,
+    SATS,
+    Guarded,
+    Pooled,
+    action,
+    collect_app_code,
+    invariant,
+)
 from grail.contract.interfaces.constructors import given_to
 from grail.contract.reflection import source_text
 
@@ -55,8 +64,8 @@ class PooledApp(Pooled):
     def __init_subclass__(cls, *, any_token: bool = False) -> None:
         """With `any_token`, guarded coins may hold tokens beside those that the pool names."""
         super().__init_subclass__(any_token=any_token)
-        carried = source_text.Carried.of(cls, lambda: code_of(cls).reachable)
-        type.__setattr__(cls, source_text.ATTRIBUTE, carried)
+        carried = source_text.Carried.of(cls, lambda: collect_app_code(cls).reachable)
+        type.__setattr__(cls, source_text.SOURCE_ATTRIBUTE, carried)
 
     if not TYPE_CHECKING:  # every app's fields and `start` have other parameters
 
@@ -66,7 +75,7 @@ class PooledApp(Pooled):
 
         def __setattr__(self, name: str, value: object) -> None:
             """Before a deploy, as in an own `__init__`, this chooses a field's first value."""
-            if "_units" in vars(self) or name in KEPT or name not in type_hints(type(self)):
+            if "_units" in vars(self) or name in KEPT or name not in resolve_type_hints(type(self)):
                 super().__setattr__(name, value)
             else:
                 vars(self)[name] = value

@@ -19,15 +19,15 @@ from grail.contract.circuits import memory
 from grail.errors import InvalidInput, Unavailable
 from grail.storage.private_files import cache_root, check_private, private_folder, write_private
 
-_DIGEST = 32
+_DIGEST_SIZE = 32
 
-_COMPUTED = re.compile(r"[0-9a-f]{64}\.(about|app|files|gwp|path|pk|r1cs|reach|same)")
+_CACHE_FILE_NAME = re.compile(r"[0-9a-f]{64}\.(about|app|files|gwp|path|pk|r1cs|reach|same)")
 """The names of the files that the compiler can make again."""
 
-_BLOCK = 4_096
+_DISK_BLOCK_SIZE = 4_096
 """The least room that a file takes."""
 
-_room: dict[Path, float] = {}
+_bytes_until_prune: dict[Path, float] = {}
 """How many bytes this process may write to a folder, before it measures the folder again."""
 
 
@@ -46,40 +46,44 @@ class Cache:
     def load(self, name: str) -> bytes | None:
         """Return a file's content, or None if the file is missing or damaged."""
         try:
-            raw = self._path(name).read_bytes()
+            raw = self._resolve_path(name).read_bytes()
         except OSError:
             return None
-        content = raw[_DIGEST:]
-        if hashlib.sha256(content).digest() != raw[:_DIGEST]:
+        content = raw[_DIGEST_SIZE:]
+        if hashlib.sha256(content).digest() != raw[:_DIGEST_SIZE]:
             return None
         with contextlib.suppress(OSError):
-            os.utime(self._path(name))
+            os.utime(self._resolve_path(name))
         return content
 
     def store(self, name: str, content: bytes) -> None:
         """Write a file atomically. Does nothing if the folder is not writable."""
-        path = self._path(name)
+        path = self._resolve_path(name)
         with contextlib.suppress(OSError, Unavailable):
             private_folder(self.folder)
             write_private(path, hashlib.sha256(content).digest() + content)
             if self._is_bounded:
-                _room[self.folder] = _room.get(self.folder, 8 * _BLOCK) - _BLOCK - len(content)
-                if _room[self.folder] < 0:
-                    self._prune()
+                _bytes_until_prune[self.folder] = (
+                    _bytes_until_prune.get(self.folder, 8 * _DISK_BLOCK_SIZE)
+                    - _DISK_BLOCK_SIZE
+                    - len(content)
+                )
+                if _bytes_until_prune[self.folder] < 0:
+                    self._evict_old_files()
 
-    def _prune(self) -> None:
-        files, most = [], memory.room(memory.DISK)
+    def _evict_old_files(self) -> None:
+        files, limit = [], memory.get_quota_bytes(memory.DISK_FACTOR)
         for entry in os.scandir(self.folder):
-            if _COMPUTED.fullmatch(entry.name):
+            if _CACHE_FILE_NAME.fullmatch(entry.name):
                 with contextlib.suppress(OSError):  # another process has deleted it
-                    state = entry.stat()
-                    files.append((state.st_mtime_ns, state.st_size + _BLOCK, entry.name))
-        _room[self.folder], room = most / 16, most * 15 / 16
+                    stat = entry.stat()
+                    files.append((stat.st_mtime_ns, stat.st_size + _DISK_BLOCK_SIZE, entry.name))
+        _bytes_until_prune[self.folder], remaining = limit / 16, limit * 15 / 16
         for _, size, name in sorted(files, reverse=True):
-            if (room := room - size) < 0:
+            if (remaining := remaining - size) < 0:
                 (self.folder / name).unlink(missing_ok=True)
 
-    def _path(self, name: str) -> Path:
+    def _resolve_path(self, name: str) -> Path:
         if not name or any(not (c.isalnum() or c in "-.") for c in name) or name[0] == ".":
             raise InvalidInput(f"cache: {name!r} is not a valid file name")
         return self.folder / name

@@ -38,7 +38,7 @@ from grail.zk.gadgets.bits import Bool, select
 from grail.zk.gadgets.integers import UInt
 
 
-def annotations_of(annotated: object) -> dict[str, Any]:
+def get_own_annotations(annotated: object) -> dict[str, Any]:
     """Return the annotations of a function, or of a class without its base classes.
 
     From Python 3.14 on, annotations are evaluated when they are read. That would fail for types
@@ -48,13 +48,17 @@ def annotations_of(annotated: object) -> dict[str, Any]:
         import annotationlib
 
         return annotationlib.get_annotations(annotated, format=annotationlib.Format.FORWARDREF)
-    own = vars(annotated) if isinstance(annotated, type) else {}
-    found: dict[str, Any] = own.get("__annotations__", {})
-    return found if isinstance(annotated, type) else getattr(annotated, "__annotations__", {})
+    namespace = vars(annotated) if isinstance(annotated, type) else {}
+    class_annotations: dict[str, Any] = namespace.get("__annotations__", {})
+    return (
+        class_annotations
+        if isinstance(annotated, type)
+        else getattr(annotated, "__annotations__", {})
+    )
 
 
 class Several:
-    """Stands for a list field in a coin's class, like a `property`. Reading it gives a `Cells`.
+    """The descriptor of a list field in a coin's class. Reading it gives a `Cells`.
 
     While a method runs, the coin has the `Cells` under the list's name. The fields of the items are
     out of date then, until `store` is called.
@@ -72,18 +76,18 @@ class Several:
         """The names of the fields on chain, one for each item."""
         return [f"{self.name}_{i}" for i in range(len(self.start))]
 
-    def by_name(self, values: object) -> dict[str, object]:
+    def map_to_field_names(self, values: object) -> dict[str, object]:
         """Map the names of the fields on chain to the given values.
 
         Raises `InvalidInput` if the number of values is wrong.
         """
-        found = [*values] if isinstance(values, list | tuple | Cells) else []
-        if len(found) != len(self.start):
+        items = [*values] if isinstance(values, list | tuple | Cells) else []
+        if len(items) != len(self.start):
             misused(
-                f"{self.name} gets {len(found)} numbers, expected {len(self.start)} in a list",
+                f"{self.name} gets {len(items)} numbers, expected {len(self.start)} in a list",
                 f"assign a whole list, such as {self.name} = [0] * {len(self.start)}",
             )
-        return dict(zip(self.names, found, strict=True))
+        return dict(zip(self.names, items, strict=True))
 
     def __get__(self, coin: object, _: object = None) -> Several | Cells:
         if coin is None:
@@ -95,14 +99,14 @@ class Several:
             items = [fields[name] for name in self.names]
             fields.setdefault("_stored", {})[self.name] = items, tuple(items)
             fields[self.name] = Cells(self, items, items)
-        found: Cells = fields[self.name]
-        return found
+        cells: Cells = fields[self.name]
+        return cells
 
     def __set__(self, coin: object, values: object) -> None:
         self.check_changeable()
         if isinstance(values, Cells) and values is vars(coin).get(self.name):
             return  # `+=` has changed the list in place, and its length may differ for a while
-        converted = [self.assigned(value) for value in self.by_name(values).values()]
+        converted = [self.assigned(value) for value in self.map_to_field_names(values).values()]
         if not Correction.LIST_REFERENCES.applies:  # an assignment copied the items
             getattr(coin, self.name).items[:] = converted
         else:
@@ -111,9 +115,9 @@ class Several:
     def bind(self, coin: object, values: object, converted: list[Any]) -> None:
         """Make the field refer to the list `values`, whose items have been converted."""
         items = values.items if isinstance(values, Cells) else values
-        shares = isinstance(items, list) and Correction.LIST_REFERENCES.applies
+        is_shared = isinstance(items, list) and Correction.LIST_REFERENCES.applies
         vars(coin)[self.name] = Cells(
-            self, cast(list[Any], items) if shares else converted, converted
+            self, cast(list[Any], items) if is_shared else converted, converted
         )
 
     def store(self, coin: object) -> None:
@@ -122,18 +126,20 @@ class Several:
         if cells is None:
             return
         try:
-            items = self.by_name(cells)
+            items = self.map_to_field_names(cells)
             if any(vars(coin)[name] is not item for name, item in items.items()):
                 self.check_changeable()
             vars(coin).update(items)
         except InvalidInput as exc:  # the method has ended, so the error has no line of the app
-            what = location.without_place(exc)
-            at = location.place(*cells.resized_at or cells.assigned_at)
-            raise InvalidInput(f"{at}: when the call ends, {what}", hint=exc.hint) from None
+            message = location.without_place(exc)
+            position = location.place(*cells.resized_at or cells.assigned_at)
+            raise InvalidInput(
+                f"{position}: when the call ends, {message}", hint=exc.hint
+            ) from None
 
 
 class Item:
-    """Stands for the field of one item, such as `votes_0`, which is the same as `votes[0]`."""
+    """The descriptor of one item's field, such as `votes_0`, which aliases `votes[0]`."""
 
     def __init__(self, of: str, at: int) -> None:
         self._of, self._at = of, at
@@ -145,10 +151,10 @@ class Item:
         getattr(coin, self._of)[self._at] = value
 
 
-def stored_lists(coin: object) -> Mapping[str, tuple[list[Any], tuple[Any, ...]]]:
+def get_loaded_lists(coin: object) -> Mapping[str, tuple[list[Any], tuple[Any, ...]]]:
     """Return the lists that a method has read from the chain, each with its items at that time."""
-    found: Mapping[str, Any] = vars(coin).get("_stored", {})
-    return found
+    lists: Mapping[str, Any] = vars(coin).get("_stored", {})
+    return lists
 
 
 class Cells(MutableSequence[Any]):
@@ -158,18 +164,20 @@ class Cells(MutableSequence[Any]):
     changes. An item is converted when it is first assigned or read through the field.
     """
 
-    def __init__(self, of: Several, items: list[Any], converted: Sequence[Any]) -> None:
-        self._of, self.items = of, items
-        self._converted = {id(a): (a, b) for a, b in zip(items, converted, strict=True)}
+    def __init__(self, field: Several, items: list[Any], converted: Sequence[Any]) -> None:
+        self._of, self.items = field, items
+        self._converted = {
+            id(item): (item, value) for item, value in zip(items, converted, strict=True)
+        }
         self.assigned_at = location.app_line()
         self.resized_at: tuple[str, int] | None = None
 
-    def _read(self, item: object) -> Any:
+    def _convert_item(self, item: object) -> Any:
         if id(item) not in self._converted:
             self._converted[id(item)] = item, self._of.assigned(item)
         return self._converted[id(item)][1]
 
-    def _written(self, item: object) -> object:
+    def _register_item(self, item: object) -> object:
         self._converted[id(item)] = item, self._of.assigned(item)
         return item
 
@@ -177,69 +185,76 @@ class Cells(MutableSequence[Any]):
         return len(self.items)
 
     def __iter__(self) -> Iterator[Any]:
-        return map(self._read, self.items if Correction.LIST_REFERENCES.applies else [*self.items])
+        return map(
+            self._convert_item, self.items if Correction.LIST_REFERENCES.applies else [*self.items]
+        )
 
-    def __getitem__(self, at: Any) -> Any:
-        if isinstance(at, slice):
-            return [*map(self._read, self.items[at])]
-        if not isinstance(at, Number):
-            return self._read(self.items[at])
+    def __getitem__(self, index: Any) -> Any:
+        if isinstance(index, slice):
+            return [*map(self._convert_item, self.items[index])]
+        if not isinstance(index, Number):
+            return self._convert_item(self.items[index])
         values = [*self]
         if isinstance(values[0], Signed):
-            found = as_signed(0)
-            for yes, value in zip(self._places(at), values, strict=True):
-                found = signed.choose(yes.yes, value.sint, found)
-            return Signed(found)
+            signed_value = as_signed(0)
+            for is_selected, value in zip(self._match_positions(index), values, strict=True):
+                signed_value = signed.choose(is_selected.yes, value.sint, signed_value)
+            return Signed(signed_value)
         if isinstance(values[0], Split):
-            last = values[0]
-            for yes, value in zip(self._places(at), values, strict=True):
-                mark_used(yes.element)  # even if two items are the same value
-                last = last.either(yes, value, last)
-            return last
-        chosen = [
-            (yes.yes.field, value) for yes, value in zip(self._places(at), values, strict=True)
+            split_value = values[0]
+            for is_selected, value in zip(self._match_positions(index), values, strict=True):
+                mark_used(is_selected.element)  # even if two items are the same value
+                split_value = split_value.either(is_selected, value, split_value)
+            return split_value
+        choices = [
+            (is_selected.yes.field, value)
+            for is_selected, value in zip(self._match_positions(index), values, strict=True)
         ]
         if isinstance(values[0], Id):
-            picked = sum((yes * value.field for yes, value in chosen), Field.constant(0))
-            return type(values[0])(picked.named(f"{self._of.name}[{at}]"))
+            selected = sum(
+                (is_selected * value.field for is_selected, value in choices), Field.constant(0)
+            )
+            return type(values[0])(selected.named(f"{self._of.name}[{index}]"))
         if isinstance(values[0], Condition):
-            parts = [yes * value.yes.field for yes, value in chosen]
+            parts = [is_selected * value.yes.field for is_selected, value in choices]
             return Condition(Bool(sum(parts, Field.constant(0))))
-        parts = [yes * value.uint.field for yes, value in chosen]
-        most = max(value.uint.bound for value in values)
-        return Number(UInt(sum(parts, Field.constant(0)).named(f"{self._of.name}[{at}]"), most))
+        parts = [is_selected * value.uint.field for is_selected, value in choices]
+        bound = max(value.uint.bound for value in values)
+        return Number(UInt(sum(parts, Field.constant(0)).named(f"{self._of.name}[{index}]"), bound))
 
     def __contains__(self, value: object) -> bool:
         if not self.items or not isinstance(self[0], Id):
             return super().__contains__(value)
-        return bool(reduce(or_, [each == value for each in self]))  # one branch for all items
+        return bool(reduce(or_, [item == value for item in self]))  # one branch for all items
 
-    def __setitem__(self, at: Any, value: Any) -> None:
+    def __setitem__(self, index: Any, value: Any) -> None:
         self._of.check_changeable()
-        if isinstance(at, slice):
-            self.items[at] = [*map(self._written, value)]
+        if isinstance(index, slice):
+            self.items[index] = [*map(self._register_item, value)]
             self.resized_at = location.app_line()
-        elif not isinstance(at, Number):
-            self.items[at] = self._written(value)
+        elif not isinstance(index, Number):
+            self.items[index] = self._register_item(value)
         else:
-            given = [*self.items, value]
-            for i, yes in enumerate(self._places(at)):
-                mark_used(yes.element)  # even if this item is the value itself
-                item = self.items[i] = self._of.assigned(_either(yes, value, self[i]))
+            candidates = [*self.items, value]
+            for i, is_selected in enumerate(self._match_positions(index)):
+                mark_used(is_selected.element)  # even if this item is the value itself
+                item = self.items[i] = self._of.assigned(_select_item(is_selected, value, self[i]))
                 self._converted[id(item)] = item, item
-            merged = getattr(at, "_used_as_index", None)
-            if merged and any(type(each) is not type(self.items[0]) for each in given):
-                merged(self.items)
+            on_index_use = getattr(index, "_used_as_index", None)
+            if on_index_use and any(
+                type(candidate) is not type(self.items[0]) for candidate in candidates
+            ):
+                on_index_use(self.items)
 
-    def __delitem__(self, at: Any) -> None:
+    def __delitem__(self, index: Any) -> None:
         self._of.check_changeable()
-        del self.items[at]
+        del self.items[index]
         self.resized_at = location.app_line()
 
     def insert(self, index: int, value: Any) -> None:
         """Insert an item. The list must have its declared length again when the call ends."""
         self._of.check_changeable()
-        self.items.insert(index, self._written(value))
+        self.items.insert(index, self._register_item(value))
         self.resized_at = location.app_line()
 
     def extend(self, values: Iterable[Any]) -> None:
@@ -251,19 +266,19 @@ class Cells(MutableSequence[Any]):
 
         In a list of owners or tokens, the search needs no branch.
         """
-        places = range(len(self))[start:stop]
-        if not places or not isinstance(self[0], Id):
+        positions = range(len(self))[start:stop]
+        if not positions or not isinstance(self[0], Id):
             return [*self].index(value, start, stop)
-        equal = {i: self[i] == value for i in places}
+        equal = {i: self[i] == value for i in positions}
         state_that(reduce(or_, equal.values()), "the value is not in the list")
-        found = places[-1]
-        for i in reversed(places[:-1]):
-            found = where(equal[i], i, found)
-        return found
+        position = positions[-1]
+        for i in reversed(positions[:-1]):
+            position = where(equal[i], i, position)
+        return position
 
-    def sort(self, **how: Any) -> None:
+    def sort(self, **options: Any) -> None:
         """Sort the items in place. Each comparison is a branch."""
-        self[:] = sorted(self, **how)
+        self[:] = sorted(self, **options)
 
     def copy(self) -> list[Any]:
         """Return a new list with the same items."""
@@ -286,14 +301,14 @@ class Cells(MutableSequence[Any]):
         self[:] = self * times
         return self
 
-    def _places(self, at: Number) -> list[Condition]:
-        """Compare the index with each position in the list. Refuses an index that is too large."""
+    def _match_positions(self, index: Number) -> list[Condition]:
+        """Compare the index with each position in the list. Rejects an index out of range."""
         message = f"{self._of.name} has {len(self)} numbers, from 0 on"
-        state_that(at < len(self), message)
-        if isinstance(at, Signed):  # as in Python, a negative index counts from the end
-            state_that(at >= -len(self), message)
-            return [(at == i) | (at == i - len(self)) for i in range(len(self))]
-        return [at == i for i in range(len(self))]
+        state_that(index < len(self), message)
+        if isinstance(index, Signed):  # as in Python, a negative index counts from the end
+            state_that(index >= -len(self), message)
+            return [(index == i) | (index == i - len(self)) for i in range(len(self))]
+        return [index == i for i in range(len(self))]
 
     def __eq__(self, _: object) -> NoReturn:
         misused(
@@ -304,16 +319,18 @@ class Cells(MutableSequence[Any]):
     __hash__ = None  # type: ignore[assignment]
 
 
-def _either(yes: Condition, new: object, old: Condition | Number | Id) -> Condition | Number | Id:
+def _select_item(
+    condition: Condition, new: object, old: Condition | Number | Id
+) -> Condition | Number | Id:
     if isinstance(old, Split):
-        return old.either(yes, new, old)
+        return old.either(condition, new, old)
     if isinstance(old, Id):
-        return type(old)(select(yes.yes, old.assigned(new).field, old.field))
+        return type(old)(select(condition.yes, old.assigned(new).field, old.field))
     if isinstance(old, Condition):
         chosen = as_condition(new).yes.field - old.yes.field
-        return Condition(Bool(old.yes.field + yes.yes.field * chosen))
+        return Condition(Bool(old.yes.field + condition.yes.field * chosen))
     if isinstance(old, Signed):
-        return Signed(signed.choose(yes.yes, as_signed(new), old.sint))
+        return Signed(signed.choose(condition.yes, as_signed(new), old.sint))
     number = as_number(new).uint
-    chosen = old.uint.field + yes.yes.field * (number.field - old.uint.field)
+    chosen = old.uint.field + condition.yes.field * (number.field - old.uint.field)
     return Number(UInt(chosen, max(number.bound, old.uint.bound)))

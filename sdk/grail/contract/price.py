@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from typing import ClassVar, Protocol, Self, cast
 
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import fork
+from grail.contract.language.running import require_fork
 from grail.contract.maps.hashes import Hash
-from grail.contract.signed.keys import key_number, state_signed, storable_key
+from grail.contract.signed.keys import constrain_signatures, derive_storable_key, hash_public_key
 from grail.contract.traced.call import TracedCall
 from grail.contract.values import U64, Number, OracleKey, Seal, Token, misused, mul_div, state_that
 from grail.crypto import babyjub
@@ -28,14 +28,14 @@ from grail.zk.gadgets.poseidon import poseidon
 UNIT = 10**8
 """A price is quoted for 10^8 units of a token, such as the sats of one bitcoin."""
 
-ANOTHER = "a price of another oracle"
+WRONG_ORACLE = "a price of another oracle"
 
 APART = 1
 """Maximum difference between the prices of two honest oracles, in percent."""
 
-DIFFER = f"two oracles differ by more than {APART} %"
+ORACLES_DISAGREE = f"two oracles differ by more than {APART} %"
 
-ELSEWHERE = "a price that was signed for another app, or for another token"
+WRONG_SCOPE = "a price that was signed for another app, or for another token"
 
 
 class Price:
@@ -76,17 +76,17 @@ class Price:
     def given(cls, call: TracedCall, private: Callable[[str], Field]) -> Self:
         """Read the price from the caller's private inputs."""
         inputs = {part: private(part) for part in cls.PARTS}
-        value, at, *signed = inputs.values()
-        price = cls(call, Number.read(value), Number(UInt.awaiting(at, 32)), signed)
+        value, height, *signature_parts = inputs.values()
+        price = cls(call, Number.read(value), Number(UInt.awaiting(height, 32)), signature_parts)
         price.inputs = inputs
         return price
 
     def passed_on(self, to: Price) -> None:
-        """Note what a callee has verified of this price, which was its argument `to`."""
+        """Record that a callee has verified this price, if it has verified its argument `to`."""
         if to._verifier is not None:
-            self._verified_for(to._verifier)
+            self._mark_verified(to._verifier)
 
-    def _verified_for(self, run: object) -> None:
+    def _mark_verified(self, run: object) -> None:
         if self._verifier not in (None, run):
             misused(
                 "two apps verify this price, but an oracle signs a price for one app",
@@ -103,14 +103,14 @@ class Price:
         return mul_div(amount, UNIT, self.value)
 
     def require_signed(self, key: OracleKey, within: int, of: Token | None = None) -> None:
-        """Refuse a price unless this key signed it for this app in the last `within` blocks.
+        """Reject a price unless this key signed it for this app in the last `within` blocks.
 
         An app that takes the prices of several tokens from one oracle must name each price's token
         in `of`. Otherwise callers could pass the price of one token for the price of another.
         """
         call = self._call
-        fork("a signature's check")  # else a check on one side would count for both
-        self._verified_for(call)
+        require_fork("a signature's check")  # else a check on one side would count for both
+        self._mark_verified(call)
         # A broken price feed may report 0. At that price anybody could take all collateral.
         state_that(cast(U64, self._value) >= 1, "a price of 0")
         state_that(self.at <= call.height, "a price of the future")
@@ -124,21 +124,23 @@ class Price:
                 OracleKey.assigned(key)
             if of is not None:
                 Token.assigned(of)
-        which = Field.constant(0) if of is None else of.field
-        scope = which, call.fact(Name.SELF), call.fact(Name.NET)
-        if not call.leaves_out(self._verify, key.field, *scope):
-            at = cast(Number, self.at).element
-            self._verify(key, *(poseidon([value, at, *scope]) for value in self._said))
+        token_id = Field.constant(0) if of is None else of.field
+        scope = token_id, call.fact(Name.SELF), call.fact(Name.NET)
+        if not call.leaves_out(self._verify_signatures, key.field, *scope):
+            height = cast(Number, self.at).element
+            self._verify_signatures(
+                key, *(poseidon([value, height, *scope]) for value in self._signed_values)
+            )
 
     @property
-    def _said(self) -> Sequence[Field]:
+    def _signed_values(self) -> Sequence[Field]:
         """The signed numbers. Each number is signed in a message of its own."""
         return (cast(Number, self.value).element,)
 
-    def _verify(self, key: OracleKey, *messages: Field) -> None:
+    def _verify_signatures(self, key: OracleKey, *messages: Field) -> None:
         [message], (x, y, rx, ry, s) = messages, self._signed
-        poseidon([x, y]).assert_equal(key.field, ANOTHER)
-        state_signed(ELSEWHERE, (message, (x, y, rx, ry, s)))
+        poseidon([x, y]).assert_equal(key.field, WRONG_ORACLE)
+        constrain_signatures(WRONG_SCOPE, (message, (x, y, rx, ry, s)))
 
 
 class AgreedPrice(Price):
@@ -149,16 +151,16 @@ class AgreedPrice(Price):
         *("first", "last", "rx", "ry", "s", "rx2", "ry2", "s2"),
     )
 
-    def _verify(self, key: OracleKey, *messages: Field) -> None:
+    def _verify_signatures(self, key: OracleKey, *messages: Field) -> None:
         x1, y1, x2, y2, x3, y3, salt, first, last, rx, ry, s, rx2, ry2, s2 = self._signed
-        poseidon([x1, y1, x2, y2, x3, y3, salt]).assert_equal(key.field, ANOTHER)
+        poseidon([x1, y1, x2, y2, x3, y3, salt]).assert_equal(key.field, WRONG_ORACLE)
         # `one` is oracle 1 if `is_first`, `other` is oracle 3 if `is_last`; otherwise oracle 2
         is_first, is_last = Bool.checked(first), Bool.checked(last)
         (is_first | is_last).assert_true("one oracle signed twice")
         one = select(is_first, x1, x2), select(is_first, y1, y2)
         other = select(is_last, x3, x2), select(is_last, y3, y2)
-        state_signed(
-            ELSEWHERE,
+        constrain_signatures(
+            WRONG_SCOPE,
             (messages[0], (*one, rx, ry, s)),
             (messages[-1], (*other, rx2, ry2, s2)),
         )
@@ -179,23 +181,23 @@ class MedianPrice(AgreedPrice):
     def given(cls, call: TracedCall, private: Callable[[str], Field]) -> Self:
         """Read the two prices from the caller's private inputs."""
         inputs = {part: private(part) for part in cls.PARTS}
-        one, other, at, *signed = inputs.values()
-        both = Number.read(one), Number.read(other)
-        mean, name = ((both[0] + both[1]) // 2).uint, one.name.partition(".")[0]
+        first, second, height, *signature_parts = inputs.values()
+        prices = Number.read(first), Number.read(second)
+        mean, name = ((prices[0] + prices[1]) // 2).uint, first.name.partition(".")[0]
         value = Number(UInt(mean.field.named(name), mean.bound))
-        price = cls(call, value, Number(UInt.awaiting(at, 32)), signed)
-        price._both, price.inputs = both, inputs
+        price = cls(call, value, Number(UInt.awaiting(height, 32)), signature_parts)
+        price._both, price.inputs = prices, inputs
         return price
 
     @property
-    def _said(self) -> Sequence[Field]:
-        return [each.element for each in self._both]
+    def _signed_values(self) -> Sequence[Field]:
+        return [price.element for price in self._both]
 
     def require_signed(self, key: OracleKey, within: int, of: Token | None = None) -> None:
-        """Do the same as `Price.require_signed()`. Refuses two prices that differ by over 1 %."""
-        one, other = self._both
-        state_that(one * 100 <= other * (100 + APART), DIFFER)
-        state_that(other * 100 <= one * (100 + APART), DIFFER)
+        """Like `Price.require_signed()`, but also rejects two prices over 1 % apart."""
+        first, second = self._both
+        state_that(first * 100 <= second * (100 + APART), ORACLES_DISAGREE)
+        state_that(second * 100 <= first * (100 + APART), ORACLES_DISAGREE)
         super().require_signed(key, within, of)
 
 
@@ -249,13 +251,13 @@ class Signer:
         Raises `InvalidInput` for a price of 0, which a broken price feed may report. At that price,
         anybody could take all collateral for nothing.
         """
-        value, which = whole(value, "units"), 0 if of is None else of.fe
+        value, token_id = whole(value, "units"), 0 if of is None else of.fe
         if not 0 < value < 1 << 64:
             raise InvalidInput(
                 f"price: got {value:,}, expected 1 to 2^64 - 1",
                 hint="give the price of 10^8 units, such as the sats of one bitcoin",
             )
-        return self.signed(value, app.height, (which, app.contract.fe, app.network))
+        return self.signed(value, app.height, (token_id, app.contract.fe, app.network))
 
     def signed(self, value: int, at: int, scope: tuple[int, int, int]) -> SignedPrice:
         """Sign a price for a height. `scope` has token, contract and network as field elements."""
@@ -270,25 +272,33 @@ class Oracle(Signer):
 
     def __init__(self, secret: bytes | None = None) -> None:
         """`secret` has 32 bytes. Without it, the oracle creates a new key."""
-        drawn = secrets.token_bytes(32) if secret is None else secret
-        self._in_group = babyjub.SigningKey(drawn)
+        seed = secrets.token_bytes(32) if secret is None else secret
+        self._in_group = babyjub.SigningKey(seed)
         self.public = self._in_group.public
         # Apps store the key's hash in 253 bits, and a third of all hashes are longer. Then the
         # oracle derives another key (`_alone`) whose hash fits, for apps with one oracle. In an
         # `OracleGroup` it still signs with the first key, since apps store only the group's hash.
-        self._alone = storable_key(drawn) if key_number(self.public) >> 253 else self._in_group
-        self.key = key_number(self._alone.public)
+        self._alone = (
+            derive_storable_key(seed) if hash_public_key(self.public) >> 253 else self._in_group
+        )
+        self.key = hash_public_key(self._alone.public)
 
     def signed(self, value: int, at: int, scope: tuple[int, int, int]) -> SignedPrice:
-        """Do the same as `Signer.signed()`.
+        """Sign a price for a height, as `Signer.signed()` describes.
 
         An oracle with two keys (see `__init__`) signs with both. An `OracleGroup` uses the last
         signature.
         """
         numbers: list[int] = []
         for signer in dict.fromkeys((self._alone, self._in_group)):
-            found = signer.sign(hashed([value, at, *scope]))
-            numbers += [signer.public.x, signer.public.y, found.r8.x, found.r8.y, found.s]
+            signature = signer.sign(hashed([value, at, *scope]))
+            numbers += [
+                signer.public.x,
+                signer.public.y,
+                signature.r8.x,
+                signature.r8.y,
+                signature.s,
+            ]
         return SignedPrice(value, at, tuple(numbers))
 
 
@@ -308,9 +318,9 @@ class OracleGroup(Signer):
         self.key = hashed([*self._points, salt])
 
     def signed(self, value: int, at: int, scope: tuple[int, int, int]) -> SignedPrice:
-        """Do the same as `Signer.signed()`. The first two oracles sign the price."""
-        one, other, _ = self.oracles
-        return self.agreed(one.signed(value, at, scope), other.signed(value, at, scope))
+        """Sign a price for a height with the first two oracles. See `Signer.signed()`."""
+        first, second, _ = self.oracles
+        return self.agreed(first.signed(value, at, scope), second.signed(value, at, scope))
 
     def agreed(self, one: SignedPrice, other: SignedPrice) -> SignedPrice:
         """Combine the prices of two of the oracles into one price, which is their mean.
@@ -325,15 +335,17 @@ class OracleGroup(Signer):
                 f"height {other.at:,}",
                 hint=f"use two prices for the same height that differ by at most {APART} %",
             )
-        known = [oracle.public.x for oracle in self.oracles]
-        by = {price.signed[-5]: price for price in (one, other)}
-        if len(by) != 2 or not by.keys() <= set(known):
+        member_keys = [oracle.public.x for oracle in self.oracles]
+        prices_by_key = {price.signed[-5]: price for price in (one, other)}
+        if len(prices_by_key) != 2 or not prices_by_key.keys() <= set(member_keys):
             raise InvalidInput("the price is not signed by two oracles of this group")
-        (first, one), (last, other) = sorted(by.items(), key=lambda each: known.index(each[0]))
-        which = int(first == known[0]), int(last == known[2])
+        (first, one), (last, other) = sorted(
+            prices_by_key.items(), key=lambda entry: member_keys.index(entry[0])
+        )
+        signer_flags = int(first == member_keys[0]), int(last == member_keys[2])
         signatures = (*one.signed[-3:], *other.signed[-3:])
-        signed = (*self._points, self._salt, *which, *signatures, one.value, other.value)
+        signed = (*self._points, self._salt, *signer_flags, *signatures, one.value, other.value)
         # A mean of unequal prices is not called "value", so that `AgreedPrice` cannot read it.
-        said = "value" if one.value == other.value else "middle"
-        names = (said, *AgreedPrice.PARTS[1:], "one", "other")
+        value_name = "value" if one.value == other.value else "middle"
+        names = (value_name, *AgreedPrice.PARTS[1:], "one", "other")
         return SignedPrice((one.value + other.value) // 2, one.at, signed, names)

@@ -11,7 +11,7 @@ import secrets
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar, Self, cast
 
-from grail.contract.language.running import fork
+from grail.contract.language.running import require_fork
 from grail.contract.values import U64, Condition, Number, Seal
 from grail.crypto.poseidon import poseidon as hashed
 from grail.display.user_input import whole
@@ -43,9 +43,11 @@ class Secret(Mapping[str, int]):
         self.number: U64 = whole(number, "units")
         if not 0 <= number < 1 << 64:
             raise InvalidInput(f"secret: got {number:,}, expected 0 to 2^64 - 1")
-        drawn = salt is None
+        is_random_salt = salt is None
         self._salt = secrets.randbelow(MODULUS) if salt is None else whole(salt, "")
-        while drawn and self.seal >> 253:  # apps store 253 bits; a third of all seals has 254
+        while (
+            is_random_salt and self.seal >> 253
+        ):  # apps store 253 bits; a third of all seals has 254
             self._salt = secrets.randbelow(MODULUS)
         if not 0 <= self._salt < MODULUS or self.seal >> 253:
             raise InvalidInput("secret: the salt was not made for this number")
@@ -78,7 +80,7 @@ class Secret(Mapping[str, int]):
 
 
 class ShownSecret(Secret):
-    """A secret number that the caller gives to an action, and to nobody else."""
+    """A secret inside a traced action: its number and salt are private inputs."""
 
     _number: Number
     _used_at: tuple[str, int] | None
@@ -96,10 +98,10 @@ class ShownSecret(Secret):
     def opens(self, seal: Seal | int) -> bool:
         """Return whether `seal` commits to this secret. Apps check this before using `number`."""
         if not self._is_opened:
-            fork("a secret's check")  # else a check on one side would count for both
+            require_fork("a secret's check")  # else a check on one side would count for both
         vars(self)["_is_opened"] = True
-        found = poseidon([SEALED, self._number.element, cast(Field, self._salt)])
-        return cast(bool, Condition(equal(found, cast(Seal, seal).field)))
+        commitment = poseidon([SEALED, self._number.element, cast(Field, self._salt)])
+        return cast(bool, Condition(equal(commitment, cast(Seal, seal).field)))
 
     def check_used(self) -> None:
         """Raise `InvalidInput` if the app used the number without comparing it with a seal."""

@@ -21,50 +21,53 @@ from grail.errors import DecodeError, SpellIncorrect
 from grail.protocol.charms.bundle import Bundle
 
 
-def compiled(app: type[PooledApp]) -> tuple[Bundle, bytes]:
+def load_or_compile(app: type[PooledApp]) -> tuple[Bundle, bytes]:
     """Return the bundle and the compressed description of an app of `grail.apps`."""
     cache, name = Cache(), manifest_name(app)
     with suppress(DecodeError, SpellIncorrect, TypeError, ValueError):
-        bundle, about = codec.decode(cache.load(name) or b"", max_bytes=compression.MAX_PACKED)
-        return Bundle.parse(bundle), about
+        bundle, packed = codec.decode(cache.load(name) or b"", max_bytes=compression.MAX_PACKED)
+        return Bundle.parse(bundle), packed
     from grail.contract.pooled_compiler import describe, packed_description
 
-    described = describe(app)
-    bundle, about = described.compiled.bundle, packed_description(described)
-    cache.store(name, codec.encode([bundle.serialize(), about]))
-    return bundle, about
+    description = describe(app)
+    bundle, packed = description.compiled.bundle, packed_description(description)
+    cache.store(name, codec.encode([bundle.serialize(), packed]))
+    return bundle, packed
 
 
 _parsed: dict[tuple[bytes, bytes], tuple[Description, int]] = {}
-"""What `read` has returned, with its size. The last one was used last."""
+"""What `parse_description` has returned, with its size. The last one was used last."""
 
 _in_use: WeakValueDictionary[tuple[bytes, bytes], Description] = WeakValueDictionary()
 
 _lock = Lock()
 
 
-def read(about: bytes, bundle: bytes) -> Description:
+def parse_description(packed: bytes, bundle: bytes) -> Description:
     """Parse an app's compressed description and its serialized bundle. Raises `DecodeError`."""
-    if (entry := _parsed.get(key := (about, bundle))) is None:
-        described = _in_use.get(key) or app_bytes.parse(
-            compression.unpack(about), Bundle.parse(bundle)
+    if (entry := _parsed.get(key := (packed, bundle))) is None:
+        description = _in_use.get(key) or app_bytes.parse(
+            compression.unpack(packed), Bundle.parse(bundle)
         )
-        entry = _in_use.setdefault(key, described), len(about) + app_cache.size_of(described)
+        entry = (
+            _in_use.setdefault(key, description),
+            len(packed) + app_cache.estimate_app_size(description),
+        )
     with _lock:
         _parsed.pop(key, None)
-        room = memory.room(memory.PARSED)
+        capacity = memory.get_quota_bytes(memory.PARSED_SHARE)
         for other, (_, size) in reversed([*_parsed.items()]):
-            if (room := room - size) < 0:
+            if (capacity := capacity - size) < 0:
                 del _parsed[other]
         _parsed[key] = entry
     return entry[0]
 
 
-def forget() -> None:
-    """Let `read` parse each description again."""
+def clear_cache() -> None:
+    """Clear the cache of `parse_description`."""
     with _lock:
         _parsed.clear()
         _in_use.clear()
 
 
-vars(read)["cache_clear"] = forget  # as in released versions
+vars(parse_description)["cache_clear"] = clear_cache  # as in released versions

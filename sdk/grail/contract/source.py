@@ -1,4 +1,4 @@
-"""Reads one function: whose it is, which values it uses, and its syntax tree."""
+"""Inspects a function: where it comes from, which values it uses, and its syntax tree."""
 
 from __future__ import annotations
 
@@ -15,38 +15,38 @@ from tokenize import TokenError
 from types import CellType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 
 from grail.contract.language.edition import Correction
-from grail.contract.reflection.instructions import summary
-from grail.contract.reflection.source_text import codes as codes  # noqa: PLC0414 -- exports it
+from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.source_text import iter_code_objects as iter_code_objects  # noqa: PLC0414 -- exports it
 from grail.contract.reflection.source_text import text_of
 
-Function = ast.FunctionDef | ast.Lambda
+FunctionNode = ast.FunctionDef | ast.Lambda
 
-OWN = ("start", "before")
+APP_HOOKS = ("start", "before")
 """Methods of the SDK that an app may override."""
 
 STANDARD_LIBRARY = "<frozen", sysconfig.get_path("stdlib"), str(Path(ast.__file__).parent)
 """How the file names of Python's own modules begin. In a browser, they are in a zip file."""
 
 
-def is_authors(module: str | None, own: Collection[str | None] = ()) -> bool:
+def is_user_module(module: str | None, app_modules: Collection[str | None] = ()) -> bool:
     """Return whether a module is the author's, and not Python's, the SDK's or a library's.
 
-    The modules of an app's classes, which are `own`, are the author's even if they are installed.
+    The modules of an app's classes, which are `app_modules`, are the author's even if they are installed.
     """
-    if module in own:
+    if module in app_modules:
         return True
     name = module or ""
-    return _is_authors_file(name, getattr(sys.modules.get(name), "__file__", None) or "")
+    return _is_user_file(name, getattr(sys.modules.get(name), "__file__", None) or "")
 
 
-def _is_authors_file(module: str, file: str) -> bool:
+def _is_user_file(module: str, file: str) -> bool:
     is_built_in = module in sys.builtin_module_names
     return not (is_built_in or is_installed(file) or is_foreign(module, file))
 
 
-def modules_of(classes: Iterable[type]) -> set[str | None]:
+def find_defining_modules(classes: Iterable[type]) -> set[str | None]:
     """Return the modules of these classes and their bases, apart from Python's and the SDK's."""
-    names = {base.__module__ for each in classes for base in each.__mro__[:-1]}
+    names = {base.__module__ for class_ in classes for base in class_.__mro__[:-1]}
     files = {name: getattr(sys.modules.get(name), "__file__", None) or "" for name in names}
     return {name for name, file in files.items() if not is_foreign(name, file)}
 
@@ -65,66 +65,78 @@ def is_generated(function: FunctionType) -> bool:
     return is_special or name == "__annotate__"
 
 
-def used_by(function: FunctionType) -> Iterator[object]:
+def iter_referenced_values(function: FunctionType) -> Iterator[object]:
     """Yield the globals, the closure values and the attributes of modules that a function uses."""
-    code = summary(function.__code__)
-    read = code.globals if Correction.WHOLE_CLASS.applies else code.names
-    cells = (cell.cell_contents for cell in function.__closure__ or () if _is_filled(cell))
-    for value in (*cells, *(function.__globals__.get(n) for n in code.names if n in read)):
+    code = summarize_bytecode(function.__code__)
+    read_names = code.globals if Correction.WHOLE_CLASS.applies else code.names
+    cells = (cell.cell_contents for cell in function.__closure__ or () if _is_cell_filled(cell))
+    for value in (*cells, *(function.__globals__.get(n) for n in code.names if n in read_names)):
         if isinstance(value, ModuleType):
-            paths = (path for path in code.paths if value_of(function, path[0]) is value)
-            named = {path[1] if path[1:] else None for path in paths}
-            is_exact = None not in named and Correction.WHOLE_CLASS.applies  # it gets no alias
-            yield from (vars(value).get(n) for n in code.names if n in named or not is_exact)
+            paths = (path for path in code.paths if resolve_name(function, path[0]) is value)
+            attribute_names = {path[1] if path[1:] else None for path in paths}
+            is_exact = (
+                None not in attribute_names and Correction.WHOLE_CLASS.applies
+            )  # it gets no alias
+            yield from (
+                vars(value).get(n) for n in code.names if n in attribute_names or not is_exact
+            )
         else:
             yield value
 
 
-def imported_by(function: FunctionType, own: Collection[str | None]) -> Iterator[object]:
+def iter_imported_values(
+    function: FunctionType, app_modules: Collection[str | None]
+) -> Iterator[object]:
     """Yield what a function imports from the author's modules. Those get imported now."""
-    for module, names in summary(function.__code__).imports:
+    for module, names in summarize_bytecode(function.__code__).imports:
         with suppress(Exception):  # the statement reports its error when it runs
             name = importlib.util.resolve_name(module, function.__globals__.get("__package__"))
-            top = name.partition(".")[0]
-            spec = None if top in sys.modules else importlib.util.find_spec(top)
-            if _is_authors_file(top, spec.origin or "") if spec else is_authors(top, own):
+            package = name.partition(".")[0]
+            spec = None if package in sys.modules else importlib.util.find_spec(package)
+            if (
+                _is_user_file(package, spec.origin or "")
+                if spec
+                else is_user_module(package, app_modules)
+            ):
                 loaded = __import__(name, fromlist=names)
-                yield from [getattr(loaded, each) for each in names] or [sys.modules[name]]
+                yield from [getattr(loaded, attribute) for attribute in names] or [
+                    sys.modules[name]
+                ]
 
 
-def attributes(value: object) -> dict[str, object]:
+def get_instance_attributes(value: object) -> dict[str, object]:
     """Return the attributes of an object, also those in its slots."""
     slots = (
         name
         for base in type(value).__mro__
         if "__slots__" in vars(base)
-        for name, each in vars(base).items()
-        if isinstance(each, MemberDescriptorType) and hasattr(value, name)
+        for name, member in vars(base).items()
+        if isinstance(member, MemberDescriptorType) and hasattr(value, name)
     )
     return {**getattr(value, "__dict__", {}), **{name: getattr(value, name) for name in slots}}
 
 
-def value_of(function: FunctionType, name: str) -> object:
+def resolve_name(function: FunctionType, name: str) -> object:
     """Return the value of a name in a function's closure or globals, or None."""
     cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
     if name in cells:
-        return cells[name].cell_contents if _is_filled(cells[name]) else None
+        return cells[name].cell_contents if _is_cell_filled(cells[name]) else None
     return function.__globals__.get(name)
 
 
-def _is_filled(cell: CellType) -> bool:
+def _is_cell_filled(cell: CellType) -> bool:
     try:
         return cell.cell_contents is not None
     except ValueError:
         return False
 
 
-def vars_of(owner: type, name: str) -> object:
+def get_static_attribute(owner: type, name: str) -> object:
     """Return an attribute of a class as it was defined, such as a `property` object."""
     return inspect.getattr_static(owner, name, None)
 
 
-def function_in(member: object) -> FunctionType | None:
+def unwrap_function(member: object) -> FunctionType | None:
     """Return the function of a method of any kind or of a property, or None."""
     if isinstance(member, property):
         member = member.fget
@@ -138,7 +150,7 @@ def is_outside_sdk(function: FunctionType) -> bool:
     root = function.__module__ or ""
     if root.startswith("grail."):
         return root.startswith("grail.apps.")
-    return not library_of(function)
+    return not get_stdlib_module(function)
 
 
 def is_foreign(module: str, file: str) -> bool:
@@ -148,33 +160,35 @@ def is_foreign(module: str, file: str) -> bool:
     return file.startswith(STANDARD_LIBRARY) and not is_installed(file)
 
 
-def library_of(called: object) -> str:
+def get_stdlib_module(callee: object) -> str:
     """Return the name of the standard module that defines a callable, or an empty string."""
-    found = getattr(called, "__func__", called)
-    if isinstance(found, FunctionType):  # the app's own file may have the name of a standard module
-        file = found.__code__.co_filename
+    function = getattr(callee, "__func__", callee)
+    if isinstance(
+        function, FunctionType
+    ):  # the app's own file may have the name of a standard module
+        file = function.__code__.co_filename
         if not file.startswith(STANDARD_LIBRARY) or is_installed(file):
             return ""
-    owner = getattr(called, "__self__", None)
-    name = getattr(found, "__module__", None) or type(owner).__module__
+    owner = getattr(callee, "__self__", None)
+    name = getattr(function, "__module__", None) or type(owner).__module__
     root = str(name).partition(".")[0]
-    return root if callable(called) and root in sys.stdlib_module_names else ""
+    return root if callable(callee) and root in sys.stdlib_module_names else ""
 
 
-def tree_of(function: FunctionType) -> Function | None:
+def parse_function(function: FunctionType) -> FunctionNode | None:
     """Return a function's syntax tree, or None if there is no source, as at Python's prompt.
 
     All callers share the tree: copy it before you change it.
     """
     code = function.__code__
-    return tree_at(text_of(code, function.__globals__), code.co_firstlineno - 1)
+    return parse_function_at(text_of(code, function.__globals__), code.co_firstlineno - 1)
 
 
 @lru_cache(256)
-def tree_at(text: str, first: int) -> Function | None:
-    """Return the function that begins after `first` lines of a text, as `tree_of` does."""
+def parse_function_at(text: str, line_offset: int) -> FunctionNode | None:
+    """Parse the function that begins after `line_offset` lines, as `parse_function` does."""
     try:
-        lines = inspect.getblock([f"{line}\n" for line in text.split("\n")[first:]])
+        lines = inspect.getblock([f"{line}\n" for line in text.split("\n")[line_offset:]])
     except (TokenError, SyntaxError):  # the code was taken from a page, and has the page's name
         return None
     if not text or not lines:
@@ -184,6 +198,6 @@ def tree_at(text: str, first: int) -> Function | None:
         tree = ast.parse(("if 1:\n" if indented else "") + "".join(lines))
     except SyntaxError:  # a lambda in the middle of an expression
         return None
-    ast.increment_lineno(tree, first - indented)
+    ast.increment_lineno(tree, line_offset - indented)
     kinds = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
     return next((node for node in ast.walk(tree) if isinstance(node, kinds)), None)  # type: ignore[return-value]

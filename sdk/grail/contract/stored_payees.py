@@ -9,10 +9,10 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from grail.contract.abi.defined import Compound, OptionalType, words_of
+from grail.contract.abi.defined import Compound, OptionalType, count_words
 from grail.contract.abi.scalars import OWNER
 from grail.contract.abi.types import Scalar
-from grail.contract.bytes32.halves import HIGH, PIECE_BITS, wide_places, width
+from grail.contract.bytes32.halves import HIGH, PIECE_BITS, count_elements, list_high_piece_fields
 from grail.contract.circuits.sliced_bytes import read_program
 from grail.contract.description import (
     SATS,
@@ -24,7 +24,7 @@ from grail.contract.description import (
     Terms,
 )
 from grail.contract.held import CARRIER
-from grail.contract.maps.witness import Access, input_name
+from grail.contract.maps.witness import Access, make_access_input_name
 from grail.protocol.charms.fact_list import IN, Fact, Name
 from grail.zk.r1cs import MODULUS, ONE
 from grail.zk.slices import Source
@@ -75,7 +75,7 @@ def list_owner_slots(app: Description) -> Iterator[OwnerSlot]:
             for name, word in _find_owners(prefix + field, type_):
                 element = at
                 if word:
-                    highest = coin.means.index(HIGH) + wide_places(coin.means).index(at)
+                    highest = coin.means.index(HIGH) + list_high_piece_fields(coin.means).index(at)
                     element = highest + type_.pieces - 1 - word
                 yield OwnerSlot(
                     name, is_map=False, table=kind, column=at, word=word, element=element
@@ -84,7 +84,7 @@ def list_owner_slots(app: Description) -> Iterator[OwnerSlot]:
         for at, column in enumerate(shape.values):
             suffix = f".{column.name}" if len(shape.values) > 1 else ""
             for name, word in _find_owners(f"{shape.name}[..]{suffix}", column.abi):
-                element = width(shape.values[: at + 1]) - 1 - word
+                element = count_elements(shape.values[: at + 1]) - 1 - word
                 yield OwnerSlot(
                     name, is_map=True, table=index, column=at, word=word, element=element
                 )
@@ -98,7 +98,7 @@ def _find_owners(name: str, type_: Scalar, word: int = 0) -> Iterator[tuple[str,
         for part, part_type in reversed([*type_.parts.items()]):
             part_name = name if isinstance(type_, OptionalType) else f"{name}.{part}"
             yield from _find_owners(part_name, part_type, word)
-            word += words_of(part_type)
+            word += count_words(part_type)
 
 
 def _list_paths(app: Description) -> Iterator[tuple[str, ExecutionPath]]:
@@ -125,7 +125,7 @@ def find_dependencies(app: Description) -> dict[OwnerSlot, list[Dependency]]:
         fields = {_locate_field(each) for each in payees}
         for slot, actions in dependencies.items():
             if slot.is_map:
-                key_width = width(app.maps[slot.table].keys)
+                key_width = count_elements(app.maps[slot.table].keys)
                 keys = (read.numbers[:key_width] for read in _find_reads(path, slot, payees))
                 actions += [Dependency(action, _is_shared(path, program, key)) for key in keys]
             elif (slot.table, slot.element) in fields:
@@ -151,7 +151,7 @@ def _find_reads(path: ExecutionPath, slot: OwnerSlot, inputs: set[Input]) -> Ite
     """Yield each read of a map whose owner is among these inputs."""
     for at, access in enumerate(path.accesses):
         is_read = access.map == slot.table and not access.is_write
-        if is_read and input_name(at, FIRST_VALUE + slot.element) in inputs:
+        if is_read and make_access_input_name(at, FIRST_VALUE + slot.element) in inputs:
             yield access
 
 

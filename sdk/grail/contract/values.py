@@ -1,4 +1,4 @@
-"""The values in an app's methods: whole numbers, conditions, and ids of owners, tokens and keys.
+"""The values in an app's methods: integers, conditions, and ids of owners, tokens and keys.
 
 The compiler runs a method on symbolic values. Python's operators on these values add constraints.
 Python itself needs a bool for `if`, `and`, `min` and `assert`. At these points the compiler follows
@@ -15,22 +15,22 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast, overload
 from grail.contract.action_spec import FieldType
 from grail.contract.language import powers, relations, signs
 from grail.contract.language.edition import Correction
-from grail.contract.language.formulas import formula, named
+from grail.contract.language.formulas import format_formula, name_condition
 from grail.contract.language.public_names import described, mistyped, type_name
-from grail.contract.language.running import answering as answering  # noqa: PLC0414
 from grail.contract.language.running import (
-    any_tokens,
     as_owner,
-    by_kind,
-    guard,
-    needs_value,
+    current_any_tokens,
+    find_kind_dispatcher,
+    get_branch_guard,
+    raise_needs_value,
     record_error,
 )
+from grail.contract.language.running import branch_decider as branch_decider  # noqa: PLC0414
+from grail.contract.language.running import current_plain_call as current_plain_call  # noqa: PLC0414
 from grail.contract.language.running import has_wide as has_wide  # noqa: PLC0414
-from grail.contract.language.running import in_python as in_python  # noqa: PLC0414
-from grail.contract.language.running import skipping as skipping  # noqa: PLC0414
+from grail.contract.language.running import probing_empty_slots as probing_empty_slots  # noqa: PLC0414
 from grail.contract.language.texts import MAX_TEXT as MAX_TEXT  # noqa: PLC0414 -- exports it
-from grail.contract.language.texts import check_fixed, formatted, no_length
+from grail.contract.language.texts import check_fixed, format_symbolic, reject_text_length
 from grail.contract.language.texts import text_number as text_number  # noqa: PLC0414
 from grail.contract.language.texts import text_of as text_of  # noqa: PLC0414
 from grail.errors import InvalidInput
@@ -62,30 +62,30 @@ def misused(what: str, instead: str) -> NoReturn:
     raise record_error(error)
 
 
-def _no_key(_: object) -> NoReturn:
-    """Replaces `__hash__`, which sets and dicts call."""
-    needs_value(
+def _reject_as_key(_: object) -> NoReturn:
+    """Raise a compile error in place of `__hash__`, which sets and dicts call."""
+    raise_needs_value(
         "a set or a dict cannot have a key that is unknown when the app is compiled",
         "write a tuple, whose items are compared one by one: x in (3, y)",
     )
 
 
-def _no_number(*_: object) -> NoReturn:
-    needs_value("a condition is not a number here", "convert it with where(condition, 1, 0)")
+def _reject_as_number(*_: object) -> NoReturn:
+    raise_needs_value("a condition is not a number here", "convert it with where(condition, 1, 0)")
 
 
-def _unsigned_below(value: Any, end: int, message: str) -> Number:
+def _require_unsigned_below(value: Any, end: int, message: str) -> Number:
     state_that((number := Number(value)) < end, message)
     return number
 
 
-def _bitwise(sign: str) -> Callable[[object, object], Number]:
-    def apply(*both: object) -> Number:
-        a, b = (as_signed(n) if _any_signed(n) else as_number(n).uint for n in both)
-        found = bitwise.combine(sign, a, b)
-        return Signed(found) if isinstance(found, SInt) else Number(found)
+def _make_bitwise_operator(symbol: str) -> Callable[[object, object], Number]:
+    def apply_operator(*operands: object) -> Number:
+        a, b = (as_signed(n) if _is_any_signed(n) else as_number(n).uint for n in operands)
+        result = bitwise.combine(symbol, a, b)
+        return Signed(result) if isinstance(result, SInt) else Number(result)
 
-    return apply
+    return apply_operator
 
 
 class Condition(Immutable):
@@ -125,18 +125,18 @@ class Condition(Immutable):
     def __bool__(self) -> bool:
         if self.yes.field.is_constant:
             return bool(self.yes.field.value)
-        return answering.get()(self)
+        return branch_decider.get()(self)
 
     def __and__(self, other: object) -> Condition:
         right = as_condition(other).yes
-        return Condition(named(self.yes & right, "({} & {})", self.yes, right))
+        return Condition(name_condition(self.yes & right, "({} & {})", self.yes, right))
 
     def __or__(self, other: object) -> Condition:
         right = as_condition(other).yes
-        return Condition(named(self.yes | right, "({} | {})", self.yes, right))
+        return Condition(name_condition(self.yes | right, "({} | {})", self.yes, right))
 
     def __invert__(self) -> Condition:
-        return Condition(named(~self.yes, "~{}", self.yes))
+        return Condition(name_condition(~self.yes, "~{}", self.yes))
 
     __rand__, __ror__ = __and__, __or__
 
@@ -144,26 +144,26 @@ class Condition(Immutable):
         if other is None:
             return as_condition(False)
         right = as_condition(other).yes
-        return Condition(named(self.yes.equal(right), "({} == {})", self.yes, right))
+        return Condition(name_condition(self.yes.equal(right), "({} == {})", self.yes, right))
 
     def __ne__(self, other: object) -> Condition:  # type: ignore[override]
         return ~(self == other)
 
     def __format__(self, spec: str = "") -> str:
-        return formatted("a condition", self)
+        return format_symbolic("a condition", self)
 
     __str__ = __repr__ = __format__
     __xor__ = __rxor__ = __ne__
-    __hash__ = _no_key
-    __int__ = __index__ = __float__ = __neg__ = __pos__ = __abs__ = _no_number
-    __add__ = __radd__ = __sub__ = __rsub__ = __mul__ = __rmul__ = _no_number
-    __floordiv__ = __rfloordiv__ = __mod__ = __rmod__ = _no_number
-    __lt__ = __le__ = __gt__ = __ge__ = __pow__ = __lshift__ = __rshift__ = _no_number
+    __hash__ = _reject_as_key
+    __int__ = __index__ = __float__ = __neg__ = __pos__ = __abs__ = _reject_as_number
+    __add__ = __radd__ = __sub__ = __rsub__ = __mul__ = __rmul__ = _reject_as_number
+    __floordiv__ = __rfloordiv__ = __mod__ = __rmod__ = _reject_as_number
+    __lt__ = __le__ = __gt__ = __ge__ = __pow__ = __lshift__ = __rshift__ = _reject_as_number
 
 
 @old_members("left_over")
 class Number(Immutable):
-    """`U64`: a whole number. The transaction is refused if a result is negative or too large.
+    """`U64`: an integer. The transaction is rejected if a result is negative or too large.
 
     Intermediate results may have up to 252 bits. A `U64` and an amount have at most 64 bits.
     """
@@ -177,7 +177,7 @@ class Number(Immutable):
 
     def __new__(cls, value: object = None, *_: object, **__: object) -> Self:
         """In a method that runs as plain Python, `U64(x)` gives a plain number."""
-        plain = in_python.get()
+        plain = current_plain_call.get()
         if plain is None or (not isinstance(value, int) and isinstance(value, UInt | SInt)):
             return super().__new__(cls)
         number: Self = plain.converted(cls, value)
@@ -201,8 +201,8 @@ class Number(Immutable):
         """
         if not Correction.ONE_ROUNDING.applies:
             return self._uint
-        for note in self._on_use if self._left_over is not None else ():
-            note(False)
+        for callback in self._on_use if self._left_over is not None else ():
+            callback(False)
         if self._paid is not None:
             self._uint = self._paid
         self._left_over = self._paid = None
@@ -212,11 +212,11 @@ class Number(Immutable):
         """Round the result of a division up, unless an earlier use has rounded it down."""
         if self._left_over is None:
             return self
-        for note in self._on_use:
-            note(True)
-        paid = wide.add(self._uint, UInt((~is_zero(self._left_over)).field, 1))
-        self._paid, self._was_paid = paid if Correction.ONE_ROUNDING.applies else None, True
-        return Number(paid)
+        for callback in self._on_use:
+            callback(True)
+        ceiling = wide.add(self._uint, UInt((~is_zero(self._left_over)).field, 1))
+        self._paid, self._was_paid = ceiling if Correction.ONE_ROUNDING.applies else None, True
+        return Number(ceiling)
 
     @classmethod
     def read(cls, field: Field) -> Self:
@@ -227,10 +227,10 @@ class Number(Immutable):
     def assigned(value: object) -> Number:
         """Convert a value that a method assigns to a field, and constrain it to 64 bits."""
         number = as_number(value)
-        _check_constant(value, Number, "64 bits")
+        _check_constant_fits(value, Number, "64 bits")
         if number.uint.bound <= MAX_AMOUNT:
             return number
-        return Number(_fitted(number.uint.field, 64))
+        return Number(_constrain_to_bits(number.uint.field, 64))
 
     @property
     def element(self) -> Field:
@@ -240,24 +240,24 @@ class Number(Immutable):
     # ---- arithmetic
 
     def __add__(self, other: object) -> Number:
-        if _any_signed(self, other):
+        if _is_any_signed(self, other):
             return Signed(as_signed(self) + as_signed(other))
         return Number(wide.add(self.uint, as_number(other).uint))
 
     def __mul__(self, other: object) -> Number:
-        if _any_signed(self, other):
-            return signs.scaled(Signed(as_signed(self) * as_signed(other)), self, other)
+        if _is_any_signed(self, other):
+            return signs.record_scaling(Signed(as_signed(self) * as_signed(other)), self, other)
         return Number(wide.multiply(self.uint, as_number(other).uint))
 
     __radd__, __rmul__ = __add__, __mul__
 
     def __sub__(self, other: object) -> Number:
-        if _any_signed(self, other):
+        if _is_any_signed(self, other):
             a, b = as_signed(self), as_signed(other)
-            return signs.subtracted(a.unchecked, b.unchecked, Signed(a - b))
+            return signs.record_difference(a.unchecked, b.unchecked, Signed(a - b))
         right = as_number(other).uint
-        signs.subtracted(self.element, right.unchecked, None)
-        if skipping.get() and right.field.is_constant and not right.field.value:
+        signs.record_difference(self.element, right.unchecked, None)
+        if probing_empty_slots.get() and right.field.is_constant and not right.field.value:
             return Number(self.uint)
         return Number(self.uint - right)
 
@@ -285,11 +285,13 @@ class Number(Immutable):
     def __rdivmod__(self, other: object) -> tuple[Number, Number]:
         return divide(other, self)
 
-    __pow__, __rpow__ = powers.power, powers.as_exponent
-    __lshift__, __rlshift__, __rshift__, __rrshift__ = powers.shifts(_unsigned_below)
-    __and__ = __rand__ = _bitwise("&")
-    __or__ = __ror__ = _bitwise("|")
-    __xor__ = __rxor__ = _bitwise("^")
+    __pow__, __rpow__ = powers.raise_to_power, powers.reject_symbolic_exponent
+    __lshift__, __rlshift__, __rshift__, __rrshift__ = powers.make_shift_operators(
+        _require_unsigned_below
+    )
+    __and__ = __rand__ = _make_bitwise_operator("&")
+    __or__ = __ror__ = _make_bitwise_operator("|")
+    __xor__ = __rxor__ = _make_bitwise_operator("^")
 
     def __invert__(self) -> Number:
         return -1 - self
@@ -297,30 +299,30 @@ class Number(Immutable):
     # ---- comparison
 
     def __lt__(self, other: object) -> Condition:
-        return _compared(self, "less than", other)
+        return _compare_numbers(self, "less than", other)
 
     def __ge__(self, other: object) -> Condition:
-        return _compared(self, "at least", other)
+        return _compare_numbers(self, "at least", other)
 
     def __gt__(self, other: object) -> Condition:
-        return _compared(self, "more than", other)
+        return _compare_numbers(self, "more than", other)
 
     def __le__(self, other: object) -> Condition:
-        return _compared(self, "at most", other)
+        return _compare_numbers(self, "at most", other)
 
     def __eq__(self, other: object) -> Condition:  # type: ignore[override]
-        return _compared(self, "", other)
+        return _compare_numbers(self, "", other)
 
     def __ne__(self, other: object) -> Condition:  # type: ignore[override]
-        return _compared(self, "other than", other)
+        return _compare_numbers(self, "other than", other)
 
-    __hash__ = _no_key
+    __hash__ = _reject_as_key
 
     def __bool__(self) -> bool:
         return bool(self != 0)
 
     def __format__(self, spec: str = "") -> str:
-        return formatted(self.element.name or "a number")
+        return format_symbolic(self.element.name or "a number")
 
     __str__ = __repr__ = __format__
 
@@ -332,9 +334,9 @@ class Number(Immutable):
     __rtruediv__ = __truediv__
 
     def __index__(self) -> NoReturn:  # noqa: PLE0305 -- always raises
-        needs_value(
+        raise_needs_value(
             "range(), an index or int() needs a number that is known when the app is compiled",
-            powers.for_a_root() or "loop over a fixed number of steps, and use where() in each",
+            powers.suggest_isqrt() or "loop over a fixed number of steps, and use where() in each",
         )
 
     __int__ = __index__
@@ -342,7 +344,7 @@ class Number(Immutable):
     def __float__(self) -> NoReturn:
         misused(
             "float() does not work on an app's numbers",
-            powers.for_a_root() or "compute with whole numbers: amount * 3 // 100",
+            powers.suggest_isqrt() or "compute with whole numbers: amount * 3 // 100",
         )
 
     def __round__(self, *_: object) -> NoReturn:
@@ -381,13 +383,13 @@ class Wide(Number):
     def assigned(value: object) -> Wide:
         """Convert a value that a method assigns to a field, and constrain it to 128 bits."""
         number = as_number(value).uint
-        _check_constant(value, Wide, "128 bits")
+        _check_constant_fits(value, Wide, "128 bits")
         field = number.field  # proves the range of a `U64`, which a wider field would not enforce
-        return Wide(_fitted(field, 128) if number.bound >> 128 else number)
+        return Wide(_constrain_to_bits(field, 128) if number.bound >> 128 else number)
 
 
 class Signed(Number):
-    """`I64`: a whole number that may be negative. Arithmetic with it gives a signed number too.
+    """`I64`: an integer that may be negative. Arithmetic with it gives a signed number too.
 
     `I64(a) - b` is the difference of two unsigned numbers. Only a field or a parameter is limited
     to 64 bits.
@@ -402,11 +404,13 @@ class Signed(Number):
 
     @property
     def uint(self) -> UInt:
-        """The integer. Reading it refuses the transaction if the number is negative."""
-        if (found := self._unsigned) is None:
-            found = self.sint.unsigned("the number must not be negative here")
-        self._unsigned = found if guard() is None else self._unsigned  # a side proves it for itself
-        return found
+        """The unsigned integer. Reading it rejects the transaction if the number is negative."""
+        if (unsigned := self._unsigned) is None:
+            unsigned = self.sint.unsigned("the number must not be negative here")
+        self._unsigned = (
+            unsigned if get_branch_guard() is None else self._unsigned
+        )  # a side proves it for itself
+        return unsigned
 
     @classmethod
     def read(cls, field: Field) -> Self:
@@ -416,7 +420,7 @@ class Signed(Number):
     @staticmethod
     def assigned(value: object) -> Signed:
         """Convert a value that a method assigns to a field, and constrain it to the range."""
-        _check_constant(value, Signed, "an I64")
+        _check_constant_fits(value, Signed, "an I64")
         return Signed(as_signed(value).narrowed(64, "the number does not fit an I64"))
 
     @property
@@ -431,19 +435,21 @@ class Signed(Number):
 Wide.__name__, Signed.__name__ = "U128", "I64"
 Number.__qualname__, Wide.__qualname__, Signed.__qualname__ = "U64", "U128", "I64"
 
-NUMBERS: Mapping[str, type[Number]] = {each.__name__: each for each in (Number, Wide, Signed)}
+NUMBERS: Mapping[str, type[Number]] = {
+    number_class.__name__: number_class for number_class in (Number, Wide, Signed)
+}
 """The types of numbers, by their names in an app's description."""
 
 Number.__name__ = "U64"  # only after `NUMBERS`: descriptions and ids keep the class's own name
 
 
 def stored(type_: type[Number], value: int) -> int:
-    """Return the number that stands for a value of this type in a state, or in a proof's inputs."""
+    """Encode a value of this type as its number in a state, or in a proof's inputs."""
     return value - type_.RANGE.start
 
 
 def loaded(type_: type[Number], element: int) -> int:
-    """Return the value that a field element stands for. This is the inverse of `stored`."""
+    """Decode a field element to a value of this type. This is the inverse of `stored`."""
     return location.centered((element + type_.RANGE.start) % MODULUS)
 
 
@@ -479,7 +485,7 @@ class Id(Immutable):
 
     def __format__(self, spec: str = "") -> str:
         name = self.field.name
-        return formatted(name if name.isidentifier() else f"this {type(self).__name__}", self)
+        return format_symbolic(name if name.isidentifier() else f"this {type(self).__name__}", self)
 
     if not TYPE_CHECKING:  # type checkers should see the ordinary `==`, which returns a bool
         __str__ = __repr__ = __format__
@@ -493,14 +499,14 @@ class Id(Immutable):
             return ~(self == other)
 
         def __bool__(self) -> bool:
-            instead = "compare it with another value, using =="  # but an X of `X | None` is true
+            hint = "compare it with another value, using =="  # but an X of `X | None` is true
             return "_is_true" in vars(self) or misused(
-                f"{described(self)} is not a condition", instead
+                f"{described(self)} is not a condition", hint
             )
 
         def __hash__(self) -> int:
             """Only tokens in the app's fields can be dict keys, as in `{self.token: 5}`."""
-            return _no_key(self) if self.ref is None else hash(self.ref)
+            return _reject_as_key(self) if self.ref is None else hash(self.ref)
 
 
 class Owner(Id):
@@ -510,15 +516,15 @@ class Owner(Id):
         # Outside a method, `NOBODY` is a plain value: invariants see it as 0, states as "nobody".
 
         def __eq__(self, other: object) -> Condition | bool:
-            if in_python.get() and self is NOBODY:
+            if current_plain_call.get() and self is NOBODY:
                 return other is NOBODY or NotImplemented
             if self._is_plain and not isinstance(other, Id):
                 return other in (0, "nobody")
             return super().__eq__(as_owner(other))
 
         def __ne__(self, other: object) -> Condition | bool:
-            same = self == other
-            return not same if isinstance(same, bool) else ~same
+            is_equal = self == other
+            return not is_equal if isinstance(is_equal, bool) else ~is_equal
 
         def __hash__(self) -> int:
             return 0 if self._is_plain else super().__hash__()
@@ -528,7 +534,7 @@ class Owner(Id):
 
         @property
         def _is_plain(self) -> bool:
-            return self is NOBODY and answering.get(None) is None
+            return self is NOBODY and branch_decider.get(None) is None
 
 
 NOBODY = Owner(Field.constant(0).named("NOBODY"))
@@ -539,7 +545,11 @@ class Token(Id):
     """A token, such as zkBTC or an app's own token."""
 
     def __hash__(self) -> int:
-        return super().__hash__() if (tokens := any_tokens.get()) is None else int(tokens.hash())
+        return (
+            super().__hash__()
+            if (tokens := current_any_tokens.get()) is None
+            else int(tokens.hash())
+        )
 
 
 class OracleKey(Id):
@@ -551,10 +561,10 @@ class Seal(Id):
 
 
 class Text(Id):
-    """A short text, such as a name, with at most 31 bytes in UTF-8. Methods can change a text."""
+    """A short string, such as a name, of at most 31 bytes in UTF-8. Methods can change it."""
 
     def __init__(self, field: Field | str, ref: FieldRef | None = None) -> None:
-        """Raises `InvalidInput` for a text that is too long."""
+        """Raises `InvalidInput` for a string that is too long."""
         if isinstance(field, str):
             check_fixed(field)
             field = Field.constant(text_number(field))
@@ -572,8 +582,8 @@ class Text(Id):
         def __eq__(self, other: object) -> Condition:
             return super().__eq__(Text(other) if isinstance(other, str) else other)
 
-        __hash__ = _no_key
-        __len__ = no_length
+        __hash__ = _reject_as_key
+        __len__ = reject_text_length
 
 
 if TYPE_CHECKING:
@@ -585,19 +595,20 @@ else:
     U64, U128, I64 = Number, Wide, Signed
 
 
-def _check_constant(value: object, type_: type[Number], room: str) -> None:
+def _check_constant_fits(value: object, type_: type[Number], capacity: str) -> None:
     """Raise `InvalidInput` for a number in the app's code that no call could ever store."""
     if type(value) is int and value not in type_.RANGE:
         misused(
-            f"{value:,} does not fit {room}", "use a smaller number; a U128 holds up to 2^128 - 1"
+            f"{value:,} does not fit {capacity}",
+            "use a smaller number; a U128 holds up to 2^128 - 1",
         )
 
 
-def _fitted(field: Field, bits: int) -> UInt:
+def _constrain_to_bits(field: Field, bits: int) -> UInt:
     return wide.narrowed(field, bits, f"the number does not fit {bits} bits", value=field)
 
 
-def _any_signed(*values: object) -> bool:
+def _is_any_signed(*values: object) -> bool:
     return any(isinstance(n, Signed) or (isinstance(n, int) and int(n) < 0) for n in values)
 
 
@@ -610,8 +621,8 @@ def as_signed(value: object) -> SInt:
 
 
 def any_number(value: object) -> Number:
-    """As `as_number`, but a signed or negative number stays what it is."""
-    return Signed(value) if _any_signed(value) else as_number(value)
+    """Like `as_number`, but keep the sign of a signed or negative number."""
+    return Signed(value) if _is_any_signed(value) else as_number(value)
 
 
 def as_number(value: object) -> Number:
@@ -629,7 +640,7 @@ def as_number(value: object) -> Number:
     if ismethod(value) and (name := value.__name__):
         misused(f"{name} is a method, expected a number", f"call it: self.{name}(...)")
     if not isinstance(value, int) or isinstance(value, bool):
-        fail = needs_value if isinstance(value, bool | Condition) else misused
+        fail = raise_needs_value if isinstance(value, bool | Condition) else misused
         fail(*mistyped(value, "a number"))
     if value < 0:
         misused(f"{value} is negative", "give 0 or more; a field of type I64 can be negative")
@@ -647,11 +658,11 @@ def as_condition(value: object) -> Condition:
 
 def state_that(condition: object, message: str) -> None:
     """Add the constraint that a condition holds. Its error shows both sides of the comparison."""
-    if plain := in_python.get():
+    if plain := current_plain_call.get():
         plain.state_that(condition, message)
         return
-    found = as_condition(condition)
-    enforce_zero(found.yes.field - 1, message, **found.compared)
+    symbolic = as_condition(condition)
+    enforce_zero(symbolic.yes.field - 1, message, **symbolic.compared)
 
 
 def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, Number]:
@@ -660,41 +671,43 @@ def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, N
     The bounds keep quotient * divisor + remainder below 2^252. So exactly one pair satisfies the
     constraints. If the divisor is 0, no pair satisfies them.
     """
-    if _any_signed(left, right):
+    if _is_any_signed(left, right):
         return _exact_divmod(left, 1, right)
     a, b = as_number(left).uint, as_number(right).uint
-    if skipping.get() and a.field.is_constant and not a.field.value:
+    if probing_empty_slots.get() and a.field.is_constant and not a.field.value:
         return as_number(0), as_number(0)
-    constant = b.field.is_constant
-    if constant and not b.field.value:
+    is_constant = b.field.is_constant
+    if is_constant and not b.field.value:
         misused("this is a division by zero", "use a divisor other than 0")
-    if constant:  # tighten the bound, which stays large if variables cancel out, as in x - x + 5
+    if is_constant:  # tighten the bound, which stays large if variables cancel out, as in x - x + 5
         b = UInt.constant(b.field.value)
-    bound = a.bound // b.bound if constant else a.bound
+    bound = a.bound // b.bound if is_constant else a.bound
     could_wrap = min(bits, bound.bit_length()) + b.bits >= MAX_BITS  # with the cheap constraints
     if could_wrap and Correction.LARGE_QUOTIENTS.applies:
         return _exact_divmod(left, 1, right)
     bits = max(1, min(bits, bound.bit_length(), MAX_BITS - 1 - b.bits))
     circuit = circuit_of(a.field, b.field)
     if circuit is None:
-        whole, rest = divmod(a.field.value, b.field.value)
-        if whole >> bits:
+        constant_quotient, remainder = divmod(a.field.value, b.field.value)
+        if constant_quotient >> bits:
             sides = {"dividend": a.field.value, "divisor": b.field.value}
             location.refuse(division_fault(**sides), sides)
-        return Number(UInt.constant(whole), left_over=Field.constant(rest)), as_number(rest)
+        return Number(
+            UInt.constant(constant_quotient), left_over=Field.constant(remainder)
+        ), as_number(remainder)
     with circuit.statement(DIVISION, dividend=a.field, divisor=b.field):
         q = circuit.hint(Op.IDIV, a.field, b.field, name=name_of(a.field, "//", b.field))
         r = circuit.hint(Op.IMOD, a.field, b.field)
         UInt.checked(q, bits)
         UInt.checked(r, b.bits).assert_less(b)
         circuit.enforce(q, b.field, a.field - r)
-    signs.divided(q, a.field, b.field)
+    signs.record_quotient(q, a.field, b.field)
     quotient = Number(UInt(q, min(bound, (1 << bits) - 1)), left_over=r)
     return quotient, Number(UInt(r, b.bound))
 
 
 def division_fault(dividend: int, divisor: int) -> str:
-    """Say why a division's constraints refuse these numbers."""
+    """Return the error message for a division whose constraints reject these numbers."""
     if not divisor:
         return wide.BY_ZERO
     return "the quotient does not fit 64 bits" if dividend // divisor > MAX_AMOUNT else DIVISION
@@ -704,11 +717,13 @@ def _exact_divmod(a: object, b: object, c: object) -> tuple[Number, Number]:
     """Return Python's `divmod(a * b, c)`, for numbers of any sign and size."""
     if type(c) is int and not c:
         misused("this is a division by zero", "use a divisor other than 0")
-    if _any_signed(a, b, c):
+    if _is_any_signed(a, b, c):
         quotient, remainder = signed.mul_div(as_signed(a), as_signed(b), as_signed(c))
-        return signs.scaled(Signed(quotient), a, b), Signed(remainder)
-    whole, rest = wide.mul_div(*(as_number(each).uint for each in (a, b, c)))
-    return Number(whole, left_over=rest.field), Number(rest)
+        return signs.record_scaling(Signed(quotient), a, b), Signed(remainder)
+    unsigned_quotient, unsigned_remainder = wide.mul_div(
+        *(as_number(operand).uint for operand in (a, b, c))
+    )
+    return Number(unsigned_quotient, left_over=unsigned_remainder.field), Number(unsigned_remainder)
 
 
 def rounded_up(value: object) -> Number:
@@ -718,11 +733,11 @@ def rounded_up(value: object) -> Number:
 
 def ceil_div(left: U64, right: U64) -> U64:
     """Return `left / right`, rounded up. The operator `//` rounds down."""
-    if plain := in_python.get():
+    if plain := current_plain_call.get():
         return cast(U64, plain.ceil_div(left, right))
-    if mixed := by_kind(left, right):
-        return cast(U64, mixed(ceil_div, is_blind=True))
-    if _any_signed(left, right):
+    if dispatch := find_kind_dispatcher(left, right):
+        return cast(U64, dispatch(ceil_div, is_blind=True))
+    if _is_any_signed(left, right):
         return cast(U64, -(-any_number(left) // right))
     return cast(U64, rounded_up(divide(left, right)[0]))
 
@@ -733,11 +748,11 @@ def mul_div(a: U64, b: U64, c: U64, *, round_up: bool = False) -> U64:
     In an app that has a `U128` or an `I64`, the product may have any size. Other apps get a circuit
     with fewer constraints, which refuses a result above 64 bits.
     """
-    if plain := in_python.get():
+    if plain := current_plain_call.get():
         return cast(U64, plain.mul_div(a, b, c, round_up=round_up))
-    if mixed := by_kind(a, b, c):
-        return cast(U64, mixed(lambda *given: mul_div(*given, round_up=round_up)))
-    is_signed = _any_signed(a, b, c)
+    if dispatch := find_kind_dispatcher(a, b, c):
+        return cast(U64, dispatch(lambda *operands: mul_div(*operands, round_up=round_up)))
+    is_signed = _is_any_signed(a, b, c)
     if round_up and is_signed:
         return -mul_div(cast(U64, -any_number(a)), b, c)
     is_exact = has_wide.get() or is_signed
@@ -747,7 +762,7 @@ def mul_div(a: U64, b: U64, c: U64, *, round_up: bool = False) -> U64:
 
 def isqrt(number: U64) -> U64:
     """Return the integer part of a square root."""
-    if plain := in_python.get():
+    if plain := current_plain_call.get():
         return cast(U64, plain.isqrt(number))
     return cast(U64, Number(square_root(as_number(number).uint)))
 
@@ -768,31 +783,33 @@ def where(condition: bool, if_true: Any, if_false: Any) -> Any:
     The sides are numbers, or hashes. Python computes both first, so a side that refuses does so
     even if it is not chosen.
     """
-    if plain := in_python.get():
+    if plain := current_plain_call.get():
         return cast(U64, plain.where(condition, if_true, if_false))
     mark_used(as_condition(condition).element)  # even if both sides are the same constant
     if either := getattr(if_true, "either", None) or getattr(if_false, "either", None):
         return either(as_condition(condition), if_true, if_false)
-    if mixed := by_kind(if_true, if_false):
-        return mixed(lambda *sides: where(condition, *sides), is_blind=True)
-    if _any_signed(if_true, if_false):
+    if dispatch := find_kind_dispatcher(if_true, if_false):
+        return dispatch(lambda *sides: where(condition, *sides), is_blind=True)
+    if _is_any_signed(if_true, if_false):
         sides = as_signed(if_true), as_signed(if_false)
         return cast(U64, Signed(signed.choose(as_condition(condition).yes, *sides)))
     a, b = as_number(if_true).uint, as_number(if_false).uint
-    yes = as_condition(condition).yes
-    chosen = select(yes, a.field, b.field)
-    if not yes.field.is_constant:
-        chosen = chosen.named(formula("where({}, {}, {})", yes.field, a.field, b.field))
+    selector = as_condition(condition).yes
+    chosen = select(selector, a.field, b.field)
+    if not selector.field.is_constant:
+        chosen = chosen.named(format_formula("where({}, {}, {})", selector.field, a.field, b.field))
     return cast(U64, Number(UInt(chosen, max(a.bound, b.bound))))
 
 
-def _compared(left: Number, expected: str, right: object) -> Condition:
-    if right is None and expected in {"", "other than"}:
-        return as_condition(bool(expected))
-    with_sign = _any_signed(left, right)
-    a, b = (as_signed(each) if with_sign else as_number(each).uint for each in (left, right))
-    yes = relations.holds(a, expected, b)
-    return signs.compared(Condition(yes, {"got": a.field, expected or "just": b.field}))
+def _compare_numbers(left: Number, relation: str, right: object) -> Condition:
+    if right is None and relation in {"", "other than"}:
+        return as_condition(bool(relation))
+    is_signed = _is_any_signed(left, right)
+    a, b = (
+        as_signed(operand) if is_signed else as_number(operand).uint for operand in (left, right)
+    )
+    result = relations.evaluate_relation(a, relation, b)
+    return signs.record_comparison(Condition(result, {"got": a.field, relation or "just": b.field}))
 
 
 _described = described  # pickles name it here

@@ -15,9 +15,9 @@ from grail.contract.call import DEPLOY
 from grail.contract.description import Description, ExecutionPath, FactKey, Method, Outcome
 from grail.contract.interfaces import rules
 from grail.contract.maps.tree import Tree
-from grail.contract.maps.witness import OfOther
-from grail.contract.other_apps.links import SALT, Child, Invoke, signature_number
-from grail.contract.plain.around import Around, Found, Met, Reply
+from grail.contract.maps.witness import OtherAppAccesses
+from grail.contract.other_apps.links import SALT, Child, Invoke, hash_signature
+from grail.contract.plain.around import CallContext, InterfaceReply, ReplayResolver, ResolvedApp
 from grail.crypto.poseidon import poseidon
 from grail.draft import other_apps
 from grail.errors import InvalidInput, Unsatisfied, escaped
@@ -109,7 +109,7 @@ def resolve_callee(app: Any, request: Invoke | Child, outcome: Outcome) -> Calle
     salt = transit.salt_for(callee.contract)
     private = dict(zip(method.parameters, arguments.values(), strict=True)) | {SALT: salt}
     elements = (outcome.value(terms) for _, terms in request.arguments)
-    hash_prefix = signature_number(request.signature), salt, *elements
+    hash_prefix = hash_signature(request.signature), salt, *elements
     return Callee(callee.within(replace(position, is_invoked=True)), method, private, hash_prefix)
 
 
@@ -128,7 +128,7 @@ def _reject_call(outcome: Outcome, request: Invoke, message: str) -> NoReturn:
     claim = path.claim_at(request.first)
     error = unsatisfied(escaped(message), claim.file, claim.line, {})
     error.ending = path.action.partition(".")[0], path.answers, claim.first
-    raise path.with_callers(error, request.first)
+    raise path.add_call_stack(error, request.first)
 
 
 def compute_call_hash_args(hash_prefix: Sequence[int], outcome: Outcome) -> tuple[int, ...]:
@@ -146,16 +146,21 @@ class DraftAppResolver:
 
     def __init__(self, app: Any, foreign: Mapping[str, Coin], dry_run: DryRunner) -> None:
         self._app, self._foreign, self._dry_run = app, foreign, dry_run
-        self.met = Met({}, {})
+        self.met = ReplayResolver({}, {})
 
-    def __call__(self, path: ExecutionPath) -> tuple[Mapping[FactKey, int], Sequence[OfOther]]:
+    def __call__(
+        self, path: ExecutionPath
+    ) -> tuple[Mapping[FactKey, int], Sequence[OtherAppAccesses]]:
         """Return the facts and the maps of the apps in the fields, and the maps of children."""
         facts, maps = other_apps.collect_facts_and_maps(self._app, self._foreign, path)
         for request in path.links.requests:
             if isinstance(request, Child) and request.accesses:
                 child = _open_child(self._app, request).description
                 other_apps.check_map_accesses(child, request.accesses, self._app.description.name)
-                maps = [*maps, OfOther(request.prefix, request.accesses, [*map(Tree, child.maps)])]
+                maps = [
+                    *maps,
+                    OtherAppAccesses(request.prefix, request.accesses, [*map(Tree, child.maps)]),
+                ]
         return facts, maps
 
     def answer(self, request: Invoke | Child, outcome: Outcome) -> dict[str, int]:
@@ -171,8 +176,8 @@ class DraftAppResolver:
     def _make_child_inputs(self, child: Any) -> dict[str, int]:
         token, owner = child.contract.token.fe, script_fe(child.script)
         scope = child.contract.fe, fe(child.context.network.id)
-        context = Around(token, owner, {}, {})
-        self.met.children[child.description.name] = Found(None, None, (), scope, context)
+        context = CallContext(token, owner, {}, {})
+        self.met.children[child.description.name] = ResolvedApp(None, None, (), scope, context)
         return {"token": token, "owner": owner}
 
     def _dry_run_cached(self, callee: Callee, sender: bytes) -> DryRunResult:
@@ -201,7 +206,7 @@ class DraftAppResolver:
             claim = path.claim_at(request.first)
             location = f"at {place(claim.file, claim.line)}" if claim.file else f"as {request.what}"
             exc.args = (f"{exc.args[0]}; called {escaped(location)}", *exc.args[1:])
-            raise path.with_callers(exc, request.first) from None
+            raise path.add_call_stack(exc, request.first) from None
         tokens = [*map(outcome.value, request.tokens)]
         gets = {
             None if token is None else token.fe: units for token, units in released.items() if units
@@ -213,7 +218,7 @@ class DraftAppResolver:
         results = [*map(callee_outcome.value, callee_outcome.way.results)]
         if len(callee.hashed) + len(results) > 16:
             raise other_apps.make_contradiction_error(callee.app.description.name)
-        self.met.apps[callee.app.contract.token.fe] = lambda _: Reply(results, gets)
+        self.met.apps[callee.app.contract.token.fe] = lambda _: InterfaceReply(results, gets)
         inputs = {SALT: callee.private[SALT], "sats": gets.get(None, 0)}
         inputs |= {f"units{index}": gets.get(token, 0) for index, token in enumerate(tokens)}
         return inputs | {f"result{index}": number for index, number in enumerate(results)}

@@ -9,7 +9,7 @@ from typing import Any, Protocol, Self, TypeVar, cast
 from grail.contract.bytes32 import halves
 from grail.contract.description import Description, ExecutionPath, FactKey, Outcome
 from grail.contract.maps.tree import Tree
-from grail.contract.maps.witness import Access, OfOther
+from grail.contract.maps.witness import Access, OtherAppAccesses
 from grail.contract.other_apps import rules
 from grail.contract.other_apps.links import Request, Use
 from grail.draft.draft import CARRIER, Draft
@@ -68,14 +68,14 @@ def evaluate_arguments(outcome: Outcome, use: Use | Request) -> dict[str, int]:
     """Return the values that a call passes to its callee, by the names of its parameters."""
     values: dict[str, int] = {}
     for name, terms in use.arguments:  # the high half of a `Bytes32` comes before the low one
-        parameter = halves.parameter_of(name)
+        parameter = halves.strip_piece_suffix(name)
         values[parameter] = (values.get(parameter, 0) << 128) + outcome.value(terms)
     return values
 
 
 def collect_facts_and_maps(
     app: AppLike, foreign: Mapping[str, Coin], path: ExecutionPath
-) -> tuple[Mapping[FactKey, int], Sequence[OfOther]]:
+) -> tuple[Mapping[FactKey, int], Sequence[OtherAppAccesses]]:
     """Return the facts and the maps of the other apps, for one execution path of a call."""
     coins = {use.route: get_passed_coins(foreign, use) for use in path.calls}
     facts: dict[FactKey, int] = {}
@@ -87,7 +87,7 @@ def collect_facts_and_maps(
         }
     uses = (use for use in path.links.uses if use.accesses)
     return facts, [
-        OfOther(use.prefix, use.accesses, _load_accessed_trees(app, use)) for use in uses
+        OtherAppAccesses(use.prefix, use.accesses, _load_accessed_trees(app, use)) for use in uses
     ]
 
 
@@ -127,7 +127,7 @@ def check_map_accesses(other: Description, accesses: Sequence[Access], name: str
     """Raise `InvalidInput` if the app `name` uses maps that another app does not have."""
     for access in accesses:
         shape = other.maps[access.map] if 0 <= access.map < len(other.maps) else None
-        if not shape or access.conditions(shape) not in {0, 1}:
+        if not shape or access.count_conditions(shape) not in {0, 1}:
             raise make_contradiction_error(name)
 
 
@@ -156,7 +156,7 @@ def check_read_order(calls: Sequence[tuple[AppLike, ExecutionPath]]) -> None:
         app, path = calls_by_contract[contract]
         return f"{app.description.name}.{path.action.partition('.')[0]}"
 
-    rules.check_order(callers, reads, format_action_name, invoked)
+    rules.check_serial_order(callers, reads, format_action_name, invoked)
 
 
 def add_read_only_apps(draft: Draft, calls: Iterable[tuple[AppLike, ExecutionPath]]) -> None:

@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 from grail.client.app_escrows import LIMIT
 from grail.client.async_app import AsyncDeployedApp
-from grail.contract.abi.parsing import parameter_type
+from grail.contract.abi.parsing import parse_parameter_type
 from grail.contract.abi.types import Scalar
 from grail.display import Html, amount, tag, unit
 from grail.page.api.apps import App, Coin, Method
@@ -171,7 +171,7 @@ def _field(parameter: Parameter, coins: Sequence[Coin]) -> Html:
             "input", name=name, required="", list=TOKENS, spellcheck="false", data_token=""
         )
         return labelled(label, control, "a token's name or id")
-    type_ = parameter_type(parameter.type)
+    type_ = parse_parameter_type(parameter.type)
     if kind == "text" and not isinstance(type_, Scalar):
         return labelled(label, tag("input", name=name, required=""), "paste the signed message")
     if kind == "text":
@@ -181,7 +181,7 @@ def _field(parameter: Parameter, coins: Sequence[Coin]) -> Html:
 
 def _list_field(name: str, parameter: Parameter) -> Html:
     """A box with one item on each line, so that a comma can separate thousands."""
-    kinds = [parameter_type(each).kind for each in parameter.type.split(":")]
+    kinds = [parse_parameter_type(each).kind for each in parameter.type.split(":")]
     example = ": ".join(ITEMS.get(kind, kind) for kind in kinds)
     control = tag(
         "textarea",

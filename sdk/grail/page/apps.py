@@ -13,7 +13,7 @@ from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
 from grail.client.rosters import books
-from grail.contract.abi.composites import ForeignCoin
+from grail.contract.abi.composites import ForeignCoinType
 from grail.display import Html, amount, html_table, inside, tag
 from grail.errors import GrailError
 from grail.page import app_forms, app_state
@@ -176,7 +176,9 @@ async def _written(visit: PageRequest, contract: Contract) -> list[Html]:
 async def _coins_of_others(app: AsyncDeployedApp) -> list[ApiCoin]:
     """The coins of the apps that fields name, if a method takes one, such as `box.Locker`."""
     methods, found = app.description.methods.values(), list[ApiCoin]()
-    taken = {t.field for each in methods for t in each.types.values() if isinstance(t, ForeignCoin)}
+    taken = {
+        t.field for each in methods for t in each.types.values() if isinstance(t, ForeignCoinType)
+    }
     names = [name for name, _ in app.description.coins[0].fields]
     for at, peer in app.now().peers.items():
         if names[at] in taken:

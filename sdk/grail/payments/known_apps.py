@@ -214,7 +214,7 @@ class KnownApps:
         bundles_by_vk, descriptions = {bundle.vk: bundle for bundle in bundles}, {}
 
         def accept_description(vk: bytes, raw: bytes) -> bool:
-            if compression.digest(raw) == bundles_by_vk[vk].about:
+            if compression.hash_unpacked(raw) == bundles_by_vk[vk].about:
                 self.save_app(bundles_by_vk[vk], raw)
                 descriptions[vk] = raw
             return vk in descriptions

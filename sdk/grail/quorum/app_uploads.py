@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import anyio
 
-from grail.contract.keys.key_file import zkey_hashes
+from grail.contract.keys.key_file import get_zkey_hashes
 from grail.errors import GrailError, Refused
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.requests import apps
@@ -49,7 +49,7 @@ class AppFiles:
         if self.bundle is not None and self.bundle.about is not None:
             labels[File(DESCRIPTIONS, self.vk)] = f"the description of {self.name}"
         if self.bundle is not None and self.with_keys:
-            for action, digest in zkey_hashes(self.bundle).items():
+            for action, digest in get_zkey_hashes(self.bundle).items():
                 labels[File(KEYS, digest)] = f"the proving key of {self.name}.{action}"
         return labels
 

@@ -16,7 +16,7 @@ from grail.client.async_app import HOW_TO_USE, ActionCall, AppAction
 from grail.client.deployed_app import DeployedApp
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.plain.app import NO_SENDER
-from grail.contract.plain.maps import writes_of
+from grail.contract.plain.maps import get_map_writes
 from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Renderable
 from grail.display.user_input import as_given
@@ -167,7 +167,7 @@ class SimulatedApp(Renderable):
         state = world.state_of(self._deployed)
         try:
             tx = Plan(world, state, STATE, (), NO_SENDER, show_prints=False).tx
-            maps = [*map(Snapshot, state.maps, map(writes_of, tx.maps))]
+            maps = [*map(Snapshot, state.maps, map(get_map_writes, tx.maps))]
             return Views(world, state).pool(tx.after[0], maps)
         except Unsatisfied as exc:
             message = f"`before` fails; this is the state that the last action left: {exc}"
@@ -261,7 +261,7 @@ class SimulatedApp(Renderable):
         world, plain = self._simulation.world, self._deployed.plain
         state = world.state_of(self._deployed)
         context = build_call_context(world, state)
-        answer = plain.property_of(name, state.pool, state.maps, world.height, context)
+        answer = plain.evaluate_property(name, state.pool, state.maps, world.height, context)
         return Views(world, state).decode_result(answer)
 
     def _notify_if_outdated(self) -> None:
@@ -296,7 +296,7 @@ class SimulatedApp(Renderable):
             world = self._simulation.world
             state = world.state_of(deployed)
             plan = Plan(world, state, name, parameters.read(world, args, kwargs), NO_SENDER)
-            return Views(world, state).decode_result(deployed.plain.answer_of(plan.tx))
+            return Views(world, state).decode_result(deployed.plain.encode_result(plan.tx))
 
         method = deployed.outline.method(name)
         call_view.__name__, example = name, f"app.{name}({', '.join(method.parameters)})"

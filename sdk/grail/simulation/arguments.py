@@ -8,10 +8,10 @@ from typing import Any, NamedTuple
 
 from grail.client.app_arguments import CoinHandle, Reader
 from grail.contract.abi import scalars
-from grail.contract.abi.types import AbiType, about
+from grail.contract.abi.types import AbiType, prefix_errors
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
-from grail.contract.held import FIELD_CLASSES, coin_field, coins_in, coins_of
+from grail.contract.held import FIELD_CLASSES, coins_in, coins_of, find_app_field_for_coin
 from grail.contract.maps.hashes import NOTE_PART, Note
 from grail.contract.signed.parameter import MessageType
 from grail.errors import InvalidInput
@@ -147,7 +147,7 @@ class Parameters:
                 arguments.append(
                     Coins(parsed.escrows, are_escrows=True, is_one=hint is escrow_spec[0])
                 )
-            elif field := coin_field(self._app.plain.layout.app, hint):
+            elif field := find_app_field_for_coin(self._app.plain.layout.app, hint):
                 kind = coins_in(self._app.plain.apps[field]).index(hint) + 1
                 handle = replace(parsed.foreign[name][1], kind=kind)
                 arguments.append(Coins([handle], are_escrows=False, is_one=True, field=field))
@@ -157,7 +157,7 @@ class Parameters:
             elif hint in FIELD_CLASSES:
                 arguments.append(parsed.private[name])
             else:
-                with about(self._method.name, name):
+                with prefix_errors(self._method.name, name):
                     arguments.append(_read_named_parts(hint, values[name]))
         return arguments, parsed.private
 
@@ -172,7 +172,7 @@ def _read_named_parts(hint: Any, value: Any) -> Mapping[str, int]:
             f"got a {type(value).__name__}, expected a {hint.__name__}",
             hint="give what oracle.sign(app, value) returns, or the grail.Secret that was sealed",
         )
-    return {part: scalars.part_number(part, value[part]) for part in hint.PARTS}
+    return {part: scalars.parse_part_integer(part, value[part]) for part in hint.PARTS}
 
 
 def find_coin_key(state: AppState, handle: CoinHandle, app_name: str) -> tuple[int, int]:

@@ -13,7 +13,7 @@ from grail.client.maps import privacy
 from grail.contract.escrow import escrows_of
 from grail.contract.maps.hashes import Note
 from grail.contract.plain.coins import Coin
-from grail.contract.plain.maps import reads_of, writes_of
+from grail.contract.plain.maps import get_map_reads, get_map_writes
 from grail.contract.values import Seal
 from grail.errors import Unsatisfied
 from grail.simulation.arguments import Coins
@@ -106,9 +106,9 @@ def warn_of_leaks(plan: Plan, *user_values: object) -> None:
 def _describe_leak(plan: Plan) -> str:
     pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < plan.carrier
     if pays_in and not any(
-        value is not None and key not in writes_of(entries)
+        value is not None and key not in get_map_writes(entries)
         for entries in plan.tx.maps
-        for key, value in reads_of(entries).items()
+        for key, value in get_map_reads(entries).items()
     ):
         return ""  # a deposit, which has no earlier call to hide
     if not plan.pays_own_fee:

@@ -12,12 +12,17 @@ from typing import Any
 from grail.calls import user_warnings
 from grail.contract.checks import ignored_code, pitfalls, record_writes, same_meaning
 from grail.contract.description import Description
-from grail.contract.held import code_of
+from grail.contract.held import collect_app_code
 from grail.contract.plain.app import PlainApp
-from grail.contract.pooled_compiler import add_mistakes, check_without_keys, describe, trace_rules
+from grail.contract.pooled_compiler import (
+    add_other_errors,
+    check_without_keys,
+    describe,
+    trace_rules,
+)
 from grail.contract.reflection import debuggers
-from grail.contract.reflection.instructions import summary
-from grail.contract.watching.stand_ins import chance_kept
+from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.watching.stand_ins import preserve_random_state
 from grail.display import Listed
 from grail.display.progress import showing
 from grail.errors import GrailError, InvalidInput
@@ -77,7 +82,7 @@ def warn_if_undeployable(app: Deployed) -> None:
     """
     rules = app.plain.rules
     for plain in (app.plain, *app.plain.children.values()):
-        pitfalls.report(_explain_duplicates(plain))
+        pitfalls.issue_warnings(_explain_duplicates(plain))
     parameters = [
         (name, *method.parameters.items()) for name, method in app.outline.methods.items()
     ]
@@ -86,16 +91,16 @@ def warn_if_undeployable(app: Deployed) -> None:
         return
     _checked_versions.add(version)
     for plain in (app.plain, *app.plain.children.values()):
-        pitfalls.report(pitfalls.swapped_names(plain.layout.app))
-        pitfalls.report(pitfalls.find_swapped_results(plain.layout.app, {}))
+        pitfalls.issue_warnings(pitfalls.find_swapped_parameters(plain.layout.app))
+        pitfalls.issue_warnings(pitfalls.find_swapped_results(plain.layout.app, {}))
     if (error := Context().run(_find_compile_error_quickly, rules.app)) is not None:
         hint = f". Hint: {error.hint}" if error.hint not in str(error) else ""
         message = f"{rules.app.__name__} runs here, but could not be deployed: {error}{hint}"
         user_warnings.warn(DeployWarning(message))
     else:
         for plain in (app.plain, *app.plain.children.values()):
-            pitfalls.report(record_writes.find_lost_writes(plain.layout))
-    ignored_code.warn(app.plain.layout.code)
+            pitfalls.issue_warnings(record_writes.find_lost_writes(plain.layout))
+    ignored_code.warn_about_suspect_code(app.plain.layout.code)
 
 
 def _explain_duplicates(plain: PlainApp) -> Iterator[pitfalls.Finding]:
@@ -103,7 +108,9 @@ def _explain_duplicates(plain: PlainApp) -> Iterator[pitfalls.Finding]:
     for kind, function in plain.duplicates.items() if functions else ():
         name = kind.__name__
         referrers = (
-            candidate for candidate in functions if name in summary(candidate.__code__).names
+            candidate
+            for candidate in functions
+            if name in summarize_bytecode(candidate.__code__).names
         )
         code = (function or next(referrers, functions[0])).__code__
         text = (
@@ -120,14 +127,23 @@ def report_all_errors(app: Any) -> Iterator[None]:
     try:
         yield
     except InvalidInput as first_error:
-        with suppress(_OutOfBudget), chance_kept(), debuggers.paused(), _limit_to_budget(app):
-            add_mistakes(first_error, app, compiles_others=False)
+        with (
+            suppress(_OutOfBudget),
+            preserve_random_state(),
+            debuggers.suspend_breakpoints(),
+            _limit_to_budget(app),
+        ):
+            add_other_errors(first_error, app, compiles_others=False)
         raise
 
 
 def _find_compile_error_quickly(app: Any) -> GrailError | None:
     try:
-        with warnings.catch_warnings(action="ignore"), chance_kept(), debuggers.paused():  # noqa: SIM117
+        with (
+            warnings.catch_warnings(action="ignore"),
+            preserve_random_state(),
+            debuggers.suspend_breakpoints(),
+        ):  # noqa: SIM117
             with report_all_errors(app), _limit_to_budget(app):
                 check_without_keys(app)
     except GrailError as error:
@@ -169,11 +185,11 @@ def _limit_to_budget(app: Any) -> Iterator[None]:
         frame.f_trace_opcodes = True  # in Python 3.11, `while True: pass` begins no new line
         return count_step
 
-    codes = (function.__code__ for function in code_of(app).reachable)
-    files_with_loops = {code.co_filename for code in codes if summary(code).has_loop}
+    codes = (function.__code__ for function in collect_app_code(app).reachable)
+    files_with_loops = {code.co_filename for code in codes if summarize_bytecode(code).has_loop}
     token = size_check.set(count_statements)
     try:
-        with debuggers.tracing(trace_frame) if files_with_loops else nullcontext():
+        with debuggers.use_trace_function(trace_frame) if files_with_loops else nullcontext():
             yield
     finally:
         size_check.reset(token)
@@ -199,7 +215,7 @@ def has_same_rules(deployed: PlainApp, new: PlainApp) -> bool:
     try:
         if old_class is new_class or PlainApp(old_class).fingerprint != deployed.fingerprint:
             return False
-        with warnings.catch_warnings(action="ignore"), chance_kept():
+        with warnings.catch_warnings(action="ignore"), preserve_random_state():
             return Context().run(trace_rules, old_class) == Context().run(trace_rules, new_class)
     except GrailError:  # a class that does not compile has no id
         return False
@@ -259,7 +275,7 @@ def compile_all_apps(world: World) -> Checked:
             result = _try_compile(app)
             if not isinstance(result, InvalidInput):
                 message = f"compiles to {len(result.compiled.circuits)} circuits"
-                unreached_sides = same_meaning.unreached(app.plain.rules.app, result)
+                unreached_sides = same_meaning.list_unreached_goals(app.plain.rules.app, result)
                 unreached += [(name, *side) for side in unreached_sides]
                 if is_edited(app):
                     message = f"the class was edited after this deploy; as it is now, it {message}"

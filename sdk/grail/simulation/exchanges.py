@@ -21,12 +21,12 @@ from grail.client.exchanges.market import (
 from grail.client.exchanges.prices import PricePoint, Prices
 from grail.client.together.receipts import SwapReceipt
 from grail.contract.call import DEPLOY
-from grail.contract.description_checks.sales import OWN_TOKEN, Sale, is_declared
+from grail.contract.description_checks.sales import OWN_TOKEN, Sale, has_declared_trades
 from grail.contract.held import CARRIER
-from grail.contract.own_tokens.fields import own_tokens_in
+from grail.contract.own_tokens.fields import list_own_token_fields
 from grail.contract.plain.app import NO_SENDER
-from grail.contract.plain.around import without_collected
-from grail.contract.plain.maps import Content, Stored, writes_of
+from grail.contract.plain.around import remove_collected_payments
+from grail.contract.plain.maps import Content, Stored, get_map_writes
 from grail.contract.plain.stored import Snapshot
 from grail.draft.app_call import NO_COIN
 from grail.errors import InvalidInput
@@ -51,8 +51,8 @@ class _Trial(Trial):
     def __call__(self) -> Market:
         """Return the exchange after this call."""
         state, tx = self.state, self.tx
-        maps = [*map(_snapshot_map, state.maps, map(writes_of, tx.maps))]
-        waiting = without_collected(state.waiting, tx.collected)
+        maps = [*map(_snapshot_map, state.maps, map(get_map_writes, tx.maps))]
+        waiting = remove_collected_payments(state.waiting, tx.collected)
         state = replace(state, pool=tx.after[0], maps=maps, waiting=waiting)
         return build_market(self.world, state, self.sender, self.index)
 
@@ -109,11 +109,11 @@ def _collect_referenced_apps(world: World, state: AppState) -> dict[bytes, AppSt
 
 @lru_cache(maxsize=1024)
 def _describe_sales(app: Deployed) -> tuple[list[tuple[Sale, Sale]], list[Sale], set[int], bool]:
-    """Return an exchange's pairs, a sale of each token, the fields it mints, and `is_declared`."""
+    """Return an exchange's pairs, a sale of each token, the fields it mints, and `has_declared_trades`."""
     pairs, names = list_trading_pairs(app.outline, app.outline.name), app.plain.kinds[0].names
     sales = [*{sale.field: sale for pair in pairs for sale in pair}.values()]
-    minted_fields = {OWN_TOKEN, *map(names.index, own_tokens_in(app.outline.apps))}
-    return pairs, sales, minted_fields, is_declared(app.outline, app.plain.rules.app)
+    minted_fields = {OWN_TOKEN, *map(names.index, list_own_token_fields(app.outline.apps))}
+    return pairs, sales, minted_fields, has_declared_trades(app.outline, app.plain.rules.app)
 
 
 def build_market(world: World, state: AppState, sender: int = NO_SENDER, index: int = 0) -> Market:
@@ -199,7 +199,7 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
     units: int,
 ) -> Run:
     sale, (index_a, index_b) = _describe_sales(state.app)[0][index][side], token_indexes
-    named_arguments = sale.arguments(
+    named_arguments = sale.build_arguments(
         state.tokens[token_indexes[side]], units, state.tokens[token_indexes[1 - side]]
     )
     arguments = [named_arguments[name] for name in sale.method.parameters]

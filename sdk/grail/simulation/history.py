@@ -25,10 +25,15 @@ from grail.client.app_history import (
 from grail.client.maps.views import Published, plain
 from grail.contract.abi.scalars import OWNER, U64, U128
 from grail.contract.abi.types import Scalar
-from grail.contract.any_token.amounts import widened
+from grail.contract.any_token.amounts import insert_before_sats
 from grail.contract.call import DEPLOY
-from grail.contract.debug.of_python import accepted
-from grail.contract.debug.trace import Trace, Tracer, no_call, refused_call
+from grail.contract.debug.of_python import record_acceptance
+from grail.contract.debug.trace import (
+    CallTraceBuilder,
+    Trace,
+    get_rejected_call,
+    make_no_trace_error,
+)
 from grail.contract.plain.coins import Coin
 from grail.display.frames import Columns, columns_of
 from grail.errors import InvalidInput, Unsatisfied
@@ -76,7 +81,10 @@ def read_logged_call(state: AppState, index: int) -> LoggedCall:
         holds=state.app.plain.amounts.holding(main_utxo, _get_held_shares(journal))
     )
     count = len(state.app.plain.methods[action].types)
-    all_gets, all_tokens = widened(gets, other_gets.values()), widened(state.tokens, other_gets)
+    all_gets, all_tokens = (
+        insert_before_sats(gets, other_gets.values()),
+        insert_before_sats(state.tokens, other_gets),
+    )
     return LoggedCall(
         height,
         action,
@@ -289,24 +297,26 @@ def build_history(
 def build_trace(world: World, subject: Any) -> Trace:
     """See `Simulation.trace`."""
     if isinstance(subject, Unsatisfied):
-        call = refused_call(subject)
+        call = get_rejected_call(subject)
         if not isinstance(call.app, tuple):
             raise InvalidInput("got a refusal of another network", hint="give it to that network")
-        return Trace(calls=[_make_tracer(*call.app).trace(call, refusal=str(subject))])
+        return Trace(calls=[_make_tracer(*call.app).build_trace(call, rejection=str(subject))])
     steps = getattr(subject, "steps", None) or [subject]
     plans: Any = world.last if subject is None else [getattr(step, "plan", None) for step in steps]
     if not plans or not all(isinstance(plan, Plan) for plan in plans):
-        raise no_call("the simulation" if subject is None else f"this {type(subject).__name__}")
+        raise make_no_trace_error(
+            "the simulation" if subject is None else f"this {type(subject).__name__}"
+        )
     calls = []
     for plan in plans:
-        top_call = accepted(plan.tx)
-        calls.append(_make_tracer(plan.world, plan.state).trace(top_call))
+        top_call = record_acceptance(plan.tx)
+        calls.append(_make_tracer(plan.world, plan.state).build_trace(top_call))
         calls += [
-            _make_tracer(callee.world, callee.state).called(accepted(callee.tx), top_call)
+            _make_tracer(callee.world, callee.state).called(record_acceptance(callee.tx), top_call)
             for callee in plan.called
         ]
     return Trace(calls=calls)
 
 
-def _make_tracer(world: World, state: AppState) -> Tracer:
-    return Tracer(state.app.outline, world.app_name(state.app), world.directory.name_of)
+def _make_tracer(world: World, state: AppState) -> CallTraceBuilder:
+    return CallTraceBuilder(state.app.outline, world.app_name(state.app), world.directory.name_of)

@@ -11,7 +11,7 @@ from grail.calls.block_hooks import BlockHooks
 from grail.calls.shared_help import inherit_help_from
 from grail.connection.connection import Connection, check_history
 from grail.contract.debug.trace import Trace
-from grail.contract.interfaces.signatures import check_offers, interface_in
+from grail.contract.interfaces.signatures import as_interface, check_app_offers
 from grail.display import Cell, Listed, Renderable, amount
 from grail.display.user_input import nearest, whole
 from grail.errors import InvalidInput, Unavailable
@@ -205,9 +205,9 @@ class Simulation(MarketViews, Renderable):
         state = self.world.apps.get(self.contract(which).identity)
         if state is None:
             raise InvalidInput(f"{which!s:.60} is no app of this simulation", hint="deploy it here")
-        if interface := interface_in(written_as):
+        if interface := as_interface(written_as):
             offers = [signature.text for signature in state.app.plain.layout.offers.values()]
-            check_offers("app", interface, self.world.app_name(state.app), offers)
+            check_app_offers("app", interface, self.world.app_name(state.app), offers)
         elif written_as is not None and is_edited(state.app, written_as):
             raise InvalidInput(
                 f"{written_as.__name__} is not the class that {which!s:.60} was made of",

@@ -7,7 +7,7 @@ from contextvars import copy_context
 from typing import Any, TypeVar
 
 from grail.calls import block_hooks
-from grail.contract.abi.message_shape import SIGNATURE
+from grail.contract.abi.message_shape import SIGNATURE_INPUTS
 from grail.contract.call import DEPLOY
 from grail.payments.operation import (
     check_has_idempotency_key,
@@ -28,7 +28,7 @@ def make_call_identity(app: Deployed, action: str, arguments: Sequence[object]) 
     stable_arguments = [
         argument
         for argument in arguments
-        if not isinstance(argument, Mapping) or SIGNATURE[-1] in argument
+        if not isinstance(argument, Mapping) or SIGNATURE_INPUTS[-1] in argument
     ]
     return app.key, action, stable_arguments
 

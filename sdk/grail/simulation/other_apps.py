@@ -11,10 +11,10 @@ from weakref import WeakKeyDictionary
 
 from grail.contract.description import Description
 from grail.contract.held import Pooled
-from grail.contract.interfaces.signatures import app_fields_of, check_offers
-from grail.contract.own_tokens.fields import MINTER, own_tokens_in
+from grail.contract.interfaces.signatures import check_app_offers, get_app_value_fields
+from grail.contract.own_tokens.fields import MINTER, list_own_token_fields
 from grail.contract.plain.app import PlainApp
-from grail.contract.plain.around import Around, Found
+from grail.contract.plain.around import CallContext, ResolvedApp
 from grail.contract.plain.maps import Stored
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
@@ -38,7 +38,7 @@ def get_field_app_state(world: World, state: AppState, field: str) -> AppState:
     return world.apps[world.directory.tokens[state.pool.fields[index]].identity]
 
 
-def build_call_context(world: World, state: AppState, sender: int = 0) -> Around:
+def build_call_context(world: World, state: AppState, sender: int = 0) -> CallContext:
     """Return the context of an app's call: its own ids, waiting payments and other apps."""
     plain = state.app.plain
     apps = {
@@ -46,12 +46,12 @@ def build_call_context(world: World, state: AppState, sender: int = 0) -> Around
         for field in plain.apps
     }
     resolver = _SimulatedResolver(world, sender) if plain.layout.is_open else None
-    return Around(state.tokens[0], state.app.owner, state.waiting, apps, resolver)
+    return CallContext(state.tokens[0], state.app.owner, state.waiting, apps, resolver)
 
 
-def _resolve_app(world: World, state: AppState, sender: int) -> Found:
+def _resolve_app(world: World, state: AppState, sender: int) -> ResolvedApp:
     context = build_call_context(world, state, sender)
-    return Found(state.app.plain, state.pool, state.maps, state.app.scope, context)
+    return ResolvedApp(state.app.plain, state.pool, state.maps, state.app.scope, context)
 
 
 def find_state_by_token(world: World, token: int) -> AppState | None:
@@ -66,11 +66,11 @@ class _SimulatedResolver(NamedTuple):
     world: World
     sender: int
 
-    def find(self, token: int, /) -> Found | None:
+    def find(self, token: int, /) -> ResolvedApp | None:
         state = find_state_by_token(self.world, token)
         return None if state is None else _resolve_app(self.world, state, self.sender)
 
-    def child(self, app: PlainApp, /) -> Found:
+    def child(self, app: PlainApp, /) -> ResolvedApp:
         directory = self.world.directory
         origin = get_child_origins(self.world).setdefault(self.sender, secrets.token_bytes(32))
         identity = sha256(origin + id(app.layout.app).to_bytes(8)).digest()
@@ -81,17 +81,17 @@ class _SimulatedResolver(NamedTuple):
             deployed.outline.name,
         )
         maps = [Stored(()) for _ in deployed.plain.maps]
-        return Found(
+        return ResolvedApp(
             deployed.plain,
             None,
             maps,
             deployed.scope,
-            Around(token, deployed.owner, {}, {}),
+            CallContext(token, deployed.owner, {}, {}),
             deployed,
         )
 
 
-def get_callee_state(world: World, callee: Found) -> AppState:
+def get_callee_state(world: World, callee: ResolvedApp) -> AppState:
     """Return the state of a callee. That of a child is as before its `start`."""
     if callee.new is None:
         return world.apps[world.directory.tokens[callee.around.token].identity]
@@ -103,19 +103,19 @@ def get_callee_state(world: World, callee: Found) -> AppState:
 
 def count_blocks_before_deploy(app: Description, world: World) -> int:
     """Return how many blocks `automine` adds before a deploy: for each own token, and one more."""
-    own_token_count = len(own_tokens_in(app.apps))
+    own_token_count = len(list_own_token_fields(app.apps))
     return own_token_count + 1 if own_token_count and world.automine else 0
 
 
 def check_app_fields(world: World, app: Deployed, fields: Mapping[str, int]) -> None:
     """Raise `InvalidInput` unless each app field gets a deployed app of its class or interface."""
-    for field, interface in app_fields_of(app.plain.layout.app).items():
+    for field, interface in get_app_value_fields(app.plain.layout.app).items():
         if fields.get(field):
             other = find_state_by_token(world, fields[field])
             offers = (
                 [offer.text for offer in other.app.plain.layout.offers.values()] if other else None
             )
-            check_offers(f"deploy: {field}", interface, world.shown(fields[field]), offers)
+            check_app_offers(f"deploy: {field}", interface, world.shown(fields[field]), offers)
     for field, expected_class in app.plain.apps.items():
         if app.outline.apps[field] == MINTER:  # the deploy makes it
             continue

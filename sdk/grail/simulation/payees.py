@@ -12,9 +12,9 @@ from grail.client.apps.payees import (
     report_lost_payment,
 )
 from grail.contract.declarations.list_parameters import Items
-from grail.contract.held import own_tokens_of
+from grail.contract.held import get_own_tokens
 from grail.contract.own_tokens import identity
-from grail.contract.plain.around import reached
+from grail.contract.plain.around import iter_reachable_apps
 from grail.contract.pooled_compiler import describe
 from grail.display import amount
 from grail.errors import GrailError
@@ -45,7 +45,7 @@ def check_payments_to_apps(plan: Plan) -> None:
 def _check_can_receive(payee: Deployed, plan: Plan) -> None:
     """Raise as a chain does if the call pays one of its apps that cannot receive payments."""
     is_acting = any(call.state.app.key == payee.key for call in (plan, *plan.called))
-    calls_minter = bool(own_tokens_of(payee.plain.layout.app))
+    calls_minter = bool(get_own_tokens(payee.plain.layout.app))
     can_receive = calls_minter or payee.plain.layout.code.uses("call", "collect", "deploy")
     if is_acting and not can_receive:
         reject_payment_to_app(plan.what(), plan.world.app_name(payee))
@@ -62,7 +62,7 @@ def _flatten_arguments(arguments: Sequence[Any]) -> Iterator[Any]:
 
 def _is_owner_stored(owner: int, plan: Plan) -> bool:
     """Whether an owner is in a coin that the call takes, or in the state of an app that it uses."""
-    apps: list[Any] = [plan.state, *reached(build_call_context(plan.world, plan.state))]
+    apps: list[Any] = [plan.state, *iter_reachable_apps(build_call_context(plan.world, plan.state))]
     coins = [app.pool for app in apps] + [
         coin for call in (plan, *plan.called) for coin in call.tx.before
     ]

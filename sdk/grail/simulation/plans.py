@@ -7,14 +7,20 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from grail.contract.any_token.amounts import widened
+from grail.contract.any_token.amounts import insert_before_sats
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.held import CARRIER
 from grail.contract.maps.hashes import NOTE_PART
-from grail.contract.plain.around import Found, callees, reached, with_payment, without_collected
+from grail.contract.plain.around import (
+    ResolvedApp,
+    add_pending_payment,
+    iter_reachable_apps,
+    remove_collected_payments,
+    walk_nested_calls,
+)
 from grail.contract.plain.brought import PlainPrice
 from grail.contract.plain.call import PlainCall
-from grail.contract.plain.maps import reads_of, writes_of
+from grail.contract.plain.maps import get_map_reads, get_map_writes
 from grail.contract.plain.messages import PlainSigned
 from grail.contract.plain.refusal import Refusal
 from grail.draft.app_call import compute_carrier_sats
@@ -109,13 +115,18 @@ class Plan:
                 del error  # its traceback has this frame, and a cycle would wait for the collector
         self.tx: PlainCall = tx
         self.gets = tx.gets()
-        self.tokens = state.tokens if tx.moved is None else widened(state.tokens, tx.moved.tokens)
+        self.tokens = (
+            state.tokens if tx.moved is None else insert_before_sats(state.tokens, tx.moved.tokens)
+        )
         if tx.paid or tx.escrows or len(tx.ever) > 1 or tx._deploys or tx.received or tx.called:  # noqa: SLF001
             self._add_other_coins()
 
     def show(self) -> None:
         """Run the call again with its prints and breakpoints, if it has any."""
-        others = (resolved.app for resolved in reached(build_call_context(self.world, self.state)))
+        others = (
+            resolved.app
+            for resolved in iter_reachable_apps(build_call_context(self.world, self.state))
+        )
         apps = self.state.app.plain, *others
         if any(app.code.has_looks or app.layout.is_open for app in apps):
             Plan(self.world, self.state, self.name, self.arguments, self.sender)
@@ -166,7 +177,9 @@ class Plan:
     def _add_other_coins(self) -> None:
         """Count the coins beside the main UTXO. The sender pays each new one's carrier sats."""
         tx, gets, state = self.tx, self.gets, self.state
-        self.called = [_Called(self.world, callee.found, callee.tx) for callee in callees(tx)]
+        self.called = [
+            _Called(self.world, callee.callee, callee.tx) for callee in walk_nested_calls(tx)
+        ]
         plans = self, *self.called
         extra_tokens = [
             *{token: 0 for plan in plans for token in plan.tokens if token not in self.tokens}
@@ -265,8 +278,8 @@ class Plan:
                 holds=(*main_utxo.holds[: len(gets) - 1], main_utxo.holds[-1])
             )
         if tx.maps or tx.events or tx.answer is not None or other_gets or held_shares:
-            answer = None if tx.answer is None else state.app.plain.answer_of(tx)
-            journal = [*map(writes_of, tx.maps)], tx.events, answer, other_gets
+            answer = None if tx.answer is None else state.app.plain.encode_result(tx)
+            journal = [*map(get_map_writes, tx.maps)], tx.events, answer, other_gets
             is_hidden = not self._are_numbers and self.pays_own_fee and self.is_private
             if is_hidden or held_shares:
                 journal = *journal, is_hidden, held_shares
@@ -282,7 +295,10 @@ class Plan:
         has_note = any(
             isinstance(argument, Mapping) and NOTE_PART in argument for argument in self.arguments
         )
-        reads = (reads_of(entries).keys() - writes_of(entries).keys() for entries in self.tx.maps)
+        reads = (
+            get_map_reads(entries).keys() - get_map_writes(entries).keys()
+            for entries in self.tx.maps
+        )
         return has_note and not self.tx.reads_sender and any(reads)
 
     @property
@@ -312,7 +328,7 @@ class Plan:
         state, tx = self.state, self.tx
         state.pool = tx.after[0]
         for stored, entries in zip(state.maps, tx.maps):  # noqa: B905 -- faster
-            stored.write(writes_of(entries))
+            stored.write(get_map_writes(entries))
         if self.taken or self.coins or self.orders:
             for key in self.taken:
                 state.coins.pop(key, None)
@@ -333,7 +349,7 @@ class Trial(Plan):
 class _Called(Plan):
     """The plan of a call that one app makes of another. Its sender is the calling app."""
 
-    def __init__(self, world: World, callee: Found, tx: PlainCall) -> None:
+    def __init__(self, world: World, callee: ResolvedApp, tx: PlainCall) -> None:
         self.world, self.state, token = world, get_callee_state(world, callee), callee.around.token
         self.name, self.sender, self.height = tx.inputs[1], tx.sender_number, world.height
         self.arguments, self._are_numbers = [0] * len(tx.arguments), True  # no replay needs them
@@ -346,7 +362,7 @@ def collect_effects(plans: Sequence[Plan]) -> list[Effect]:
     """Return a transaction's changes to its apps, and to the apps that they call or pay."""
     world, calls = plans[0].world, [call for plan in plans for call in (plan, *plan.called)]
     waiting = {
-        call.state.app.key: without_collected(call.state.waiting, call.tx.collected)
+        call.state.app.key: remove_collected_payments(call.state.waiting, call.tx.collected)
         for call in calls
         if call.tx.collected
     }
@@ -354,7 +370,7 @@ def collect_effects(plans: Sequence[Plan]) -> list[Effect]:
         for owner, token, units in call.payments():
             if units and (key := world.directory.apps.get(owner)) in world.apps:
                 before = waiting.get(key, world.apps[key].waiting)
-                waiting[key] = with_payment(before, token, units)
+                waiting[key] = add_pending_payment(before, token, units)
     effects: list[Effect] = [
         (setattr, (world.apps[key], "waiting", payments)) for key, payments in waiting.items()
     ]

@@ -20,7 +20,7 @@ from grail.client.together.receipts import flow_told
 from grail.client.trade_limits import Quoted, Written, quote_app_changes
 from grail.contract.abi.scalars import OWNER
 from grail.contract.call import DEPLOY
-from grail.contract.plain.maps import reads_of, writes_of
+from grail.contract.plain.maps import get_map_reads, get_map_writes
 from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Html
 from grail.errors import InvalidInput, NotOnThisNetwork
@@ -197,7 +197,7 @@ class _Result(Simulated, ActionResult):
     @cached_property
     def wrote(self) -> Mapping[str, Any]:
         """The new values of maps' entries by name, such as `{"balances[bob]": 20_000}`."""
-        return self._views.wrote([*map(writes_of, self.plan.tx.maps)])
+        return self._views.wrote([*map(get_map_writes, self.plan.tx.maps)])
 
     @cached_property
     def events(self) -> Sequence[Event]:
@@ -207,7 +207,7 @@ class _Result(Simulated, ActionResult):
     @cached_property
     def returned(self) -> Any:
         """What the app's method returns. Owners and tokens come as their names."""
-        return self._views.decode_result(self.plan.state.app.plain.answer_of(self.plan.tx))
+        return self._views.decode_result(self.plan.state.app.plain.encode_result(self.plan.tx))
 
     @cached_property
     def called(self) -> Sequence[CalledApp]:
@@ -216,7 +216,7 @@ class _Result(Simulated, ActionResult):
 
     @cached_property
     def _maps_after(self) -> list[Snapshot]:
-        return [*map(Snapshot, self.plan.state.maps, map(writes_of, self.plan.tx.maps))]
+        return [*map(Snapshot, self.plan.state.maps, map(get_map_writes, self.plan.tx.maps))]
 
     def _view_positions(self, keys: Sequence[tuple[int, int]]) -> Positions:
         plan = self.plan
@@ -320,7 +320,7 @@ def _build_coin_changes(plan: Plan) -> CoinChanges:
 def _describe_callee(plan: Plan) -> CalledApp:
     views, tx = Views(plan.world, plan.state), plan.tx
     published = {
-        "wrote": views.wrote([*map(writes_of, tx.maps)]),
+        "wrote": views.wrote([*map(get_map_writes, tx.maps)]),
         "events": views.events(tx.events),
     }
     return CalledApp.of(plan.state.app.contract, plan.name, _build_coin_changes(plan), published)
@@ -368,8 +368,8 @@ def _quote_state_changes(plan: Plan, sender: int) -> Quoted:
     written = {}
     for declared_map, entries in zip(plan.state.app.plain.maps, tx.maps, strict=True):
         shape = declared_map.shape
-        for key, numbers in writes_of(entries).items():
-            old_numbers, name = reads_of(entries)[key], entry_name(shape, key, views.part)
+        for key, numbers in get_map_writes(entries).items():
+            old_numbers, name = get_map_reads(entries)[key], entry_name(shape, key, views.part)
             is_own = (OWNER, sender) in zip((column.abi for column in shape.keys), key, strict=True)
             new_numbers = numbers or shape.zeros
             for column, old_value, new_value in zip(

@@ -22,15 +22,15 @@ from grail.client.app_history import history as real_history
 from grail.client.maps.views import Event, Show, entry_name, shown_value
 from grail.connection.connection import Connection
 from grail.contract.abi.defined import Compound
-from grail.contract.abi.scalars import APP, HASH, ORACLE_KEY, OWNER, PUBLIC_KEY, TOKEN, scalar
+from grail.contract.abi.scalars import APP, HASH, ORACLE_KEY, OWNER, PUBLIC_KEY, TOKEN, get_scalar
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.list_parameters import ListType
-from grail.contract.declarations.stored_names import stored_name
+from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.escrow import escrows_of
 from grail.contract.held import FIELD_CLASSES, SATS, coins_of
 from grail.contract.maps.hashes import HASHED, Digest, Note
 from grail.contract.maps.journal import ID_BITS, Column
-from grail.contract.own_tokens.fields import own_tokens_in
+from grail.contract.own_tokens.fields import list_own_token_fields
 from grail.contract.price import AgreedPrice, Oracle, OracleGroup, Price, SignedPrice
 from grail.contract.secret import Secret
 from grail.contract.signed.parameter import MessageType
@@ -404,9 +404,11 @@ class _Replayer:
         )
 
     def _translate_value(self, state: AppState, type_name: str, number: int) -> Any:
-        type_ = scalar(type_name)
+        type_ = get_scalar(type_name)
         if isinstance(type_, Compound):
-            return type_.shown(number, lambda part, n: self._translate_value(state, part.name, n))
+            return type_.decode_parts(
+                number, lambda part, n: self._translate_value(state, part.name, n)
+            )
         if type_ is OWNER:
             return self._translate_owner(number)
         if type_ is PUBLIC_KEY:
@@ -438,11 +440,12 @@ class _Replayer:
         for (name, hint), argument in zip(types.items(), row.arguments, strict=True):
             if hint in FIELD_CLASSES:
                 arguments[name] = self._translate_value(
-                    state, stored_name(FIELD_CLASSES[hint]), argument
+                    state, get_stored_type_name(FIELD_CLASSES[hint]), argument
                 )
             elif isinstance(hint, ListType):
-                arguments[name] = hint.made(
-                    argument.rows, lambda t, n: self._translate_value(state, stored_name(t), n)
+                arguments[name] = hint.build_list(
+                    argument.rows,
+                    lambda t, n: self._translate_value(state, get_stored_type_name(t), n),
                 )
             elif isinstance(hint, MessageType):
                 arguments[name] = self._sign_message(state, hint, argument)
@@ -504,7 +507,7 @@ class _Replayer:
         )
         parameters, main_kind = state.app.outline.method(DEPLOY).parameters, plain.kinds[0]
         initial_values = {
-            field: self._translate_value(state, stored_name(type_), number)
+            field: self._translate_value(state, get_stored_type_name(type_), number)
             for (field, type_), number in zip(main_kind.classes.items(), fields, strict=True)
             if field in parameters
         }
@@ -536,7 +539,7 @@ class _Replayer:
             lambda: wallet.deploy(app, name=name)
         )
         self._tokens[state.tokens[0]], self._sent_counts[state.app.key] = deployed.token, 1
-        for field in own_tokens_in(state.app.outline.apps):
+        for field in list_own_token_fields(state.app.outline.apps):
             real_fields, (list_name, _, index) = deployed.state.fields, field.rpartition("_")
             token = (
                 real_fields[field] if field in real_fields else real_fields[list_name][int(index)]

@@ -28,8 +28,8 @@ from grail.client.together.receipts import (
 )
 from grail.client.together.steps import Limits, sum_quotes
 from grail.client.trade_limits import Quoted
-from grail.contract.plain.interfaces import check_children
-from grail.contract.plain.other_apps import check_order
+from grail.contract.plain.interfaces import check_unique_children
+from grail.contract.plain.other_apps import check_call_order
 from grail.display import Cell
 from grail.errors import InsufficientFunds
 from grail.simulation.apps import SimulatedAction, SimulatedApp, unpack_call
@@ -143,8 +143,8 @@ def _sum_gets(steps: Sequence[Any]) -> Gets:
 def _check_steps_compatible(plans: Sequence[Plan]) -> None:
     calls = (call for plan in plans for call in (plan, *plan.called))
     check_one_action_per_app((call.state.app.contract, call.app_name) for call in calls)
-    check_children([call.tx for plan in plans for call in plan.called])
-    check_order({plan.state.tokens[0]: plan.tx for plan in plans})
+    check_unique_children([call.tx for plan in plans for call in plan.called])
+    check_call_order({plan.state.tokens[0]: plan.tx for plan in plans})
 
 
 def _iter_self_payments(plan: Plan) -> Iterator[BalanceChange]:

@@ -12,10 +12,10 @@ from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, Positions, beside
 from grail.client.app_results import Renamed
 from grail.client.maps.views import Event, MapView, SetView, decode_writes
-from grail.contract.abi.results import result_type
-from grail.contract.abi.scalars import scalar
-from grail.contract.any_token.amounts import widened
-from grail.contract.declarations.stored_names import stored_name
+from grail.contract.abi.results import parse_result_type
+from grail.contract.abi.scalars import get_scalar
+from grail.contract.any_token.amounts import insert_before_sats
+from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.held import CARRIER
 from grail.contract.maps.journal import Column, EventShape, Numbers
 from grail.contract.plain.coins import Coin
@@ -72,19 +72,19 @@ class Views:
 
     def value(self, type_: str, number: int) -> Any:
         """Return a stored number as users see it. `type_` is its name in a description."""
-        return scalar(type_).to_python(number, self)
+        return get_scalar(type_).to_python(number, self)
 
     def part(self, column: Column, number: int) -> Any:
         """Return a part of a key, of a value or of an event."""
         return column.abi.to_python(number, self)
 
     def decode_result(self, answer: tuple[str | type, int] | None) -> Any:
-        """Return what a method has returned, given as by `PlainApp.answer_of`."""
+        """Return what a method has returned, given as by `PlainApp.encode_result`."""
         if answer is None:
             return None
         type_, number = answer  # an older pickle has a class
-        type_name = type_ if isinstance(type_, str) else stored_name(type_)
-        return result_type(type_name).to_python(number, self)
+        type_name = type_ if isinstance(type_, str) else get_stored_type_name(type_)
+        return parse_result_type(type_name).to_python(number, self)
 
     def units(
         self, holds: Sequence[int], tokens: Sequence[int] = (), *, by_name: bool = False
@@ -102,8 +102,8 @@ class Views:
         """Return what a coin holds, and the token of each amount."""
         if len(coin.holds) == len(self._state.tokens):
             return coin.holds, self._state.tokens
-        moved = self._plain.amounts.moved([coin])
-        return moved.holds(coin), widened(self._state.tokens, moved.tokens)
+        moved = self._plain.amounts.build_token_order([coin])
+        return moved.holds(coin), insert_before_sats(self._state.tokens, moved.tokens)
 
     def named(self, units: Mapping[str, int]) -> Gets:
         """Return amounts in which an unnamed app's own token can also be looked up by its id."""
@@ -181,7 +181,7 @@ class Views:
                         tx = self._plain.run(
                             name, main_utxo, [position.coin], maps, height=height, around=context
                         )
-                        answers[name] = self.decode_result(self._plain.answer_of(tx))
+                        answers[name] = self.decode_result(self._plain.encode_result(tx))
                         if tx.answer is None:
                             del answers[name]
             positions.append(replace(view, fields={**view.fields, **answers}))

@@ -26,10 +26,10 @@ from grail.connection.blocking_wallet import Wallet
 from grail.contract.call import DEPLOY
 from grail.contract.guarded import PooledApp
 from grail.contract.held import CARRIER, Sats
-from grail.contract.interfaces.constructors import first_values
+from grail.contract.interfaces.constructors import get_initial_values
 from grail.contract.maps.journal import ID_BITS
-from grail.contract.own_tokens.fields import own_tokens_in, token_names
-from grail.contract.plain.coins import ESCROW, Coin, mark_of
+from grail.contract.own_tokens.fields import list_own_token_fields, make_token_names
+from grail.contract.plain.coins import ESCROW, Coin, compute_escrow_mark
 from grail.contract.plain.maps import Stored
 from grail.display import Cell, amount
 from grail.display.user_input import as_given, payment, whole
@@ -367,7 +367,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
         The app keeps the rules that its class has now. An older app of its name becomes `NAME.1`.
         """
-        world, initial_values = self._world, first_values(app) or {}
+        world, initial_values = self._world, get_initial_values(app) or {}
         app = type(app) if isinstance(app, PooledApp) else app
         if not (isinstance(app, type) and issubclass(app, PooledApp)):
             raise InvalidInput(
@@ -407,14 +407,14 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
         def pay() -> Deployed:
             token = self._prepare_token(deployed.contract.token, name, outline.name)
-            names_by_field = token_names(name, own_tokens_in(outline.apps))
+            names_by_field = make_token_names(name, list_own_token_fields(outline.apps))
             minters = {
                 field: self._make_minter_state(deployed, field, token_name)
                 for field, token_name in names_by_field.items()
             }
             own_tokens = {field: minter.tokens[0] for field, minter in minters.items()}
             deploy_world = world.at(world.height + count_blocks_before_deploy(outline, world))
-            main_utxo = plain.first_pool({**fields, **own_tokens}, deploy_world.height)
+            main_utxo = plain.build_initial_utxo({**fields, **own_tokens}, deploy_world.height)
             tokens = (
                 token.fe,
                 *(main_utxo.fields[index] for index in plain.token_fields),
@@ -456,7 +456,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         world = self._world
         minter = Deployed(app.plain.apps[field], make_random_contract(), world.directory)
         token = self._prepare_token(minter.contract.token, name, f"{app.outline.name}.{field}")
-        main_utxo = minter.plain.first_pool({"owner": app.owner}, world.height)
+        main_utxo = minter.plain.build_initial_utxo({"owner": app.owner}, world.height)
         return AppState(minter, (token.fe, SATS_NUMBER), main_utxo, [])
 
     def use(self, action: Any, /, *args: object, **kwargs: Any) -> SimulatedReceipt:  # type: ignore[override]
@@ -530,7 +530,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             hint = "call the app's actions with wallet.use()"
             raise InvalidInput(f"{app.name} has no orders", hint=hint)
         _, terms = split_options(numbers, IGNORED_OPTIONS, dict(escrow.fields))
-        fields = (mark_of(self.number), *read_escrow_fields(escrow, terms))
+        fields = (compute_escrow_mark(self.number), *read_escrow_fields(escrow, terms))
         check_delay(delay)
         holds = _read_escrow_holdings(world, state, escrow.name, holding)
 

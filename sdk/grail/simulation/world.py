@@ -14,15 +14,15 @@ from typing import Any, NamedTuple
 
 from grail.bitcoin import addresses
 from grail.client.apps.old_handles import DeployedClass
-from grail.contract.abi.scalars import OWNER, TOKEN, scalar
+from grail.contract.abi.scalars import OWNER, TOKEN, get_scalar
 from grail.contract.maps.hashes import Note
 from grail.contract.plain.app import PlainApp, Rules
-from grail.contract.plain.around import Waiting
+from grail.contract.plain.around import PendingPayments
 from grail.contract.plain.brought import Preimages
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import Stored
-from grail.contract.plain.outline import outline
-from grail.contract.pooled_compiler import trace_if_needed, with_other_apps
+from grail.contract.plain.outline import describe_without_circuits
+from grail.contract.pooled_compiler import compile_dependencies, trace_if_needed
 from grail.display import user_input
 from grail.errors import InvalidInput, WrongArguments
 from grail.payments.status import TxStatus
@@ -89,9 +89,9 @@ class Directory(Immutable):
 
     def name_of(self, type_: str, number: int) -> str:
         """Return what an owner or a token prints as inside a method."""
-        if scalar(type_) is TOKEN and number in self.tokens:
+        if get_scalar(type_) is TOKEN and number in self.tokens:
             return self.tokens[number].name
-        return self.owners.get(number, "") if scalar(type_) is OWNER else ""
+        return self.owners.get(number, "") if get_scalar(type_) is OWNER else ""
 
 
 class Deployed(Immutable):
@@ -106,8 +106,8 @@ class Deployed(Immutable):
         self.plain = PlainApp(app, directory.name_of)
         self.plain.own_token, self.plain.own_address = contract.token.fe, self.owner
         self.plain.preimages = directory.preimages
-        self.plain.divisions.with_other_apps = with_other_apps
-        self.outline = outline(self.plain.layout)
+        self.plain.divisions.with_other_apps = compile_dependencies
+        self.outline = describe_without_circuits(self.plain.layout)
         self.scope = contract.fe, fe(directory.network_id)
         self.as_deployed = DeployedClass(self.plain.rules.app)
 
@@ -164,7 +164,7 @@ class AppState:
     orders: dict[OutPoint, Order] = field(default_factory=dict)
     log: Log = field(default_factory=Log)
     actions: int = 0
-    waiting: Waiting = field(default_factory=dict)
+    waiting: PendingPayments = field(default_factory=dict)
 
     def copy(self) -> AppState:
         """Return an independent copy."""

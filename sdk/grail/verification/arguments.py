@@ -11,7 +11,7 @@ from grail.contract.audit.simulation import Chain, CoinRef, NamedForm, NumberedN
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
 from grail.contract.forms.enums import Choice
-from grail.contract.forms.packed import Packed, mutable_in
+from grail.contract.forms.packed import Packed, find_mutable_record
 from grail.contract.held import FIELD_CLASSES, coins_of
 from grail.contract.maps.hashes import Hash, Note
 from grail.contract.price import UNIT, AgreedPrice, MedianPrice, Price
@@ -53,7 +53,7 @@ def _argument(type_: Any, row: Terms) -> Any:
     value = stored.decoded(type_, row)
     if not current().in_invariant:
         _check(type_, value)
-    return _changeable(value) if mutable_in(type_) else value
+    return _changeable(value) if find_mutable_record(type_) else value
 
 
 def _changeable(argument: object) -> Any:
@@ -107,15 +107,15 @@ class ListParameter(Parameter):
         *shorter, most = self.hint.lengths
         count = next((n for n in shorter if decide(t.equal(rows[0][0], t.integer(n)))), most)
         need(t.equal(rows[0][0], t.integer(count)))
-        return _changeable(self.hint.made(self._items(rows, count), _argument))
+        return _changeable(self.hint.build_list(self._items(rows, count), _argument))
 
     def numbers(self, given: Any, height: int) -> list[int]:
-        cells = [len(given), *(cell for item in given for cell in self.hint.cells(item))]
+        cells = [len(given), *(cell for item in given for cell in self.hint.split_item(item))]
         return [*map(self.chain.stored, self.types, cells), *[0] * (len(self.types) - len(cells))]
 
     def given(self, numbers: Sequence[int], height: int) -> Any:
         count = numbers[0] if numbers[0] in self.hint.lengths else self.hint.most
-        return self.hint.made(
+        return self.hint.build_list(
             self._items(numbers, count), lambda *pair: for_deed(self.chain, *pair)
         )
 

@@ -53,7 +53,7 @@ class TermCall(Call):
 
     def __init__(self, model: Model, name: str, was: State, block: Term, prefix: str = "") -> None:
         """Raises `Refused` and `Unreadable`."""
-        self._begin()
+        self._init_effects()
         self.model, self.name, self.was, self.block, self._prefix = model, name, was, block, prefix
         self._deploys, self.in_action = name == DEPLOY, name not in {DEPLOY, STATE}
         self.by, self.minted, self.burned = sender_of(prefix), Num(t.ZERO), Num(t.ZERO)

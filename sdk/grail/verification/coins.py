@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
-from grail.contract.forms.packed import mutable_in
+from grail.contract.forms.packed import find_mutable_record
 from grail.contract.values import Number
 from grail.verification import loops, numbers, stored
 from grail.verification.containers import Items, position
@@ -128,7 +128,7 @@ class Coin(Modelled):
             cells = Cells(type_, rows, value if is_list else None)
         else:
             raise Unreadable("this value as a list field")
-        if current().in_invariant or mutable_in(type_) or len(cells.rows) != len(items):
+        if current().in_invariant or find_mutable_record(type_) or len(cells.rows) != len(items):
             raise Unreadable("this change of a whole list")
         self._cells[name] = cells
 

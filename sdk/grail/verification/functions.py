@@ -17,7 +17,7 @@ from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.functions import fixed_point, hashing, text_length
 from grail.contract.maps import hashes
-from grail.contract.plain.brought import hash_of
+from grail.contract.plain.brought import compute_plain_hash
 from grail.contract.plain.ids import PlainHash
 from grail.crypto.poseidon import MAX_INPUTS
 from grail.errors import Unsatisfied
@@ -195,7 +195,7 @@ def _hashed(part: Any) -> Iterator[tuple[str, Term]]:
 @cache
 def _poseidon(types: tuple[str, ...]) -> t.Function:
     def compute(*elements: int) -> int:
-        return hash_of([PlainHash(n % MODULUS) for n in elements]).number
+        return compute_plain_hash([PlainHash(n % MODULUS) for n in elements]).number
 
     return t.Function(f"hash{types}", 0, IDS[-1], compute=compute)
 

@@ -112,7 +112,7 @@ class Induction:
     def _before_compiles(self) -> bool:
         """If not, a simulation may refuse it for a misuse, such as a `bool` in a `U64`."""
         try:
-            branches.ways(self.model.chain.layout, STATE, trial=True)
+            branches.find_execution_paths(self.model.chain.layout, STATE, trial=True)
         except InvalidInput:
             return False
         return True

@@ -245,7 +245,7 @@ class Scope:
             named.update(more.items())
         if function is super and not given and self.outer and not self.outer.outer:
             first = next(iter(self.variables.values()))
-            return objects.Super(first, source.value_of(self.source.function, "__class__"))
+            return objects.Super(first, source.resolve_name(self.source.function, "__class__"))
         return call(function, *given, **named)
 
     # ---- statements

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from grail.contract.declarations.stored_names import stored_name
+from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.maps.declared import Declared
 from grail.contract.values import Number
 from grail.verification import loops, numbers, stored
@@ -147,7 +147,11 @@ class Entries(Modelled):
 
     def _all(self, item: Callable[[Terms], Any]) -> loops.Bag:
         self._check_whole()
-        sorts = [stored_name(leaf) for each in self._types for leaf in stored.leaves(each).values()]
+        sorts = [
+            get_stored_type_name(leaf)
+            for each in self._types
+            for leaf in stored.leaves(each).values()
+        ]
         outer = self._outer
         return loops.Bag(
             lambda: loops.spread(sorts, lambda k: self._has(outer + k), lambda k: item(outer + k))

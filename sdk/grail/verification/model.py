@@ -12,7 +12,7 @@ from grail.contract.audit.simulation import Chain
 from grail.contract.audit.vacuity.names import UsedNames
 from grail.contract.held import SATS
 from grail.contract.maps.declared import Declared
-from grail.contract.plain.coins import first_value
+from grail.contract.plain.coins import encode_field_value
 from grail.contract.values import Number, Owner, Token
 from grail.verification import reach, stored
 from grail.verification.numbers import check_ordinary
@@ -84,7 +84,9 @@ class Model:
         """Return the fields that have a first value."""
         plain = self.chain.plain.kinds[kind]
         return {
-            name: stored.constant(type_, first_value(plain.fields[name][1], plain.defaults[name]))
+            name: stored.constant(
+                type_, encode_field_value(plain.fields[name][1], plain.defaults[name])
+            )
             for name, type_ in self.types[kind].items()
             if name in plain.defaults
         }

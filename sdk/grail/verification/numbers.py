@@ -84,7 +84,7 @@ def check_ordinary(kind: type, *allowed: str) -> None:
         for name, member in vars(base).items():
             is_special = name.startswith("__") or name == "_missing_"
             if is_special and name not in _HARMLESS and name not in allowed:
-                function = source.function_in(member)
+                function = source.unwrap_function(member)
                 is_data = not callable(member) and not hasattr(type(member), "__get__")
                 if function is None and (is_data or name in _SET_BY_PYTHON):
                     continue
@@ -242,10 +242,10 @@ def computed(op: str, left: object, right: object) -> Num:
     if op == "truediv":
         raise Unreadable("a float")
     if op in {"pow", "lshift", "rshift"}:
-        if type(right) is not int or not 0 <= right <= powers.MOST:
+        if type(right) is not int or not 0 <= right <= powers.MAX_EXPONENT:
             raise Unreadable("an exponent or a shift that is no small constant")
         if op == "pow":
-            return number(powers.power(number(left), right))
+            return number(powers.raise_to_power(number(left), right))
         return number(left) * (1 << right) if op == "lshift" else used(number(left) // (1 << right))
     a, b, kind = _operands(left, right)
     if op in {"floordiv", "mod"}:

@@ -16,7 +16,7 @@ from grail.contract.audit.views import View
 from grail.contract.held import check_assignable
 from grail.contract.plain.coins import PlainPool
 from grail.contract.reflection.dataclass_defaults import is_missing
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.values import Number, Token
 from grail.verification import stored
 from grail.verification.coins import Coin, new_coin
@@ -158,7 +158,7 @@ def attribute(call: Caller, value: Any, name: str) -> Any:
         if name in {"name", "value"} and base is Enum:
             return getattr(value, name)
     elif not is_dataclass(value) and kind is not SimpleNamespace:
-        if not source.is_authors(kind.__module__):
+        if not source.is_user_module(kind.__module__):
             raise Unreadable(f"`.{name}` of this value")
         check_ordinary(kind, "__init__")
     is_own = name in getattr(value, "__dict__", ()) and not hasattr(type(member), "__get__")
@@ -210,6 +210,6 @@ def construct(call: Caller, kind: Any, /, *given: Any, **named: Any) -> Any:
         has_factory = is_missing(each.default)
         parts[each.name] = call(each.default_factory) if has_factory else each.default
     record = own(stored.record_of(kind, parts))
-    if "__post_init__" in summary(kind.__init__.__code__).names:
+    if "__post_init__" in summarize_bytecode(kind.__init__.__code__).names:
         call(kind.__post_init__, record)
     return record

@@ -18,17 +18,17 @@ from typing import Any, cast
 
 from grail.contract import source
 from grail.contract.call import Call
-from grail.contract.debug.printing import CHANGES
-from grail.contract.forms.runs import original
+from grail.contract.debug.printing import MUTATING_FUNCTIONS
+from grail.contract.forms.runs import get_original_class
 from grail.contract.plain.app import PlainApp
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.verification.containers import Pairs
 from grail.verification.loops import Bag, Lazy
 from grail.verification.numbers import HEAP_TYPE, is_written
 from grail.verification.paths import Unreadable
 from grail.verification.values import Builtin
 
-_CHANGES = CHANGES | {name for name, each in vars(Call).items() if callable(each)}
+_CHANGES = MUTATING_FUNCTIONS | {name for name, each in vars(Call).items() if callable(each)}
 _CHANGES |= {name for name in vars(set) if name.endswith("update")}
 _READERS = frozenset(
     {"print", "breakpoint", "repr", "str", "format", "hex", "bin", "float", "dict", "isinstance"}
@@ -48,15 +48,15 @@ def _parts(value: Any) -> Iterator[Any]:
     if isinstance(value, FunctionType):
         yield from (value.__defaults__, value.__kwdefaults__)
         if is_written(value):
-            names = *summary(value.__code__).globals, *value.__code__.co_freevars
+            names = *summarize_bytecode(value.__code__).globals, *value.__code__.co_freevars
             for name in names:
-                own = source.value_of(value, name)
+                own = source.resolve_name(value, name)
                 yield vars(builtins).get(name) if own is None else own
     elif isinstance(value, partial):
         yield from (value.func, value.args, value.keywords)
     elif isinstance(value, cached_property):
         yield value.func
-    elif function := source.function_in(value):
+    elif function := source.unwrap_function(value):
         yield from (function, value.__self__) if isinstance(value, MethodType) else (function,)
     elif isinstance(value, dict | Pairs):
         yield from value.items()
@@ -65,7 +65,7 @@ def _parts(value: Any) -> Iterator[Any]:
     if isinstance(value, type):
         yield from value if issubclass(value, Enum) else ()
     elif _is_authors(type(value)) or type(value) is SimpleNamespace:
-        yield from (type(value), *source.attributes(value).values())
+        yield from (type(value), *source.get_instance_attributes(value).values())
 
 
 def _members(holder: Any, names: set[str]) -> Iterator[Any]:
@@ -74,9 +74,9 @@ def _members(holder: Any, names: set[str]) -> Iterator[Any]:
         yield from (each for name, each in vars(holder).items() if name in names)
         return
     for base in filter(_is_authors, getmro(holder)):
-        is_replaced = original(holder) is not holder and base is not holder
+        is_replaced = get_original_class(holder) is not holder and base is not holder
         for name, member in vars(base).items():
-            is_operator = name.startswith("__") and source.function_in(member)
+            is_operator = name.startswith("__") and source.unwrap_function(member)
             is_used = name in names or (is_operator and is_written(is_operator))
             if is_used and not (is_replaced and name in vars(holder)):
                 yield member
@@ -91,8 +91,8 @@ def _reached(roots: Iterable[Any], attributes: Iterable[str] = ()) -> Iterator[A
             yield value
             waiting += _parts(value)
             if isinstance(value, FunctionType) and is_written(value):
-                names.update(summary(value.__code__).names)
-                waiting += (code.co_consts for code in source.codes(value.__code__))
+                names.update(summarize_bytecode(value.__code__).names)
+                waiting += (code.co_consts for code in source.iter_code_objects(value.__code__))
             elif type(value) is str:  # for `getattr`
                 names.add(value)
         if not waiting:
@@ -109,7 +109,7 @@ def classes_of(app: PlainApp) -> list[Any]:
 def doubled(app: PlainApp) -> frozenset[type]:
     """Return the classes of which a simulation can meet both the copy and the original."""
     copy_of = cast(Any, app.types).copy_of
-    reached = _reached(map(copy_of, classes_of(app)), {*app.methods, *source.OWN})
+    reached = _reached(map(copy_of, classes_of(app)), {*app.methods, *source.APP_HOOKS})
     return frozenset(e for e in reached if isinstance(e, type) and copy_of(e) is not e)
 
 
@@ -143,12 +143,12 @@ def check_print(look: ast.AST, values: Iterable[Any], is_known: Callable[[Any], 
         if isinstance(value, Lazy | Bag | Builtin | Iterator):
             return value is sys.stdout or value is sys.stderr
         if isinstance(value, FunctionType) and is_written(value):
-            return (tree := source.tree_of(value)) is not None and not _may_change(tree)
+            return (tree := source.parse_function(value)) is not None and not _may_change(tree)
         if isinstance(value, type) and (_is_authors(value) or issubclass(value, Exception)):
             return True
         if not callable(value) or isinstance(value, staticmethod | partial) or is_known(value):
             return True
-        library = source.library_of(value)
+        library = source.get_stdlib_module(value)
         return library == "math" or any(value is vars(builtins)[name] for name in _READERS)
 
     names = (each.attr for each in ast.walk(look) if isinstance(each, ast.Attribute))

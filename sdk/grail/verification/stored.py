@@ -8,9 +8,9 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from grail.contract import values
-from grail.contract.declarations.stored_names import stored_name
+from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.forms.enums import Choice
-from grail.contract.forms.packed import Packed, mutable_in
+from grail.contract.forms.packed import Packed, find_mutable_record
 from grail.contract.language.texts import MAX_TEXT
 from grail.verification import numbers
 from grail.verification.numbers import Cond, Kind, Num
@@ -151,7 +151,7 @@ class Table:
     @property
     def sorts(self) -> tuple[str, ...]:
         """The names of the types of a key's terms."""
-        return (*(stored_name(each) for each in self.keys),)
+        return (*(get_stored_type_name(each) for each in self.keys),)
 
     def with_any_rows(self, name: str, last_serial: Term | None = None) -> Table:
         """Return a table like this, with unknown rows."""
@@ -216,14 +216,14 @@ class References:
     def _keep(self, place: Place, record: object) -> None:
         if record is not None:
             self._places.append((place, own(record)))
-            self._forms[id(record)] = mutable_in(place.type)
+            self._forms[id(record)] = find_mutable_record(place.type)
 
     def read(self, place: Place, row: Terms) -> Any:
         """Return the value in a place, which stores this row."""
         if (at := self._find(place)) is not None:
             return self._places[at][1]
         value = decoded(place.type, row)
-        if mutable_in(place.type) and not current().in_invariant:
+        if find_mutable_record(place.type) and not current().in_invariant:
             self._keep(place, value)
         return value
 
@@ -238,7 +238,7 @@ class References:
         """Store a value."""
         self.forget(place)
         place.write(encoded(place.type, value))
-        if value is not None and (form := mutable_in(place.type)):
+        if value is not None and (form := find_mutable_record(place.type)):
             check_owned(value)
             self.is_shared |= any(each is value for _, each in self._places)
             for name, type_ in form.PARTS.items():

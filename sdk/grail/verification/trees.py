@@ -11,8 +11,13 @@ from typing import Any, NamedTuple
 
 from grail.contract import source
 from grail.contract.debug import printing
-from grail.contract.debug.recompile import recompiled
-from grail.contract.reflection.source_text import bytecode, codes, restore, text_of
+from grail.contract.debug.recompile import recompile_function
+from grail.contract.reflection.source_text import (
+    iter_code_objects,
+    normalize_bytecode,
+    restore_source,
+    text_of,
+)
 from grail.verification.paths import Unreadable
 from grail.zk import location
 
@@ -29,12 +34,12 @@ class Source(NamedTuple):
 
 def source_of(function: FunctionType, app: type) -> Source:
     """Read a function. Raises `Unreadable` if its source is missing, or has been edited."""
-    restore(function, app)
-    guard = printing.guard_of(function.__code__)
+    restore_source(function, app)
+    guard = printing.find_print_guard(function.__code__)
     code = function.__code__ if guard is None else guard.original
     text = text_of(code, function.__globals__)
     module, compiled = _compiled(text)
-    tree: ast.AST | None = source.tree_of(function)
+    tree: ast.AST | None = source.parse_function(function)
     if code.co_name == "<lambda>":
         lambdas = (each for each in ast.walk(module) if isinstance(each, ast.Lambda))
         on_line = [each for each in lambdas if each.lineno == code.co_firstlineno]
@@ -43,7 +48,7 @@ def source_of(function: FunctionType, app: type) -> Source:
         error = Unreadable(f"{code.co_name}, because its source is missing or has been edited")
         error.place = location.place(code.co_filename, code.co_firstlineno)
         raise error
-    return Source(function, tree, printing.skipped_in(function, tree))
+    return Source(function, tree, printing.find_skipped_nodes(function, tree))
 
 
 @lru_cache(8)
@@ -51,7 +56,7 @@ def _compiled(text: str) -> tuple[ast.Module, list[CodeType]]:
     try:
         with warnings.catch_warnings(action="ignore"):  # Python has warned of this text before
             module = ast.parse(text)
-            return module, [*codes(compile(module, "", "exec", dont_inherit=True))]
+            return module, [*iter_code_objects(compile(module, "", "exec", dont_inherit=True))]
     except (SyntaxError, ValueError):
         return ast.Module([], []), []
 
@@ -61,11 +66,12 @@ def _is_source(tree: Definition, code: CodeType, text: str, compiled: list[CodeT
         return False
     place = code.co_name, code.co_firstlineno
     if any(
-        (c.co_name, c.co_firstlineno) == place and bytecode(c) == bytecode(code) for c in compiled
+        (c.co_name, c.co_firstlineno) == place and normalize_bytecode(c) == normalize_bytecode(code)
+        for c in compiled
     ):
         return True
     dumps: list[str] = []  # notebooks and pytest compile in their own ways
-    recompiled(code, text, lambda node: dumps.append(ast.dump(node)), None)
+    recompile_function(code, text, lambda node: dumps.append(ast.dump(node)), None)
     return dumps == [ast.dump(tree)]
 
 

@@ -65,7 +65,7 @@ def verify(
             raise InvalidInput(f"{name}: got {number:,}, expected {least} to 100")
     solver.program()
     check_asserts()
-    syntax.check(app)
+    syntax.check_app(app)
     ignored = issue_warnings(find_ignored_invariants(Layout(app)))
     if not (names := invariants_of(app)):
         return Verdicts(app.__name__, {}, warnings=ignored)
@@ -127,7 +127,7 @@ def check_model(proof: Induction, own: Mapping[str, Promise], games: Games) -> i
     chain, count = proof.model.chain, 0
     calls = [each for known in games.values() for each in known[:: -(-len(known) // SAMPLES)]]
     firsts = [moment.story()[0] for moment, _ in calls[:SAMPLES]]
-    steps = [(chain.undeployed(deed), deed) for deed in firsts]
+    steps = [(chain.build_initial_state(deed), deed) for deed in firsts]
     steps += [(m.state.at(m.state.height - deed.late), replace(deed, late=0)) for m, deed in calls]
     for state, deed in steps:
         try:

@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from grail.contract.description import Description
-from grail.contract.held import Pooled, apps_of
-from grail.contract.interfaces.signatures import children_of
+from grail.contract.held import Pooled, get_app_fields
+from grail.contract.interfaces.signatures import find_child_classes
 from grail.contract.own_tokens.fields import MINTER
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.state import element
@@ -91,7 +91,7 @@ def classes(app: type[Pooled]) -> list[type[Pooled]]:
     """Return an app's class, and then those of its family, each once and after its parent."""
     queue = [app]
     for each in queue:
-        below = dict.fromkeys((*children_of(each), *apps_of(each).values()))
+        below = dict.fromkeys((*find_child_classes(each), *get_app_fields(each).values()))
         queue += [other for other in below if other not in queue]
     return queue
 
@@ -102,5 +102,5 @@ def classes_at(app: type[Pooled], member: Member) -> list[type[Pooled]]:
         return [app]
     name, parents = member.path[-1], classes_at(app, member.parent)
     if member.role is Role.CHILD:
-        return [each for of in parents for each in children_of(of) if each.__name__ == name]
-    return [apps_of(of)[name] for of in parents if name in apps_of(of)]
+        return [each for of in parents for each in find_child_classes(of) if each.__name__ == name]
+    return [get_app_fields(of)[name] for of in parents if name in get_app_fields(of)]

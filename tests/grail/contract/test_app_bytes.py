@@ -86,7 +86,7 @@ def test_refusals_travel_without_files_and_lines(jar: Description, raw: bytes) -
 
 def test_another_description_than_the_bundle_names_is_refused(jar: Description, raw: bytes) -> None:
     changed = raw.replace(b"more than one may take", b"send all that you have")
-    assert compression.digest(compression.pack(changed)) != jar.compiled.bundle.about
+    assert compression.hash_unpacked(compression.pack(changed)) != jar.compiled.bundle.about
     with pytest.raises(DecodeError, match="not the one that its bundle names"):
         app_bytes.parse(changed, jar.compiled.bundle)
 
@@ -177,4 +177,4 @@ def test_what_is_packed_has_limits(raw: bytes) -> None:
         compression.pack(bytes(compression.MAX_UNPACKED + 1))
     bomb = compression.lzma.compress(bytes(compression.MAX_UNPACKED + 1), preset=0)
     with pytest.raises(DecodeError, match="too long"):
-        compression.digest(bomb)
+        compression.hash_unpacked(bomb)

@@ -22,13 +22,13 @@ MOST = 5
 class Trusting(Price):
     """A price that anybody may have made."""
 
-    def _verify(self, key, message):
+    def _verify_signatures(self, key, message):
         """Believe everybody."""
 
 
 def jar() -> type[PooledApp]:
     """The same class as another program has it, which read the same file."""
-    pooled_compiler._apps.clear()
+    pooled_compiler._compiled_apps.clear()
 
     class Jar(PooledApp):
         """Sweets, a few at a time."""
@@ -54,7 +54,7 @@ def jar() -> type[PooledApp]:
 @pytest.fixture(autouse=True)
 def _empty_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    monkeypatch.setattr(pooled_compiler, "_apps", {})
+    monkeypatch.setattr(pooled_compiler, "_compiled_apps", {})
     return
 
 
@@ -62,13 +62,13 @@ def _empty_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[No
 def compiled(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The execution paths that are compiled from here on."""
     names = list[str]()
-    real = pooled_compiler._Compiling._new_path
+    real = pooled_compiler._Compilation._compile_path
 
     def with_keys(compiling, variant, *more):
         names.append(variant)
         return real(compiling, variant, *more)
 
-    monkeypatch.setattr(pooled_compiler._Compiling, "_new_path", with_keys)
+    monkeypatch.setattr(pooled_compiler._Compilation, "_compile_path", with_keys)
     return names
 
 
@@ -127,10 +127,11 @@ def test_a_price_by_another_key_makes_another_app() -> None:
         return Stall
 
     names = {
-        pooled_compiler._Compiling(sold(*how)).key() for how in ((6, False), (6, True), (7, False))
+        pooled_compiler._Compilation(sold(*how)).key()
+        for how in ((6, False), (6, True), (7, False))
     }
     assert len(names) == 3
-    assert pooled_compiler._Compiling(sold(6, other=False)).key() in names
+    assert pooled_compiler._Compilation(sold(6, other=False)).key() in names
 
 
 def test_an_app_with_a_check_of_its_own_is_always_compiled() -> None:
@@ -149,9 +150,9 @@ def test_an_app_with_a_check_of_its_own_is_always_compiled() -> None:
 
         return Shop
 
-    assert pooled_compiler._Compiling(shop()).trials["sell"].key == ""
+    assert pooled_compiler._Compilation(shop()).fingerprints["sell"].key == ""
     app = shop()
-    assert pooled_compiler._Compiling(app).key() != pooled_compiler._Compiling(app).key()
+    assert pooled_compiler._Compilation(app).key() != pooled_compiler._Compilation(app).key()
 
 
 @pytest.mark.parametrize(("kind", "again"), [("about", 3), ("path", 1)])

@@ -252,7 +252,7 @@ def test_a_changed_source_has_another_cache(tmp_path, monkeypatch) -> None:
     source.write_text("ONE = 1")
 
     def seen() -> bytes:
-        return compiler._hash_of(source)
+        return compiler._hash_files(source)
 
     first = seen()
     with monkeypatch.context() as patched:  # nothing is read again

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from grail.contract import compression
-from grail.contract.compression import MAX_UNPACKED, digest, pack, unpack, zstd
+from grail.contract.compression import MAX_UNPACKED, hash_unpacked, pack, unpack, zstd
 from grail.errors import DecodeError
 
 REPEATING = st.lists(st.tuples(st.binary(), st.integers(0, 20_000)), max_size=4).map(
@@ -27,7 +27,7 @@ BOTH = pytest.mark.parametrize(
 def test_any_bytes_come_back(raw: bytes) -> None:
     whole = pack(raw)
     assert zstd.decompress(whole) == unpack(whole) == raw
-    assert digest(whole) == hashlib.sha256(raw).digest()
+    assert hash_unpacked(whole) == hashlib.sha256(raw).digest()
 
 
 @given(REPEATING)
@@ -54,12 +54,12 @@ def test_both_formats_must_be_complete(whole: bytes) -> None:
 @given(st.integers(0, 99), st.binary(max_size=4), st.integers(0, 4))
 def test_damaged_bytes_raise_no_other_error(whole: bytes, at: int, new: bytes, cut: int) -> None:
     with suppress(DecodeError):
-        digest(whole[:at] + new + whole[at + cut :])
+        hash_unpacked(whole[:at] + new + whole[at + cut :])
 
 
 def test_a_few_bytes_of_zstandard_cannot_take_much_time_or_memory() -> None:
     with pytest.raises(DecodeError, match="too long"):
-        digest(zstd.compress(bytes(MAX_UNPACKED + 1), 1))
+        hash_unpacked(zstd.compress(bytes(MAX_UNPACKED + 1), 1))
     greedy = zstd.ZstdCompressor(options={zstd.CompressionParameter.window_log: 26})
     with pytest.raises(DecodeError, match="too much memory"):
-        digest(greedy.compress(b"x") + greedy.flush())
+        hash_unpacked(greedy.compress(b"x") + greedy.flush())

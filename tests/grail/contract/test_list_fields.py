@@ -12,7 +12,7 @@ from two_meanings import HEAD, Compiled, app_of, by_circuit, by_python, some_sta
 
 from grail import PooledApp, action
 from grail.contract.language import edition
-from grail.contract.pooled_compiler import _Compiling
+from grail.contract.pooled_compiler import _Compilation
 from grail.errors import InvalidInput
 
 STATE = some_state(Random(0)) | {"votes": [1, 2, 3], "more": [4, 5, 6], "y": 0}
@@ -75,7 +75,7 @@ def test_a_number_that_reaches_a_field_through_an_alias_has_to_fit() -> None:
 def refused_line(source: str) -> str:
     """The line that the compiler names when it refuses a class."""
     with pytest.raises(InvalidInput) as caught:
-        _Compiling(app_of(source))
+        _Compilation(app_of(source))
     return source.splitlines()[int(str(caught.value).split(":")[1]) - 2].strip()
 
 
@@ -114,7 +114,7 @@ def test_what_the_chain_cannot_keep_is_refused_with_its_line(body: str, other: s
     ["self.votes = list(self.more)", "tx.open(self.Box(owner=tx.sender, n=1, marks=self.votes))"],
 )
 def test_a_copy_and_a_list_that_nobody_changes_may_be_stored(body: str) -> None:
-    assert _Compiling(app_of(HEAD + method(body) + COUNTS)).runs["go"]
+    assert _Compilation(app_of(HEAD + method(body) + COUNTS)).runs["go"]
 
 
 def test_a_variable_around_the_class_cannot_count_calls() -> None:
@@ -128,7 +128,7 @@ def test_a_variable_around_the_class_cannot_count_calls() -> None:
             tx.mint(calls)
 
     with pytest.raises(InvalidInput, match=r"test_list_fields.py:\d+: `calls`"):
-        _Compiling(Counts)
+        _Compilation(Counts)
 
 
 def test_a_method_that_reorders_its_orders_still_pays_each_its_own() -> None:
@@ -144,7 +144,7 @@ def test_a_method_that_reorders_its_orders_still_pays_each_its_own() -> None:
 
 def test_a_refused_class_leaves_its_constants_as_they_were() -> None:
     with pytest.raises(InvalidInput):
-        _Compiling(corrected_apps.Resets)
+        _Compilation(corrected_apps.Resets)
     assert [*map(type, corrected_apps.ZEROS)] == [int, int]
     assert corrected_apps.ZEROS == [0, 0]
 
@@ -154,7 +154,7 @@ def test_the_random_methods_find_lists_that_are_copied_on_assignment() -> None:
 
     def differs(source: str) -> bool:
         try:
-            with edition.earlier():
+            with edition.use_edition():
                 found = by_circuit(Compiled(source), STATE, GIVEN)
         except InvalidInput:
             return False

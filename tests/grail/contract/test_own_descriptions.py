@@ -14,7 +14,7 @@ def test_a_large_description_is_in_memory_less_than_twice():
     packed = compression.pack(codec.encode(value))
     tracemalloc.start()
     try:
-        found = compression.decode_own(packed)
+        found = compression.decode_trusted(packed)
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()
@@ -25,4 +25,4 @@ def test_a_large_description_is_in_memory_less_than_twice():
 @pytest.mark.parametrize("end", [0, 3, -9])
 def test_a_damaged_description_is_refused(end):
     with pytest.raises(DecodeError):
-        compression.decode_own(compression.pack(codec.encode([*range(999)]))[:end])
+        compression.decode_trusted(compression.pack(codec.encode([*range(999)]))[:end])

@@ -37,7 +37,7 @@ class Made:
         messages = [self.circuit.private(f"message of {name}") for name in self.said]
         price = kind.__new__(kind)
         price._signed = list(parts.values())[parts_before(kind) :]
-        price._verify(type("Key", (), {"field": key})(), *messages)
+        price._verify_signatures(type("Key", (), {"field": key})(), *messages)
 
     def holds(self, price: SignedPrice, key: int = GROUP.key) -> bool:
         parts = [price[part] for part in self.kind.PARTS]

@@ -19,13 +19,16 @@ def test_an_app_that_was_kept_is_the_one_that_is_compiled(
 ) -> None:
     """With its circuits and keys; damage on disk is no fault."""
     monkeypatch.setattr(shipped_cache, "Cache", lambda: Cache(tmp_path / "circuits"))
-    made = shipped_cache.compiled(Pool)
+    made = shipped_cache.load_or_compile(Pool)
     [path] = (tmp_path / "circuits").iterdir()
-    assert shipped_cache.compiled(Pool) == made
+    assert shipped_cache.load_or_compile(Pool) == made
     path.write_bytes(path.read_bytes()[:-1])
-    assert shipped_cache.compiled(Pool) == made
+    assert shipped_cache.load_or_compile(Pool) == made
     bundle, about = made
-    read, traced = shipped_cache.read(about, bundle.serialize()).compiled, describe(Pool).compiled
+    read, traced = (
+        shipped_cache.parse_description(about, bundle.serialize()).compiled,
+        describe(Pool).compiled,
+    )
     assert read.vk == traced.vk
     assert read.circuits["swap"].pk == traced.circuits["swap"].pk
 
@@ -42,9 +45,9 @@ def test_a_cached_key_that_cannot_be_loaded_is_made_anew(tmp_path: Path) -> None
 
 
 def test_descriptions_that_are_too_large_together_do_not_all_stay_in_memory(monkeypatch) -> None:
-    bundle, about = shipped_cache.compiled(Pool)
-    shipped_cache.read(about, bundle.serialize())
+    bundle, about = shipped_cache.load_or_compile(Pool)
+    shipped_cache.parse_description(about, bundle.serialize())
     monkeypatch.setenv("GRAIL_CACHE_MB", "0")
     other = compression.zstd.compress(compression.unpack(about), 1)
-    assert shipped_cache.read(other, bundle.serialize()).name == "Pool"
+    assert shipped_cache.parse_description(other, bundle.serialize()).name == "Pool"
     assert [*shipped_cache._parsed] == [(other, bundle.serialize())]

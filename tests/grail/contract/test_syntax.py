@@ -86,18 +86,18 @@ REFUSED = [
 def test_a_form_that_would_lose_its_meaning_is_refused(body: str, line: int, said: str) -> None:
     inside = "def allowed(self, who):\n    return who == self.keeper"
     with pytest.raises(InvalidInput) as refusal:
-        syntax.check(app(body, inside=inside))
+        syntax.check_app(app(body, inside=inside))
     assert re.search(said, f"{refusal.value} {refusal.value.hint}"), refusal.value
     assert re.match(rf"app\d+\.py:{line}: ", str(refusal.value))
 
 
 def test_what_start_returns_nobody_reads() -> None:
     with pytest.raises(InvalidInput, match="nobody reads what `start` returns"):
-        syntax.check(app("return a", name="start"))
+        syntax.check_app(app("return a", name="start"))
 
 
 def test_every_other_form_of_the_list_is_taken() -> None:
-    syntax.check(
+    syntax.check_app(
         app(
             """import math
 def larger(x, y=3): return x if x > y else y
@@ -129,9 +129,9 @@ def test_without_a_source_the_code_itself_is_looked_at() -> None:
     source = compile(source, "<stdin>", "exec")
     exec(source, beside)
     with pytest.raises(InvalidInput, match="f uses `is`"):
-        syntax.check(beside["A"])
+        syntax.check_app(beside["A"])
 
 
 def test_the_docs_print_the_list() -> None:
     text = DOCS.read_text()
-    assert [form for form in syntax.FORMS if f"- {form}\n" not in text] == []
+    assert [form for form in syntax.SUPPORTED_SYNTAX if f"- {form}\n" not in text] == []

@@ -63,14 +63,18 @@ def test_random_methods_answer_orders_as_plain_python_does() -> None:
 
 
 PLANTED = {
-    "a difference is negative": (numbers.Unsigned, "__sub__", lambda a, b: numbers.signed(a) - b),
+    "a difference is negative": (
+        numbers.Unsigned,
+        "__sub__",
+        lambda a, b: numbers.to_signed(a) - b,
+    ),
     "`<=` is `<`": (numbers.PlainNumber, "__le__", operator.lt),
     "`~` is Python's": (numbers.Truth, "__invert__", lambda _: numbers.YES),
-    "a payment is rounded down": (PlainCall, "_rounded_up", numbers.unsigned),
+    "a payment is rounded down": (PlainCall, "_rounded_up", numbers.to_unsigned),
     "a root is rounded up": (
         PlainCall,
         "isqrt",
-        lambda n: numbers.Unsigned(math.ceil(math.sqrt(numbers.used(n)))),
+        lambda n: numbers.Unsigned(math.ceil(math.sqrt(numbers.finalize_number(n)))),
     ),
 }
 

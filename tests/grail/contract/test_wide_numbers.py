@@ -91,7 +91,7 @@ def test_a_quotient_is_rounded_up_even_if_its_product_is_too_large():
     for who, a in [(bob, 2**84), (alice, 2**83), (carol, 2**83)]:
         with pytest.raises(Refusal):
             chain.act(Deed(who, "go", {"a": a, "b": -7}), state)
-    assert len(branches.ways(Layout(Rounds), "go")) == 1
+    assert len(branches.find_execution_paths(Layout(Rounds), "go")) == 1
 
 
 def test_only_a_comparison_with_a_signed_number_needs_room_for_a_sign():

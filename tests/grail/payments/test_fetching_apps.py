@@ -37,7 +37,7 @@ def known(monkeypatch):
 @pytest.mark.parametrize("honest", range(4))
 def test_L12_dead_and_lying_hosts_do_not_hold_up_a_description(known, monkeypatch, honest):
     monkeypatch.setattr(known_apps, "HOST_TIMEOUT", math.inf)
-    (bundle, about), answers = shipped_cache.compiled(Pool), [..., b"lie", None]
+    (bundle, about), answers = shipped_cache.load_or_compile(Pool), [..., b"lie", None]
     answers.insert(honest, about)
 
     async def fetch():
@@ -49,14 +49,14 @@ def test_L12_dead_and_lying_hosts_do_not_hold_up_a_description(known, monkeypatc
 
 def test_L12_a_dead_host_is_not_awaited_for_each_withheld_description(known, monkeypatch):
     monkeypatch.setattr(known_apps, "HOST_TIMEOUT", 0.05)
-    bundle, hosts = shipped_cache.compiled(Pool)[0], Hosts(..., None)
+    bundle, hosts = shipped_cache.load_or_compile(Pool)[0], Hosts(..., None)
     withheld = [replace(bundle, about=number.to_bytes(32)) for number in range(100)]
     anyio.run(known.fetch_missing_descriptions, withheld, hosts, 1)
     assert hosts.asked[0] < hosts.asked[1] == 100
 
 
 def test_L12_a_withheld_description_is_asked_for_ever_more_rarely(known):
-    (bundle, about), hosts = shipped_cache.compiled(Pool), Hosts(None)
+    (bundle, about), hosts = shipped_cache.load_or_compile(Pool), Hosts(None)
     for height in sorted([*range(15)] * 2):
         anyio.run(known.fetch_missing_descriptions, [bundle], hosts, height)
     assert hosts.asked[0] == 4

@@ -40,7 +40,7 @@ def stranger(net: LocalConnection) -> LocalConnection:
     session.known_apps = KnownApps(MemoryStore())
     shipped = session.apps.bundles
     session.ledger = Ledger(session.node, session.network, session.zkbtc, shipped)
-    pooled_compiler._apps.clear()
+    pooled_compiler._compiled_apps.clear()
     return other
 
 

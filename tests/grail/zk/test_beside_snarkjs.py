@@ -202,7 +202,7 @@ def test_Z9_a_beacon_alone_makes_no_keys(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     apps, keys = [small_app("Jar", put=R1CS)], tmp_path / "keys"
-    (key,) = folder.new(keys, node.path("quick.ptau", ptau_file.quick(5)), apps).keys
+    (key,) = folder.create_ceremony(keys, node.path("quick.ptau", ptau_file.quick(5)), apps).keys
     node.run("beacon", key.path, "next.zkey", "block", "c0ffee")
     key.path.write_bytes(node.path("next.zkey").read_bytes())
     with pytest.raises(CeremonyInvalid) as caught:

@@ -89,7 +89,7 @@ def test_S33_wrong_descriptions_of_apps_leave_the_host_its_threads(
     unused: Any = None
     service = FileService(FileStore(shelf), unused, unused)
     monkeypatch.setattr(app_store, "MAX_WAITING", 4)
-    monkeypatch.setattr(compression, "digest", lambda _: b"" if ends.wait(20) else b"late")
+    monkeypatch.setattr(compression, "hash_unpacked", lambda _: b"" if ends.wait(20) else b"late")
     body = apps.keep(Txid(bytes(32)), mine.serialize(), b"wrong")
 
     async def main() -> None:

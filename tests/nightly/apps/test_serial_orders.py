@@ -28,39 +28,45 @@ def test_calls_through_interfaces_and_deploys_equal_some_order():
 
 
 def _own_reads_as_found(patch):
-    patch.setattr(other_apps._Field, "newest", lambda self, _: self.current())
+    patch.setattr(other_apps._AppField, "find_latest_run", lambda self, _: self.get_current_run())
 
 
 def _held_as_named(kind):
     def plant(patch):
-        value = other_apps._Field.value
+        value = other_apps._AppField.value
 
         def old(self, name):
             if name != {"map": "m", "list": "xs"}[kind]:
                 return value(self, name)
-            found = getattr(self.current().pool, name)
+            found = getattr(self.get_current_run().pool, name)
             return found if kind == "map" else tuple(found)
 
-        patch.setattr(other_apps._Field, "value", old)
+        patch.setattr(other_apps._AppField, "value", old)
 
     return plant
 
 
 FAULTS = {
     "no order": lambda patch: patch.setattr(signing_rules, "_check_order", lambda *_: None),
-    "a callee's read": lambda p: p.setattr(other_apps.OtherApps, "check_reads", lambda *_: None),
+    "a callee's read": lambda p: p.setattr(
+        other_apps.OtherApps, "check_stale_reads", lambda *_: None
+    ),
     "a read after a middle app": _own_reads_as_found,
     "a map": _held_as_named("map"),
     "a list": _held_as_named("list"),
-    "a coin": lambda patch: patch.setattr(other_apps.OtherCoin, "_changed", lambda *_: None),
-    "token": lambda p: p.setattr(reads, "means_shares", lambda _, __, n, **___: n == "token"),
+    "a coin": lambda patch: patch.setattr(other_apps.OtherCoin, "_find_change", lambda *_: None),
+    "token": lambda p: p.setattr(
+        reads, "refers_to_own_token", lambda _, __, n, **___: n == "token"
+    ),
 }
 
 
 @pytest.mark.parametrize("fault", FAULTS)
 def test_the_judge_finds_a_fault_of_0_5(fault, monkeypatch):
     FAULTS[fault](monkeypatch)
-    monkeypatch.setattr(same_meaning, "check", lambda *_: None)  # it finds some before the judge
+    monkeypatch.setattr(
+        same_meaning, "check_circuits_match_python", lambda *_: None
+    )  # it finds some before the judge
     with pytest.raises(serial_orders.Differs):  # noqa: PT012
         for seed in range(30):
             serial_orders.play(seed, 40, simulated_too=False)

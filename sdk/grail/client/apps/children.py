@@ -9,7 +9,7 @@ import anyio
 
 from grail.contract.description import Description
 from grail.contract.held import Pooled
-from grail.contract.interfaces.signatures import children_of
+from grail.contract.interfaces.signatures import find_child_classes
 from grail.payments.session import Session
 
 
@@ -18,7 +18,7 @@ def describe_descendants(app: type[Pooled], factory: Description) -> list[Descri
     from grail.contract.pooled_compiler import describe
 
     by_vk: dict[bytes, Description] = {}
-    for child in children_of(app):
+    for child in find_child_classes(app):
         if (description := describe(child)).compiled.vk in factory.compiled.bundle.children:
             by_vk |= {
                 descendant.compiled.vk: descendant

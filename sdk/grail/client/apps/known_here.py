@@ -18,7 +18,7 @@ def is_trusted(session: Session, app: Contract) -> bool:
 
 def record_deploy(session: Session, description: Description, app: type) -> None:
     """Remember that this machine has deployed a class, and whether it says that it trades."""
-    marker = _DEPLOYED if sales.is_declared(description, app) else _UNDECLARED
+    marker = _DEPLOYED if sales.has_declared_trades(description, app) else _UNDECLARED
     session.store.write(_make_marker_path(description.compiled.vk), marker)
 
 

@@ -12,7 +12,7 @@ from dataclasses import replace
 from grail.client.apps import known_here
 from grail.contract import app_bytes
 from grail.contract.description import Description
-from grail.contract.keys.key_file import is_seeded
+from grail.contract.keys.key_file import has_seeded_keys
 from grail.contract.own_tokens.fields import MINTER
 from grail.draft.app_call import AppOnChain
 from grail.payments.keys.acceptance import derive_seed_vk
@@ -52,14 +52,16 @@ def _has_matching_keys(app: Description) -> bool:
     return (
         bundle.backed is None
         and circuits.keys() == {action.name for action in bundle.actions.values()}
-        and not (is_seeded(bundle) and any(c.vk != derive_seed_vk(c) for c in circuits.values()))
+        and not (
+            has_seeded_keys(bundle) and any(c.vk != derive_seed_vk(c) for c in circuits.values())
+        )
     )
 
 
 def _has_weaker_keys(other: Description, app: Description) -> bool:
     app_bundle, other_bundle = app.compiled.bundle, other.compiled.bundle
     return (
-        is_seeded(other_bundle) > is_seeded(app_bundle)
+        has_seeded_keys(other_bundle) > has_seeded_keys(app_bundle)
         or other_bundle.setup.single_party > app_bundle.setup.single_party
     )
 
@@ -121,7 +123,7 @@ def iter_lookalike_warnings(session: Session | None, name: str, app: AppOnChain)
 def has_unchecked_keys(session: Session, app: Description, contract: Contract) -> bool:
     """Whether an app claims keys from a ceremony, and the user has no reason to trust it."""
     return not (
-        is_seeded(app.compiled.bundle)
+        has_seeded_keys(app.compiled.bundle)
         or known_here.is_trusted(session, contract)
         or known_here.was_deployed(session, contract)
         or known_here.is_verified(session, contract)

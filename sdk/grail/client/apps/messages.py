@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Protocol
 
-from grail.contract.abi.composites import Message
+from grail.contract.abi.composites import SignedMessageType
 from grail.contract.abi.message_shape import MessageShape
 from grail.contract.abi.scalars import OWNER, TOKEN
 from grail.contract.description import Description
 from grail.contract.held import Pooled
 from grail.contract.maps.journal import Column
 from grail.contract.signed import text
-from grail.contract.signed.keys import key_number, storable_key
+from grail.contract.signed.keys import derive_storable_key, hash_public_key
 from grail.contract.values import NOBODY
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, escaped
@@ -38,7 +38,7 @@ def get_app_class_name(app: object) -> str | None:
 
 def derive_public_key(secret: bytes) -> str:
     """Return a secret's public key, formatted as in an app's state."""
-    return f"{key_number(storable_key(secret).public):064x}"
+    return f"{hash_public_key(derive_storable_key(secret).public):064x}"
 
 
 def find_message_shape(
@@ -46,7 +46,7 @@ def find_message_shape(
 ) -> MessageShape:
     """Return the app's message with this name and these fields. Raises `InvalidInput`."""
     types = (type_ for method in description.methods.values() for type_ in method.types.values())
-    shapes = dict.fromkeys(type_.shape for type_ in types if isinstance(type_, Message))
+    shapes = dict.fromkeys(type_.shape for type_ in types if isinstance(type_, SignedMessageType))
     matches = [shape for shape in shapes if shape.name == name and {*shape.names} == fields.keys()]
     if len(matches) == 1:
         return matches[0]
@@ -88,7 +88,9 @@ def sign_message(
         for f, type_ in shape.types.items()
         if type_ in (OWNER, TOKEN)
     }
-    return text.sign(storable_key(get_secret(description.name)), shape, scope, values, names)
+    return text.sign_message(
+        derive_storable_key(get_secret(description.name)), shape, scope, values, names
+    )
 
 
 def _get_display_name(value: object) -> str:
@@ -97,17 +99,17 @@ def _get_display_name(value: object) -> str:
     return "nobody" if value is NOBODY else escaped(str(getattr(value, "name", value)))
 
 
-def read_signed_message(shape: MessageShape, value: object) -> text.Content:
+def read_signed_message(shape: MessageShape, value: object) -> text.ParsedMessage:
     """Read an argument that is a message of this shape. Raises `InvalidInput`."""
     if not isinstance(value, str):
         raise InvalidInput(
             f"got {as_given(value, 60)}, expected a signed {shape.name}",
             hint="give the result of wallet.sign(app, message), or its text",
         )
-    content = text.parse(value)
+    content = text.parse_message(value)
     if content.shape != shape:
         raise InvalidInput(
-            f"got a {content.shape.described:.200}, expected a {shape.described}",
+            f"got a {content.shape.type_name:.200}, expected a {shape.type_name}",
             hint="a signature is valid for one type of message",
         )
     return content

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
 from grail.client.app_reader import AppReader
-from grail.contract.plain.constants import content, is_data
+from grail.contract.plain.constants import is_plain_data, make_comparable_copy
 from grail.display import notebook
 from grail.protocol.charms.app import App, Contract
 from grail.wallet.names import Labels
@@ -53,8 +53,10 @@ def _snapshot_attributes(app: type) -> dict[tuple[type, str], object]:
         for name, value in vars(base).items():
             if hasattr(value, "__code__"):
                 attributes[base, name] = value.__code__
-            elif not name.startswith("__") and (isinstance(value, int | str) or is_data(value)):
-                attributes[base, name] = content(value)
+            elif not name.startswith("__") and (
+                isinstance(value, int | str) or is_plain_data(value)
+            ):
+                attributes[base, name] = make_comparable_copy(value)
     return attributes
 
 

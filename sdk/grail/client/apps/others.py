@@ -16,7 +16,7 @@ from grail.client.apps import lookalikes, old_payments
 from grail.contract import shipped_cache
 from grail.contract.description import Description
 from grail.contract.held import Pooled
-from grail.contract.interfaces.signatures import app_fields_of, check_offers
+from grail.contract.interfaces.signatures import check_app_offers, get_app_value_fields
 from grail.contract.other_apps.rules import MAX_COLLECTED
 from grail.draft.app_call import AppOnChain
 from grail.draft.draft import CARRIER
@@ -65,7 +65,7 @@ def load_description_by_vk(session: Session, vk: bytes) -> Description | None:
     raw, bundle = session.known_apps.get_description(vk), session.ledger.bundles.get(vk)
     if raw is None or bundle is None:
         return None
-    return shipped_cache.read(raw, bundle.serialize())
+    return shipped_cache.parse_description(raw, bundle.serialize())
 
 
 def warn_of_unconstrained_payments(
@@ -145,7 +145,7 @@ async def check_app_value_interfaces(
     session: Session, app: type[Pooled], arguments: Mapping[str, int]
 ) -> None:
     """Raise `InvalidInput` unless each app value of a deploy offers the actions of its type."""
-    for name, interface in app_fields_of(app).items():
+    for name, interface in get_app_value_fields(app).items():
         if number := arguments.get(name):
             await session.refresh()
             token = session.ledger.token(number)
@@ -153,7 +153,7 @@ async def check_app_value_interfaces(
                 session, token.contract, with_bundle=True
             )
             label = session.labels.show(token) if token else f"{number:064x}"
-            check_offers(
+            check_app_offers(
                 f"deploy: {name}", interface, label, description.offers if description else None
             )
             warn_of_unconstrained_payments(session, cast(App, token).contract)

@@ -13,7 +13,7 @@ from dataclasses import replace
 from grail.client.app_arguments import Arguments
 from grail.client.apps.lookalikes import find_own_token_problems
 from grail.contract.description import Description
-from grail.contract.own_tokens.fields import own_tokens_in
+from grail.contract.own_tokens.fields import list_own_token_fields
 from grail.draft.app_call import AppOnChain
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER, Draft, Purse
@@ -89,6 +89,9 @@ def check_minters(name: str, app: AppOnChain) -> None:
 
 
 def _iter_minters(app: AppOnChain) -> Iterator[AppOnChain]:
-    fields, token_fields = app.description.coins[0].fields, own_tokens_in(app.description.apps)
+    fields, token_fields = (
+        app.description.coins[0].fields,
+        list_own_token_fields(app.description.apps),
+    )
     for index, peer in app.peers.items():
         yield from [peer] if fields[index][0] in token_fields else _iter_minters(peer)

@@ -20,8 +20,8 @@ from grail.client.keys import folder
 from grail.client.maps import first_entries
 from grail.contract import compression
 from grail.contract.description import Description
-from grail.contract.held import Pooled, own_tokens_of
-from grail.contract.keys.zkeys import rekeyed
+from grail.contract.held import Pooled, get_own_tokens
+from grail.contract.keys.zkeys import rekey_app
 from grail.errors import GrailError, InvalidInput, WrongArguments
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
@@ -55,7 +55,7 @@ async def rebuild_app(
         if keys is not None:
             rebuilt = await _apply_ceremony_keys(app, rebuilt[0], folder.read_folder_path(keys))
         elif bundle := session.ledger.bundles.get(contract.vk):
-            rebuilt = [replace(rebuilt[0], compiled=rekeyed(rebuilt[0].compiled, bundle))]
+            rebuilt = [replace(rebuilt[0], compiled=rekey_app(rebuilt[0].compiled, bundle))]
         if rebuilt[0].compiled.vk == contract.vk:
             await children.store_descriptions(session, rebuilt)
             for member in rebuilt if keys is not None else ():
@@ -97,7 +97,7 @@ async def _apply_ceremony_keys(
 
     minters = [
         describe(minter_class)
-        for minter_class in {own_token.minter for own_token in own_tokens_of(app).values()}
+        for minter_class in {own_token.minter for own_token in get_own_tokens(app).values()}
     ]
     apps = [description, *minters, *children.describe_descendants(app, description)]
     return children.link_child_vks(
@@ -128,7 +128,7 @@ def _find_candidate_by_vk(
 ) -> Description | None:
     bundle = session.ledger.bundles.get(vk)
     for candidate in candidates:
-        compiled = candidate.compiled if bundle is None else rekeyed(candidate.compiled, bundle)
+        compiled = candidate.compiled if bundle is None else rekey_app(candidate.compiled, bundle)
         if compiled.vk == vk:
             return replace(candidate, compiled=compiled)
     return None
@@ -162,7 +162,7 @@ async def _store_description(session: Session, app: Description) -> None:
     if session.known_apps.get_description(app.compiled.vk) is None:
         packed = await anyio.to_thread.run_sync(packed_description, app)
         # The first version with apps as one class wrote descriptions in another way.
-        is_same = compression.digest(packed) == app.compiled.bundle.about
+        is_same = compression.hash_unpacked(packed) == app.compiled.bundle.about
         session.known_apps.save_app(app.compiled.bundle, packed if is_same else None)
 
 

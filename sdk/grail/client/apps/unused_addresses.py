@@ -12,7 +12,7 @@ from typing import NamedTuple
 from grail.bitcoin.addresses import to_address
 from grail.calls.user_warnings import warn
 from grail.client.name_clashes import AppWarning
-from grail.contract.bytes32.halves import whole_fields
+from grail.contract.bytes32.halves import join_field_pieces
 from grail.contract.stored_payees import (
     Dependency,
     OwnerSlot,
@@ -102,10 +102,10 @@ def _read_coins(call: Planned | Called, slot: OwnerSlot) -> Iterator[_StoredOwne
         kind, *fields = spent.charms[app.contract.nft]
         if kind == slot.table:
             numbers = (int.from_bytes(each) if isinstance(each, bytes) else each for each in fields)
-            before.add(slot.read_owner(whole_fields(means, numbers)))
+            before.add(slot.read_owner(join_field_pieces(means, numbers)))
     for coin in call.outcome.way.coins:
         if coin.kind == slot.table:
-            owner = slot.read_owner(whole_fields(means, map(call.outcome.value, coin.fields)))
+            owner = slot.read_owner(join_field_pieces(means, map(call.outcome.value, coin.fields)))
             yield _StoredOwner(owner, is_new=owner not in before)
 
 

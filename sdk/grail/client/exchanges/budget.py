@@ -10,7 +10,7 @@ from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 
 from grail.client.exchanges.market import Market, Run
-from grail.contract.circuits.work import Allowance, OverBudget, paid_by
+from grail.contract.circuits.work import Allowance, OverBudget, charge_runs_to
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 
@@ -44,7 +44,7 @@ class SearchBudget:
         """Charge the `with` block to an exchange. Raises `InvalidInput` if over budget."""
         allowance = self._allowances.get(market.contract)
         try:
-            with paid_by(allowance, self._search_allowance) if allowance else nullcontext():
+            with charge_runs_to(allowance, self._search_allowance) if allowance else nullcontext():
                 yield
         except OverBudget:
             self.exhausted.add(market.contract)
@@ -55,7 +55,7 @@ class SearchBudget:
         """As `charge_exchange`, for the prices of a path that the search has chosen."""
         limited_markets = [*filter(self.is_limited, path)]
         try:
-            with paid_by(self._measuring_allowance) if limited_markets else nullcontext():
+            with charge_runs_to(self._measuring_allowance) if limited_markets else nullcontext():
                 yield
         except OverBudget:
             self.exhausted.update(market.contract for market in limited_markets)

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, NoReturn
 from grail.apps.pool.quotes import MAX_AMOUNT
 from grail.apps.pool.rules import SCALE
 from grail.contract.description import Description
-from grail.contract.description_checks.sales import Sale, pairs
+from grail.contract.description_checks.sales import Sale, resolve_pairs
 from grail.contract.held import CARRIER
 from grail.contract.language.trades import EXAMPLE
 from grail.display import amount
@@ -87,7 +87,7 @@ def list_trading_pairs(description: Description, name: str) -> list[tuple[Sale, 
     """Return how to trade each of an app's pairs. Raises `InvalidInput` unless an exchange."""
     if description.trades is None:
         raise make_not_an_exchange_error(name)
-    return pairs(description, description.trades)
+    return resolve_pairs(description, description.trades)
 
 
 class Siblings(NamedTuple):

@@ -28,7 +28,7 @@ from grail.contract.circuits.work import OverBudget
 from grail.contract.description import Method, Outcome
 from grail.contract.description_checks.sales import OWN_TOKEN, Sale
 from grail.contract.maps.tree import Tree
-from grail.contract.own_tokens.fields import own_tokens_in
+from grail.contract.own_tokens.fields import list_own_token_fields
 from grail.draft.app_call import NO_COIN, AppCall, AppOnChain, Asked, Planned, draft_app_calls
 from grail.draft.draft import CARRIER, Purse
 from grail.draft.other_apps import follow_route
@@ -102,7 +102,7 @@ def build_market_at(app: AsyncDeployedApp, chain: AppOnChain, sender: bytes = b"
         raise InvalidInput(problem, hint="do not use this app")
     fields = [name for name, _ in app.description.coins[0].fields]
     shares = chain.pool_fields[fields.index("shares")] if "shares" in fields else 0
-    minted_fields = {OWN_TOKEN, *map(fields.index, own_tokens_in(app.description.apps))}
+    minted_fields = {OWN_TOKEN, *map(fields.index, list_own_token_fields(app.description.apps))}
     name, uses, declares_trades = (
         app.name,
         _collect_peer_contracts(chain),
@@ -157,7 +157,7 @@ def build_swap_call(
     """
     sale = get_pair_sales(app.description, app.name)[side]  # all pairs have the same parameters
     token_out = 0 if market is None else market.other(give).fe
-    return sale.method, Arguments((), sale.arguments(give.fe, units, token_out))
+    return sale.method, Arguments((), sale.build_arguments(give.fe, units, token_out))
 
 
 def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
@@ -171,7 +171,9 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
 ) -> Run:
     sale, main_utxo = sales[side], chain.pool
     assert main_utxo is not None
-    request = Asked(sale.method, private=sale.arguments(pair[side].fe, units, pair[1 - side].fe))
+    request = Asked(
+        sale.method, private=sale.build_arguments(pair[side].fe, units, pair[1 - side].fe)
+    )
     outcome = chain.ask(request, sender)
     coins, sender_id = outcome.way.coins, script_fe(sender)
     payments = [

@@ -12,7 +12,7 @@ from grail.client.apps import others
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.keys import folder, sending
 from grail.contract.compiler import CompiledApp
-from grail.contract.keys.key_file import is_seeded, zkey_hashes
+from grail.contract.keys.key_file import get_zkey_hashes, has_seeded_keys
 from grail.display import Cell, Id, Table
 from grail.errors import Incorrect, InvalidInput, Unavailable
 from grail.payments.checks import stored_apps
@@ -70,10 +70,12 @@ async def inspect_proving_keys(app: AsyncDeployedApp, *, shown: bool = True) -> 
     Raises `Unavailable`, and `Incorrect` for a file that is not the key of its action.
     """
     root_app = app.description.compiled
-    apps = [("", root_app)] if is_seeded(root_app.bundle) else await _fetch_ceremony_members(app)
+    apps = (
+        [("", root_app)] if has_seeded_keys(root_app.bundle) else await _fetch_ceremony_members(app)
+    )
     is_single_party = any(member.bundle.setup.single_party for _, member in apps)
-    if any(is_seeded(member.bundle) or hides_public_seed(member) for _, member in apps):
-        trust = _PUBLIC_SEED_WARNING if is_seeded(root_app.bundle) else _HIDDEN_SEED_WARNING
+    if any(has_seeded_keys(member.bundle) or hides_public_seed(member) for _, member in apps):
+        trust = _PUBLIC_SEED_WARNING if has_seeded_keys(root_app.bundle) else _HIDDEN_SEED_WARNING
         return ProvingKeys(app.name, is_single_party, public_seed=True, trust=trust, keys=())
     keys = []
     for prefix, compiled in apps:
@@ -90,7 +92,7 @@ async def inspect_proving_keys(app: AsyncDeployedApp, *, shown: bool = True) -> 
             check = circuit.key_file.prover
             await anyio.to_thread.run_sync(check, raw, circuit.r1cs, circuit.program)
             names = await anyio.to_thread.run_sync(files.list_contributors, raw)
-            keys.append((prefix + action, zkey_hashes(compiled.bundle)[action], names))
+            keys.append((prefix + action, get_zkey_hashes(compiled.bundle)[action], names))
     trust = _SINGLE_PARTY_WARNING if is_single_party else _UNVERIFIED_CEREMONY_WARNING
     return ProvingKeys(app.name, is_single_party, public_seed=False, trust=trust, keys=tuple(keys))
 
@@ -124,7 +126,7 @@ async def send_keys(
     nowhere, or if no host takes the keys.
     """
     session, compiled = app.session, app.description.compiled
-    if not zkey_hashes(compiled.bundle):
+    if not get_zkey_hashes(compiled.bundle):
         raise InvalidInput(f"{app.name} has no keys from a ceremony, so there is nothing to send")
     await session.refresh()
     main_utxo, descriptions = app.now().pool, {compiled.vk: app.description}
@@ -164,7 +166,7 @@ async def _load_zkeys(
     try:
         return {
             n: await files.read_zkey(session, app, n, show_progress=show_progress)
-            for n in zkey_hashes(app.bundle)
+            for n in get_zkey_hashes(app.bundle)
         }
     except Unavailable as exc:
         exc.hint = 'name the ceremony\'s folder: app.send_keys("keys/"), or --keys keys/'

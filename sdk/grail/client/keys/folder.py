@@ -15,7 +15,7 @@ from grail.contract.ceremony.folder import verify
 from grail.contract.ceremony.keys import Keys
 from grail.contract.compiler import CompiledApp
 from grail.contract.description import Description
-from grail.contract.keys.zkeys import with_zkeys, zkey_hashes
+from grail.contract.keys.zkeys import get_zkey_hashes, with_zkeys
 from grail.display import notebook
 from grail.display.user_input import as_given
 from grail.errors import GrailError, InvalidInput, TooLarge, WrongArguments
@@ -95,7 +95,7 @@ def find_keys(app: CompiledApp, folder: Path) -> dict[str, bytes]:
 
     Their hashes show that they are the right ones. Raises `InvalidInput` if one is missing.
     """
-    hashes, files = zkey_hashes(app.bundle), HashedFiles()
+    hashes, files = get_zkey_hashes(app.bundle), HashedFiles()
     for path in (*folder.glob("*.zkey"), *folder.glob("*/*.zkey")):
         try:
             if path.is_file() and path.stat().st_size <= MAX_FILE:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 import anyio
 
-from grail.contract.keys.key_file import zkey_hashes
+from grail.contract.keys.key_file import get_zkey_hashes
 from grail.display import Cell, Table
 from grail.display.progress import transferring
 from grail.errors import GrailError
@@ -67,7 +67,7 @@ async def upload_keys(
     """Upload the keys that each host lacks. `txid` names the app. Hosts' errors are returned."""
     keys = session.context().roster.keys
     hosts, results = session.ranked(keys), dict[int, str]()
-    by_hash = {digest: zkeys[action] for action, digest in zkey_hashes(bundle).items()}
+    by_hash = {digest: zkeys[action] for action, digest in get_zkey_hashes(bundle).items()}
     app_request = apps.keep(
         txid, bundle.serialize(), session.known_apps.get_description(bundle.vk) or b""
     )

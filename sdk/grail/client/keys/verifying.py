@@ -24,8 +24,8 @@ from grail.contract.ceremony.keys import Keys
 from grail.contract.compiler import CompiledApp
 from grail.contract.description import Description
 from grail.contract.guarded import PooledApp
-from grail.contract.held import Pooled, own_tokens_of
-from grail.contract.keys.key_file import is_seeded
+from grail.contract.held import Pooled, get_own_tokens
+from grail.contract.keys.key_file import has_seeded_keys
 from grail.contract.pooled_compiler import describe
 from grail.display import Cell, Html, Id, Table
 from grail.display.user_input import as_given
@@ -173,11 +173,11 @@ class _FamilyVerifier:
                 "give the unchanged class. If an earlier version compiled it to other rules, "
                 "net.app(app, Class) says so",
             )
-        if is_seeded(bundle) and self._folders:
+        if has_seeded_keys(bundle) and self._folders:
             raise _make_mismatch_error(
                 f"{name} has no ceremony's keys, but those of {_PUBLIC_SEED_LABEL}"
             )
-        sources = [None] if is_seeded(bundle) else self._find_ceremonies(name, member)
+        sources = [None] if has_seeded_keys(bundle) else self._find_ceremonies(name, member)
         for keys in sources:
             keyed_app = expected if keys is None else folder.attach_verified_keys(expected, keys)
             # Each child is a member too, so its vk is compared later.
@@ -211,7 +211,7 @@ class _FamilyVerifier:
             groups.append(network_apps())
         for path, apps in ((path, apps) for path in self._folders for apps in groups):
             try:
-                layout.manifest_of(path, layout.circuits_of(apps))
+                layout.load_manifest(path, layout.list_circuits(apps))
             except (InvalidInput, CeremonyInvalid) as exc:
                 errors.append(str(exc.args[0]))
             else:
@@ -220,7 +220,7 @@ class _FamilyVerifier:
 
 def compile_ceremony_apps(apps: Sequence[type[Pooled]]) -> list[CompiledApp]:
     """Return what one ceremony for these classes covers: them, their minters and their children."""
-    minters = {own_token.minter for app in apps for own_token in own_tokens_of(app).values()}
+    minters = {own_token.minter for app in apps for own_token in get_own_tokens(app).values()}
     descriptions = [*map(describe, (*apps, *minters))]
     descendants = [
         child

@@ -29,9 +29,9 @@ from grail.client.lists.sources import (
 from grail.client.maps.views import Read
 from grail.client.name_clashes import AppWarning
 from grail.contract.abi.composites import Items, ListOf
-from grail.contract.abi.defined import Compound, OptionalType, RecordType, none_or_cell
+from grail.contract.abi.defined import Compound, OptionalType, RecordType, parse_none_cell
 from grail.contract.abi.scalars import Integer, TextType
-from grail.contract.abi.types import Scalar, about
+from grail.contract.abi.types import Scalar, prefix_errors
 from grail.contract.forms.packed import is_record
 from grail.contract.maps.journal import Column, MapShape, Numbers
 from grail.display.progress import say
@@ -93,7 +93,7 @@ def read_entries(shape: MapShape, data: object, read: Read) -> ParsedEntries:
     `read` converts one part, as `Reader.part` does. Raises `InvalidInput`, which names the row, and
     `TooLarge`.
     """
-    with about(shape.name, get_file_name(data)):
+    with prefix_errors(shape.name, get_file_name(data)):
         parsed = _parse_entries(shape, data, read)
         if shape.is_set:
             parsed = _drop_duplicates(parsed)
@@ -115,7 +115,7 @@ def read_list_field(name: str, item_type: str, data: object, read: Read) -> Pars
     An item may occur twice.
     """
     shape = MapShape(name, (Column("key", item_type, ""),), (), is_set=True)
-    with about(name, get_file_name(data)):
+    with prefix_errors(name, get_file_name(data)):
         return _parse_entries(shape, data, read)
 
 
@@ -132,16 +132,18 @@ def read_list_argument(name: str, list_type: ListOf, data: object, read: Read) -
     key, *values = (Column(column_name, type_.name, "") for column_name, type_ in pairs)
     shape = MapShape(name, (key,), tuple(values), is_set=not values)
     if record is not None and isinstance(data, list | tuple):
-        with about(name):
+        with prefix_errors(name):
             data = [record.from_text(item) if isinstance(item, str) else item for item in data]
-            data = [tuple(record.each_part(item, lambda _, part: part).values()) for item in data]
-    with about(name, get_file_name(data)):
+            data = [
+                tuple(record.convert_parts(item, lambda _, part: part).values()) for item in data
+            ]
+    with prefix_errors(name, get_file_name(data)):
         if isinstance(data, set | frozenset):
             raise InvalidInput("got a set, which has no order", hint="give a list")
         parsed = _parse_entries(shape, data, read)
         if len(parsed.entries) not in list_type.lengths:
             raise InvalidInput(
-                f"got a list of {len(parsed.entries):,}, expected {list_type.length}",
+                f"got a list of {len(parsed.entries):,}, expected {list_type.length_text}",
                 hint="the app's class has fixed this limit",
             )
     if parsed.notes:
@@ -160,7 +162,7 @@ def _parse_entries(shape: MapShape, data: object, read: Read) -> ParsedEntries:
             read("", column, column.abi.from_cell(cell))
         except InvalidInput:
             return False
-        return column.abi.is_typical(cell)
+        return column.abi.is_typical_cell(cell)
 
     def is_valid_row(cells: Sequence[str]) -> bool:
         return len(cells) == len(columns) and all(map(is_valid_cell, columns, cells))
@@ -329,7 +331,7 @@ def _convert_cell(type_: Scalar, cell: Any, *, is_text: bool) -> object:
     """Convert a cell. Only in a text file do `none` and an empty cell mean None for a `str`."""
     if isinstance(type_, OptionalType):
         is_literal = isinstance(type_.inner, TextType) and not is_text
-        if is_missing_cell(cell if is_literal else none_or_cell(type_, cell)):
+        if is_missing_cell(cell if is_literal else parse_none_cell(type_, cell)):
             return None
         type_ = type_.inner
     is_integral = is_text and isinstance(type_, Integer) and _INTEGRAL_FLOAT.fullmatch(cell)

@@ -19,12 +19,12 @@ from grail.client.lists.entries import ParsedEntries, read_entries, read_list_fi
 from grail.client.maps.views import Read
 from grail.client.name_clashes import AppWarning
 from grail.contract import app_bytes, compression
-from grail.contract.abi.composites import FirstEntries
+from grail.contract.abi.composites import InitialEntriesType
 from grail.contract.abi.scalars import OWNER
 from grail.contract.call import DEPLOY
 from grail.contract.description import Description, ExecutionPath
 from grail.contract.maps.journal import MapShape, pack_entries
-from grail.contract.maps.journal_bytes import MAX_FIRST
+from grail.contract.maps.journal_bytes import MAX_INITIAL_ENTRY_BYTES
 from grail.display.progress import say
 from grail.draft.draft import CARRIER
 from grail.errors import TooLarge
@@ -42,7 +42,9 @@ _FEWER_ENTRIES_HINT = "give fewer entries, or let an action add them"
 def find_deploy_maps(description: Description) -> list[MapShape]:
     """Return the maps whose first entries the deployer gives."""
     types = description.method(DEPLOY).types
-    return [shape for shape in description.maps if isinstance(types.get(shape.name), FirstEntries)]
+    return [
+        shape for shape in description.maps if isinstance(types.get(shape.name), InitialEntriesType)
+    ]
 
 
 def read_maps(
@@ -128,9 +130,9 @@ def pack_with_entries(
     packed_entries = {
         parsed.shape.name: pack_entries(parsed.shape, parsed.iter_pairs()) for parsed in parsed_maps
     }
-    if (size := sum(map(len, packed_entries.values()))) > MAX_FIRST:
+    if (size := sum(map(len, packed_entries.values()))) > MAX_INITIAL_ENTRY_BYTES:
         raise TooLarge(
-            f"the first entries take {size:,} bytes, expected {MAX_FIRST:,}",
+            f"the first entries take {size:,} bytes, expected {MAX_INITIAL_ENTRY_BYTES:,}",
             hint=_FEWER_ENTRIES_HINT,
         )
     updated, serialized = replace_first_entries(description, packed_entries)

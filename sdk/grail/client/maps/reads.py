@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from grail.contract.abi.scalars import HASH
-from grail.contract.bytes32.halves import whole_row, width
+from grail.contract.bytes32.halves import count_elements, join_row
 from grail.contract.description import Outcome
 from grail.contract.maps.journal import MapShape, Numbers
-from grail.contract.maps.tree import rank_of
-from grail.contract.maps.witness import Access, input_name
+from grail.contract.maps.tree import compute_rank
+from grail.contract.maps.witness import Access, make_access_input_name
 
 _RANK_INPUT, _FIRST_VALUE_INPUT = 1, 3
 """The positions of a leaf's rank and of its first value among the private inputs of a read."""
@@ -20,12 +20,8 @@ def _iter_accesses(
 ) -> Iterator[tuple[int, Access, Numbers]]:
     """Yield each access with its position and its key."""
     for index, access in enumerate(outcome.way.accesses):
-        if access.is_made(maps[access.map], outcome.value):
-            yield (
-                index,
-                access,
-                whole_row(maps[access.map].keys, map(outcome.value, access.numbers)),
-            )
+        if access.is_executed(maps[access.map], outcome.value):
+            yield index, access, join_row(maps[access.map].keys, map(outcome.value, access.numbers))
 
 
 def reads_existing_hash_key(outcome: Outcome, maps: Sequence[MapShape]) -> bool:
@@ -34,7 +30,8 @@ def reads_existing_hash_key(outcome: Outcome, maps: Sequence[MapShape]) -> bool:
     return any(
         (maps[access.map].name, key) not in written_keys
         and any(column.abi is HASH for column in maps[access.map].keys)
-        and outcome.private.get(input_name(index, _RANK_INPUT)) == rank_of(maps[access.map], key)
+        and outcome.private.get(make_access_input_name(index, _RANK_INPUT))
+        == compute_rank(maps[access.map], key)
         for index, access, key in _iter_accesses(outcome, maps)
     )
 
@@ -51,10 +48,10 @@ def find_relative_writes(
         return set()
     path, private = outcome.way, dict(outcome.private)
     stored_inputs = [
-        input_name(index, _FIRST_VALUE_INPUT + i)
+        make_access_input_name(index, _FIRST_VALUE_INPUT + i)
         for index, access in enumerate(path.accesses)
         if not access.is_write
-        for i in range(width(maps[access.map].values))
+        for i in range(count_elements(maps[access.map].values))
     ]
     for step, name in enumerate(stored_inputs, 1):  # different steps, so that they do not cancel
         private[name] = private.get(name, 0) + step
@@ -62,7 +59,7 @@ def find_relative_writes(
 
     def get_written_values(run: Outcome, access: Access) -> Numbers:
         shape = maps[access.map]
-        return whole_row(shape.columns, map(run.value, access.numbers))[len(shape.keys) :]
+        return join_row(shape.columns, map(run.value, access.numbers))[len(shape.keys) :]
 
     return {
         (maps[access.map].name, key, i)

@@ -16,10 +16,10 @@ from grail.client.together.linked import (
     get_formula,
 )
 from grail.client.trade_limits import stale
-from grail.contract.abi.results import mapped
+from grail.contract.abi.results import map_leaves
 from grail.contract.abi.scalars import Integer
 from grail.contract.description import Method
-from grail.contract.other_apps.rules import ONE_ACTION
+from grail.contract.other_apps.rules import ONE_ACTION_HINT
 from grail.display import Renderable
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
@@ -63,7 +63,7 @@ def check_apps_fit_one_tx(apps: Sequence[NamedApp]) -> None:
             raise InvalidInput(
                 f"{app.name} is used twice, but a transaction holds one action of an app: it "
                 "spends the app's coin once, and one proof covers the change of that coin",
-                hint=ONE_ACTION,
+                hint=ONE_ACTION_HINT,
             )
     if len(apps) > MAX_STEPS:
         raise InvalidInput(
@@ -79,7 +79,7 @@ def check_one_action_per_app(apps: Iterable[tuple[Contract, str]]) -> None:
         if contract in seen:
             raise InvalidInput(
                 f"{name} would have two actions in one transaction",
-                hint=f"a callee can have no other caller, and be no step: {ONE_ACTION}",
+                hint=f"a callee can have no other caller, and be no step: {ONE_ACTION_HINT}",
             )
         seen.add(contract)
 
@@ -182,7 +182,7 @@ class Block(Renderable, Generic[R]):
             source = Source(step_index, RESULT, next(part_numbers))
             return Linked(value, source, self) if type(value) is int else value
 
-        returned = mapped(returned, link_value)
+        returned = map_leaves(returned, link_value)
         amounts: dict[str, int] = {}
         for name, units in gets.items():
             token = labels.known(name) or name  # an id stays valid if the token is renamed

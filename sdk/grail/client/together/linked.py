@@ -14,7 +14,7 @@ from itertools import islice
 from numbers import Integral
 from typing import Any, Self
 
-from grail.contract.abi.results import leaves
+from grail.contract.abi.results import iter_leaves
 from grail.errors import InvalidInput
 from grail.wallet.named_values import Gets as Gets  # noqa: PLC0414 -- exports it
 
@@ -42,7 +42,7 @@ class Source:
 
     def extract_from_result(self, returned: object) -> int:
         """This part of what the step has returned. Raises `InvalidInput` if it is no number."""
-        value = next(islice(leaves(returned), self.part, None), None)
+        value = next(islice(iter_leaves(returned), self.part, None), None)
         if not isinstance(value, int):
             raise InvalidInput(
                 f"step {self.step + 1} now returns {returned!r:.60}, without the number that a "

@@ -8,7 +8,7 @@ from typing import Any, cast
 
 from grail.client.app_results import find_spent_coins
 from grail.client.apps.past_calls import find_callers
-from grail.contract.any_token.amounts import Other, widened
+from grail.contract.any_token.amounts import Other, insert_before_sats
 from grail.contract.debug.recorded import Recorded
 from grail.draft.draft import CARRIER
 from grail.payments.session import Session
@@ -36,7 +36,11 @@ def flatten_call_tree(call: Recorded) -> list[Recorded]:
         assert direct_call.effects is not None
         assert direct_call.description is not None
         extra_tokens, effects = direct_call.effects.with_all_tokens(direct_call.description.amounts)
-        gets = zip(widened(_list_token_ids(direct_call), extra_tokens), effects.gets(), strict=True)
+        gets = zip(
+            insert_before_sats(_list_token_ids(direct_call), extra_tokens),
+            effects.gets(),
+            strict=True,
+        )
         received += [
             (_find_token_index(own_tokens, t) if t in own_tokens else Other(t), n)
             for t, n in gets

@@ -9,8 +9,8 @@ from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
 from grail.client.maps.index import load_trees_at
-from grail.contract.any_token.amounts import Other, Place
-from grail.contract.bytes32.halves import whole_fields
+from grail.contract.any_token.amounts import Other, TokenPosition
+from grail.contract.bytes32.halves import join_field_pieces
 from grail.contract.debug.of_circuit import ESCROW
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded
 from grail.contract.maps.journal import EventShape, MapShape, Numbers
@@ -65,7 +65,7 @@ def _reconstruct_call(app: AsyncDeployedApp, name: str, tx: Tx, tx_spell: spell.
         stored: Any = coin.charms[nft]
         coin_class = description.coins[stored[0]]
         types = (type_ for _, type_ in coin_class.fields)
-        return stored[0], whole_fields(coin_class.means, map(element, types, stored[1:]))
+        return stored[0], join_field_pieces(coin_class.means, map(element, types, stored[1:]))
 
     app_inputs, app_outputs = (
         sorted(
@@ -93,7 +93,7 @@ def _reconstruct_call(app: AsyncDeployedApp, name: str, tx: Tx, tx_spell: spell.
             ),
         )
 
-    def list_paid_amounts(coin: Coin) -> list[tuple[Place, int]]:
+    def list_paid_amounts(coin: Coin) -> list[tuple[TokenPosition, int]]:
         return [
             *enumerate(list_holdings(coin)),
             *((Other(t), n) for t, n in find_other_tokens(coin).items()),

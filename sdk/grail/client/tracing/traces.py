@@ -9,7 +9,13 @@ from grail.client.app_reader import AppReader
 from grail.client.tracing.callees import attach_callees, flatten_call_tree
 from grail.client.tracing.from_chain import read_calls_in_tx
 from grail.contract.debug.recorded import Recorded
-from grail.contract.debug.trace import CallTrace, Trace, Tracer, no_call, refused_call
+from grail.contract.debug.trace import (
+    CallTrace,
+    CallTraceBuilder,
+    Trace,
+    get_rejected_call,
+    make_no_trace_error,
+)
 from grail.errors import InvalidInput, Unsatisfied
 from grail.payments.receipt import txid_of
 from grail.payments.session import Session
@@ -34,7 +40,7 @@ async def build_trace(session: Session, subject: Any = None) -> Trace:
     """See `Connection.trace`."""
     if isinstance(subject, Unsatisfied):
         return Trace(
-            calls=[*_iter_call_traces(session, refused_call(subject), rejection=str(subject))]
+            calls=[*_iter_call_traces(session, get_rejected_call(subject), rejection=str(subject))]
         )
     if calls := _list_previewed_calls(subject):
         return Trace(calls=[trace for call in calls for trace in _iter_call_traces(session, call)])
@@ -42,7 +48,7 @@ async def build_trace(session: Session, subject: Any = None) -> Trace:
         raise InvalidInput("this connection has sent nothing", hint="give a receipt or a txid")
     txid = session.receipts[-1].txid if subject is None else txid_of(subject)
     if not (traces := await trace_transaction(session, txid)):
-        raise no_call(f"transaction {txid}")
+        raise make_no_trace_error(f"transaction {txid}")
     return Trace(calls=traces)
 
 
@@ -63,14 +69,14 @@ def _iter_call_traces(
 ) -> Iterator[CallTrace]:
     """Yield the trace of a user's call, and then those of the apps that it called."""
     root, *callees = flatten_call_tree(call)
-    yield _make_tracer(session, root).trace(root, rejection, missing_note)
+    yield _make_tracer(session, root).build_trace(root, rejection, missing_note)
     yield from (
         _make_tracer(session, callee).called(callee, root, missing_note) for callee in callees
     )
 
 
-def _make_tracer(session: Session, call: Recorded) -> Tracer:
+def _make_tracer(session: Session, call: Recorded) -> CallTraceBuilder:
     if call.description is None or not isinstance(call.app, Contract):
         raise InvalidInput("got a call of a simulation", hint="give it to sim.trace()")
     app = AppReader(session, call.description, call.app)
-    return Tracer(call.description, app.name, app.name_of)
+    return CallTraceBuilder(call.description, app.name, app.name_of)

@@ -1,4 +1,4 @@
-"""The types of parameters that are several numbers, or coins."""
+"""The types of composite parameters: lists, signed messages, prices, secrets and coins."""
 
 # ruff: noqa: ARG002 -- all types have the same methods
 
@@ -9,10 +9,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from grail.contract.abi.defined import none_or_cell
+from grail.contract.abi.defined import parse_none_cell
 from grail.contract.abi.message_shape import MessageShape
 from grail.contract.abi.names import Resolver
-from grail.contract.abi.scalars import U64, Integer, json_parts, part_number
+from grail.contract.abi.scalars import U64, Integer, parse_json_parts, parse_part_integer
 from grail.contract.abi.types import ID_BITS, AbiType, Scalar
 from grail.display.user_input import outpoint
 from grail.errors import InvalidInput
@@ -20,15 +20,15 @@ from grail.errors import InvalidInput
 NOTE_PART = "note's secret"
 """The name of a note's private input. No part of another argument has this name."""
 
-_GROUPED = re.compile(r"(?<![0-9])[0-9]{1,3}(?:,[0-9]{3}(?![\w:]))+")
+_THOUSANDS_GROUPED = re.compile(r"(?<![0-9])[0-9]{1,3}(?:,[0-9]{3}(?![\w:]))+")
 
 
-def words(text: str) -> list[str]:
-    """Return the items of a text that has commas between them."""
-    return [word.strip() for word in text.split(",")] if text.strip() else []
+def split_on_commas(text: str) -> list[str]:
+    """Split a comma-separated string into its stripped items."""
+    return [item.strip() for item in text.split(",")] if text.strip() else []
 
 
-def length_input(name: str) -> str:
+def make_length_input_name(name: str) -> str:
     """Return the name of the private input that has a list's length."""
     return f"len({name})"
 
@@ -50,14 +50,14 @@ class ListOf(AbiType):
     file = "table"
 
     def __post_init__(self) -> None:
-        items = ",".join(each.name for each in self.types)
+        items = ",".join(type_.name for type_ in self.types)
         vars(self)["name"] = f"list[{items}][{self.least}..{self.most}]"
 
     @property
     def written(self) -> str:
-        """Such as `list[tuple[Owner, U64]] of 1 to 8 items`."""
-        item = ", ".join(each.written for each in self.types)
-        return f"list[{item if len(self.types) == 1 else f'tuple[{item}]'}] of {self.length}"
+        """The type for display, such as `list[tuple[Owner, U64]] of 1 to 8 items`."""
+        item = ", ".join(type_.written for type_ in self.types)
+        return f"list[{item if len(self.types) == 1 else f'tuple[{item}]'}] of {self.length_text}"
 
     @property
     def lengths(self) -> range:
@@ -65,76 +65,83 @@ class ListOf(AbiType):
         return range(self.least, self.most + 1)
 
     @property
-    def length(self) -> str:
+    def length_text(self) -> str:
         """The lengths in words, such as `1 to 8 items`."""
-        least = f"{self.least} to " * (self.least < self.most)
-        return f"{least}{self.most} item{'s' * (self.most != 1)}"
+        prefix = f"{self.least} to " * (self.least < self.most)
+        return f"{prefix}{self.most} item{'s' * (self.most != 1)}"
 
-    def input_names(self, name: str, length: int) -> list[list[str]]:
+    def list_input_names(self, name: str, length: int) -> list[list[str]]:
         """Return the names of the private inputs for each item, such as `payments[0][1]`."""
-        ends = [f"[{at}]" for at in range(len(self.types))] if len(self.types) > 1 else [""]
-        return [[f"{name}[{at}]{end}" for end in ends] for at in range(length)]
+        suffixes = (
+            [f"[{index}]" for index in range(len(self.types))] if len(self.types) > 1 else [""]
+        )
+        return [[f"{name}[{index}]{suffix}" for suffix in suffixes] for index in range(length)]
 
     def inputs(self, name: str, value: object, resolver: Resolver | None = None) -> dict[str, int]:
         """Return the private inputs of `Items`, which `client.lists` reads from any source."""
         assert isinstance(value, Items)
-        found = {length_input(name): len(value.rows)}
-        for names, row in zip(self.input_names(name, len(value.rows)), value.rows, strict=True):
-            found |= zip(names, row, strict=True)
-        return found
+        private = {make_length_input_name(name): len(value.rows)}
+        for names, row in zip(
+            self.list_input_names(name, len(value.rows)), value.rows, strict=True
+        ):
+            private |= zip(names, row, strict=True)
+        return private
 
     def items(self, name: str, private: Mapping[str, int]) -> Items:
-        """The reverse of `inputs`."""
-        names = self.input_names(name, private[length_input(name)])
-        return Items(tuple(tuple(private[each] for each in row) for row in names))
+        """Rebuild a list argument from a proof's private inputs."""
+        names = self.list_input_names(name, private[make_length_input_name(name)])
+        return Items(tuple(tuple(private[input_name] for input_name in row) for row in names))
 
     def from_text(self, text: str) -> list[Any]:
-        """Split a text such as `bob:100,carol:200` into cells.
+        """Split a string such as `bob:100,carol:200` into cells.
 
         Refuses `1,000`, and `1,500` where other commas have a space after them. Without either
         sign, `1,500` is two items, as `100,200` is.
         """
-        groups = _GROUPED.findall(text) if isinstance(self.types[-1], Integer) else []
-        if grouped := next((each for each in groups if ",0" in each or ", " in text), ""):
+        groups = _THOUSANDS_GROUPED.findall(text) if isinstance(self.types[-1], Integer) else []
+        if grouped := next((group for group in groups if ",0" in group or ", " in text), ""):
             raise InvalidInput(
                 f"got {grouped[:60]!r}, which looks like one number, but a comma ends an item",
                 hint="write each number as digits only, such as 1000",
             )
         if len(self.types) == 1:
-            return [*map(self._with_none, words(text))]
-        return [self._with_none(tuple(map(str.strip, word.split(":")))) for word in words(text)]
+            return [*map(self._parse_none_cells, split_on_commas(text))]
+        return [
+            self._parse_none_cells(tuple(map(str.strip, item.split(":"))))
+            for item in split_on_commas(text)
+        ]
 
     def from_json(self, value: object) -> object:
-        """Take an array or a text."""
+        """Accept a JSON array or a string."""
         if isinstance(value, list):
-            value = [*map(self._with_none, value)]
+            value = [*map(self._parse_none_cells, value)]
         return super().from_json(value)
 
-    def _with_none(self, item: Any) -> Any:
+    def _parse_none_cells(self, item: Any) -> Any:
         if len(self.types) == 1:
-            return none_or_cell(self.types[0], item)
+            return parse_none_cell(self.types[0], item)
         is_row = isinstance(item, tuple | list) and len(item) == len(self.types)
-        return type(item)(map(none_or_cell, self.types, item)) if is_row else item
+        return type(item)(map(parse_none_cell, self.types, item)) if is_row else item
 
 
 @dataclass(frozen=True)
-class Message(AbiType):
-    """A signed message, which is given as its text."""
+class SignedMessageType(AbiType):
+    """The type of a signed message, which callers pass as a string."""
 
     shape: MessageShape
     kind, file = "text", "text"
 
     def __post_init__(self) -> None:
-        vars(self)["name"] = self.shape.described
+        vars(self)["name"] = self.shape.type_name
 
     @property
     def written(self) -> str:
-        """Such as `Signed[Voucher(channel, total)]`."""
+        """The type for display, such as `Signed[Voucher(channel, total)]`."""
         return f"Signed[{self.shape}]"
 
 
 @dataclass(frozen=True)
-class Parts(AbiType):
+class NamedPartsType(AbiType):
     """Numbers by name, such as a signed price. `parts` has those that the method's circuits use."""
 
     name: str
@@ -144,33 +151,33 @@ class Parts(AbiType):
 
     def from_text(self, text: str) -> object:
         """Read a JSON object, or a dict as Python prints it."""
-        return json_parts(text)
+        return parse_json_parts(text)
 
     def from_json(self, value: object) -> object:
         """Read an object, or its text."""
-        return json_parts(value)
+        return parse_json_parts(value)
 
     def inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
         """Return a private input for each part."""
         if not isinstance(value, Mapping) or not set(self.parts) <= set(value):
-            raise self.wrong(value, self.hint)
-        return {f"{name}.{part}": part_number(part, value[part]) for part in self.parts}
+            raise self.make_value_error(value, self.hint)
+        return {f"{name}.{part}": parse_part_integer(part, value[part]) for part in self.parts}
 
 
-class PriceParts(Parts):
+class PriceType(NamedPartsType):
     """A value that an oracle has signed."""
 
     given_as = "oracle.sign(app, value)"
 
 
-class SecretParts(Parts):
+class SecretType(NamedPartsType):
     """A secret number with its salt."""
 
     given_as, pasted, is_secret = "the grail.Secret that was sealed", "paste dict(secret)", True
     hint = "give the grail.Secret(..) that was sealed"
 
 
-class NoteParts(Parts):
+class NoteType(NamedPartsType):
     """A note. A shell and the API name a wallet's note by its number, and look it up."""
 
     kind, given_as, is_secret = "note", "a note, such as wallet.note(app, 0)", True
@@ -184,46 +191,46 @@ class NoteParts(Parts):
         """Take a `Note`, or a dict with its `secret`."""
         if isinstance(value, Mapping) and [*value] == ["secret"]:
             if type(secret := value["secret"]) is not int or secret >> ID_BITS:
-                raise self.wrong(value, self.hint, "a secret of at most 253 bits")
+                raise self.make_value_error(value, self.hint, "a secret of at most 253 bits")
             value = {NOTE_PART: secret}
         elif not isinstance(value, Mapping) or not hasattr(value, "secret"):
-            raise self.wrong(value, self.hint)
+            raise self.make_value_error(value, self.hint)
         return super().inputs(name, value, resolver)
 
 
 @dataclass(frozen=True)
-class FirstEntries(AbiType):
-    """The entries that a deployer gives to a map or a set. They become part of the description."""
+class InitialEntriesType(AbiType):
+    """The initial entries of a map or a set. They become part of the description."""
 
     name: str
 
     def inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
-        """Return no input: the pool has only their root."""
+        """Return no input: the main UTXO stores only the entries' Merkle root."""
         return {}
 
 
-class Handles(AbiType):
+class CoinReferenceType(AbiType):
     """Coins that a call takes. `what` names their class, and `is_list` says if they are several."""
 
     what: str
     is_list: bool
 
-    def one(self, word: object) -> object:
+    def parse_id(self, value: object) -> object:
         """Read the id of one coin: its serial number."""
-        return U64.from_json(word)
+        return U64.from_json(value)
 
     def from_text(self, text: str) -> object:
         """Read ids with commas between them."""
-        return [*map(self.one, words(text))] if self.is_list else self.one(text)
+        return [*map(self.parse_id, split_on_commas(text))] if self.is_list else self.parse_id(text)
 
     def from_json(self, value: object) -> object:
         """Read an id, an array of ids, or their text."""
         if self.is_list and isinstance(value, list):
-            return [*map(self.one, value)]
-        return self.from_text(value) if isinstance(value, str) else self.one(value)
+            return [*map(self.parse_id, value)]
+        return self.from_text(value) if isinstance(value, str) else self.parse_id(value)
 
 
-class Coins(Handles):
+class GuardedCoinsType(CoinReferenceType):
     """One guarded coin of the app, or a tuple of them, with the kind and the class of each."""
 
     kind = "coin"
@@ -233,7 +240,7 @@ class Coins(Handles):
         self.kinds = kinds
 
 
-class ForeignCoin(Handles):
+class ForeignCoinType(CoinReferenceType):
     """A coin of class `coin` of the app that `field` names, such as `box.Locker`."""
 
     kind, is_list = "coin", False
@@ -243,7 +250,7 @@ class ForeignCoin(Handles):
         self.field, self.coin = field, coin
 
 
-class Escrows(Handles):
+class EscrowsType(CoinReferenceType):
     """One escrow, such as an order, or a list of them."""
 
     kind = "escrow"
@@ -251,6 +258,6 @@ class Escrows(Handles):
     def __init__(self, what: str, *, is_list: bool) -> None:
         self.name, self.what, self.is_list = f"list[{what}]" if is_list else what, what, is_list
 
-    def one(self, word: object) -> object:
+    def parse_id(self, value: object) -> object:
         """Read the id of one escrow: its outpoint."""
-        return outpoint(word) if isinstance(word, str) else word
+        return outpoint(value) if isinstance(value, str) else value

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TypeVar
 
-from grail.contract.abi.scalars import scalar
+from grail.contract.abi.scalars import get_scalar
 from grail.contract.abi.types import ID_BITS, Scalar
 from grail.crypto.poseidon import MAX_INPUTS, poseidon
 from grail.protocol.charms.app import fe
@@ -17,7 +17,7 @@ T = TypeVar("T")
 MAX_FIELDS = MAX_INPUTS - 3
 """Maximum number of fields in a message. A `Bytes32` counts twice."""
 
-SIGNATURE = ("key x", "key y", "signature x", "signature y", "signature s")
+SIGNATURE_INPUTS = ("key x", "key y", "signature x", "signature y", "signature s")
 """The names of the private inputs beside the fields. No field can have such a name."""
 
 
@@ -29,7 +29,7 @@ class MessageShape:
     fields: tuple[tuple[str, str], ...]
 
     @property
-    def described(self) -> str:
+    def type_name(self) -> str:
         """The type's name in a description: `Signed[Voucher channel:Number total:Number]`."""
         return f"Signed[{' '.join([self.name, *map(':'.join, self.fields)])}]"
 
@@ -41,22 +41,24 @@ class MessageShape:
     @property
     def types(self) -> dict[str, Scalar]:
         """The type of each field."""
-        return {name: scalar(type_) for name, type_ in self.fields}
+        return {name: get_scalar(type_) for name, type_ in self.fields}
 
     @cached_property
     def inputs(self) -> tuple[str, ...]:
         """The names of all private inputs: the fields, then the key and the signature."""
-        return (*self.names, *SIGNATURE)
+        return (*self.names, *SIGNATURE_INPUTS)
 
-    def hashed(self, scope: Sequence[T], elements: Sequence[T]) -> list[T | int]:
+    def list_hash_inputs(self, scope: Sequence[T], elements: Sequence[T]) -> list[T | int]:
         """Return the inputs of the hash that is signed. `scope` has the app and the network."""
-        return [fe(b"message" + self.described.encode()), *scope, *elements]
+        return [fe(b"message" + self.type_name.encode()), *scope, *elements]
 
     def digest(self, scope: Sequence[int], fields: Sequence[int]) -> int:
         """Return the hash that is signed, given the stored number of each field."""
         typed = zip(self.types.values(), fields, strict=True)
         parts = (divmod(n, 1 << 128) if type_.bits > ID_BITS else (n,) for type_, n in typed)
-        return poseidon(self.hashed(scope, [each for part in parts for each in part]))
+        return poseidon(
+            self.list_hash_inputs(scope, [element for part in parts for element in part])
+        )
 
     def __str__(self) -> str:
         return f"{self.name}({', '.join(self.names)})"

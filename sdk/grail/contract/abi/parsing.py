@@ -1,4 +1,4 @@
-"""Reads the texts in which a description states types. Each type writes its own `name`.
+"""Parses the type strings of a description. Each type writes its own string as `name`.
 
 Descriptions come from strangers, so every text gives a type. An unknown one refuses most values.
 """
@@ -11,25 +11,32 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from grail.contract.abi import composites
-from grail.contract.abi.composites import Coins, Escrows, ForeignCoin, ListOf, Message, Parts
+from grail.contract.abi.composites import (
+    EscrowsType,
+    ForeignCoinType,
+    GuardedCoinsType,
+    ListOf,
+    NamedPartsType,
+    SignedMessageType,
+)
 from grail.contract.abi.message_shape import MAX_FIELDS, MessageShape
-from grail.contract.abi.scalars import BOOL, TEXT, U64, Internal, known, scalar
+from grail.contract.abi.scalars import BOOL, TEXT, U64, Internal, find_scalar, get_scalar
 from grail.contract.abi.types import AbiType, Scalar
 
-_LIST = re.compile(r"list\[([\w,]+)\]\[([0-9]{1,2})\.\.([0-9]{1,2})\]")
-_MESSAGE = re.compile(rf"Signed\[([^\s:]+)((?: [^\s:]+:\w+){{1,{MAX_FIELDS}}})\]")
+_LIST_PATTERN = re.compile(r"list\[([\w,]+)\]\[([0-9]{1,2})\.\.([0-9]{1,2})\]")
+_MESSAGE_PATTERN = re.compile(rf"Signed\[([^\s:]+)((?: [^\s:]+:\w+){{1,{MAX_FIELDS}}})\]")
 
-_OTHER_NAMES: Mapping[str, AbiType] = {
+_TYPE_ALIASES: Mapping[str, AbiType] = {
     "int": U64,
     "U64": U64,
     "bool": BOOL,
     "str": TEXT,
-    **{name: composites.FirstEntries(name) for name in ("Map", "Set")},
+    **{name: composites.InitialEntriesType(name) for name in ("Map", "Set")},
 }
-_PARTS: Mapping[str, type[Parts]] = {
-    **dict.fromkeys(("Price", "AgreedPrice", "MedianPrice"), composites.PriceParts),
-    "Secret": composites.SecretParts,
-    "Note": composites.NoteParts,
+_MULTI_PART_TYPES: Mapping[str, type[NamedPartsType]] = {
+    **dict.fromkeys(("Price", "AgreedPrice", "MedianPrice"), composites.PriceType),
+    "Secret": composites.SecretType,
+    "Note": composites.NoteType,
 }
 
 
@@ -47,53 +54,55 @@ class Scope(NamedTuple):
 NO_SCOPE = Scope()
 
 
-def parameter_type(text: str, scope: Scope = NO_SCOPE, parts: Iterable[str] = ()) -> AbiType:
+def parse_parameter_type(text: str, scope: Scope = NO_SCOPE, parts: Iterable[str] = ()) -> AbiType:
     """Return the type of a parameter. `parts` names its private inputs, if it has several."""
     if scope.escrow is not None and text in {scope.escrow, f"list[{scope.escrow}]"}:
-        return Escrows(scope.escrow, is_list=text != scope.escrow)
+        return EscrowsType(scope.escrow, is_list=text != scope.escrow)
     if {*(classes := tuple(text.split(", ")))} <= {*scope.coins}:
-        return Coins(classes, tuple(1 + scope.coins.index(each) for each in classes))
+        return GuardedCoinsType(
+            classes, tuple(1 + scope.coins.index(class_name) for class_name in classes)
+        )
     field, dot, coin = text.partition(".")
     if dot and field in scope.apps:
-        return ForeignCoin(field, coin)
-    if shape := described_message(text):
-        return Message(shape)
-    found = known(text) or _OTHER_NAMES.get(text) or _described_list(text)
-    if found is None or isinstance(found, Internal):
-        return _PARTS.get(text, Parts)(text, tuple(dict.fromkeys(parts)))
-    return found
+        return ForeignCoinType(field, coin)
+    if shape := parse_message_shape(text):
+        return SignedMessageType(shape)
+    type_ = find_scalar(text) or _TYPE_ALIASES.get(text) or _parse_list_type(text)
+    if type_ is None or isinstance(type_, Internal):
+        return _MULTI_PART_TYPES.get(text, NamedPartsType)(text, tuple(dict.fromkeys(parts)))
+    return type_
 
 
-def _described_list(text: str) -> ListOf | None:
-    found = _LIST.fullmatch(text)
-    if found is None or not all(map(known, names := found[1].split(","))):
+def _parse_list_type(text: str) -> ListOf | None:
+    match = _LIST_PATTERN.fullmatch(text)
+    if match is None or not all(map(find_scalar, names := match[1].split(","))):
         return None
-    types = tuple(map(scalar, names))
-    return ListOf(types, int(found[2]), int(found[3])) if all(t.in_lists for t in types) else None
+    types = tuple(map(get_scalar, names))
+    return ListOf(types, int(match[2]), int(match[3])) if all(t.in_lists for t in types) else None
 
 
-def described_message(text: str) -> MessageShape | None:
-    """Return the message that a type's text stands for, or None."""
-    if (found := _MESSAGE.fullmatch(text)) is None:
+def parse_message_shape(text: str) -> MessageShape | None:
+    """Parse the type string of a signed message. Returns None for any other string."""
+    if (match := _MESSAGE_PATTERN.fullmatch(text)) is None:
         return None
-    fields = dict(each.split(":") for each in found[2].split())
-    shape = MessageShape(found[1], tuple(fields.items()))
+    fields = dict(field.split(":") for field in match[2].split())
+    shape = MessageShape(match[1], tuple(fields.items()))
     are_names = all(name.isidentifier() for name in (shape.name, *fields))
-    return shape if are_names and shape.described == text else None
+    return shape if are_names and shape.type_name == text else None
 
 
-def field_text(type_name: str, of_list: str = "") -> str:
+def format_field_type(type_name: str, list_name: str = "") -> str:
     """Write the type of a field. For an item of the list `votes`, it is `Number[votes]`."""
-    return f"{type_name}[{of_list}]" if of_list else type_name
+    return f"{type_name}[{list_name}]" if list_name else type_name
 
 
 @lru_cache(maxsize=1024)
-def field_types(texts: tuple[str, ...]) -> tuple[Scalar, ...]:
+def parse_field_types(texts: tuple[str, ...]) -> tuple[Scalar, ...]:
     """Return the type of each field of a coin."""
-    return tuple(scalar(text.partition("[")[0]) for text in texts)
+    return tuple(get_scalar(text.partition("[")[0]) for text in texts)
 
 
 @lru_cache(maxsize=1024)
-def field_lists(texts: tuple[str, ...]) -> tuple[str, ...]:
-    """Return for each field the list whose item it is, or an empty text."""
+def parse_field_list_names(texts: tuple[str, ...]) -> tuple[str, ...]:
+    """Return for each field the name of the list that it belongs to, or an empty string."""
     return tuple(text.partition("[")[2].removesuffix("]") for text in texts)

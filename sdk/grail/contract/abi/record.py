@@ -30,13 +30,15 @@ class Record(tuple[Any, ...]):  # noqa: SLOT001 -- it keeps the names of its par
     __hash__ = tuple.__hash__
 
     def __repr__(self) -> str:
-        return escaped(in_line(self))
+        return escaped(format_inline(self))
 
 
-def in_line(result: Any) -> str:
+def format_inline(result: Any) -> str:
     """Return a result as one line of text."""
     if isinstance(result, Record):
-        return f"({', '.join(f'{name} {in_line(each)}' for name, each in vars(result).items())})"
+        return (
+            f"({', '.join(f'{name} {format_inline(part)}' for name, part in vars(result).items())})"
+        )
     if isinstance(result, tuple):
-        return f"({', '.join(map(in_line, result))})"
+        return f"({', '.join(map(format_inline, result))})"
     return "None" if result is None else text_of(result)

@@ -12,7 +12,7 @@ from functools import cache
 from typing import Any
 
 from grail.contract.abi import defined
-from grail.contract.abi.names import NameOf, Names, Resolver
+from grail.contract.abi.names import NameLookup, Names, Resolver
 from grail.contract.abi.types import ID_BITS, Kind, Scalar
 from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, text_number, text_of
 from grail.display.user_input import advice, as_given, joined, pasted, whole
@@ -21,7 +21,7 @@ from grail.zk.location import centered
 
 _INTEGER = re.compile(r"[-+]?0{0,4000}\d{1,100}|0[xX][0-9a-fA-F]{1,100}")
 _HEX = re.compile(r"(?:0x)?([0-9a-f]{64})", re.IGNORECASE)
-_SIZED = re.compile(r"Text([1-9][0-9]{0,2})")
+_SIZED_TEXT_NAME = re.compile(r"Text([1-9][0-9]{0,2})")
 _BOOLS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
 
 
@@ -53,20 +53,20 @@ class HexBytes(bytes):
     __str__ = __repr__
 
 
-def _integer(text: str) -> int | None:
+def _parse_integer(text: str) -> int | None:
     text = pasted(text)
     return int(text, 16 if text[:2].lower() == "0x" else 10) if _INTEGER.fullmatch(text) else None
 
 
-def _hexadecimal(value: object) -> int | None:
-    """The number of 64 hexadecimal digits, which may have been wrapped over several lines."""
-    found = _HEX.fullmatch(joined(value)) if isinstance(value, str) else None
-    return None if found is None else int(found[1], 16)
+def _parse_hex256(value: object) -> int | None:
+    """Parse 64 hexadecimal digits, which may be wrapped over several lines; or return None."""
+    match = _HEX.fullmatch(joined(value)) if isinstance(value, str) else None
+    return None if match is None else int(match[1], 16)
 
 
-def part_number(part: str, value: object) -> int:
-    """One number of a secret or a price, as a file has it. The error does not repeat the value."""
-    if isinstance(value, str) and (number := _integer(value)) is not None:
+def parse_part_integer(part: str, value: object) -> int:
+    """Parse one saved number of a secret or a price. The error does not repeat the value."""
+    if isinstance(value, str) and (number := _parse_integer(value)) is not None:
         return number  # JavaScript writes large numbers as text
     if isinstance(value, float) and value.is_integer() and abs(value) < 1 << 53:
         return int(value)
@@ -78,13 +78,13 @@ def part_number(part: str, value: object) -> int:
     )
 
 
-def json_parts(value: object) -> dict[str, int]:
-    """An object of numbers in strings; or its text, as JSON or Python prints it."""
+def parse_json_parts(value: object) -> dict[str, int]:
+    """Parse integers by name, from an object of strings or from its JSON or Python text."""
     with suppress(ValueError, RecursionError):
         if isinstance(value, str):
             value = json.loads(value.replace("'", '"'), parse_int=str)
-        if isinstance(value, dict) and all(isinstance(each, str) for each in value.values()):
-            return {part: part_number(part, each) for part, each in value.items()}
+        if isinstance(value, dict) and all(isinstance(text, str) for text in value.values()):
+            return {part: parse_part_integer(part, text) for part, text in value.items()}
     raise InvalidInput(
         "expected an object with a whole number for each part",
         hint="paste what Python prints for dict(secret), or for dict(oracle.sign(app, value)); "
@@ -93,7 +93,7 @@ def json_parts(value: object) -> dict[str, int]:
 
 
 class Integer(Scalar):
-    """A whole number. A signed one is stored as its distance from the lowest value."""
+    """An integer type. A signed value is stored as its distance from the lowest value."""
 
     kind: Kind = "number"
     written = ""
@@ -111,33 +111,35 @@ class Integer(Scalar):
         try:
             number = whole(value, "units")
         except InvalidInput:
-            raise self.wrong(value, "give amounts in the smallest units") from None
+            raise self.make_value_error(value, "give amounts in the smallest units") from None
         if number not in self.range:
-            raise self.wrong(value, expected=self._limits)
+            raise self.make_value_error(value, expected=self._limits)
         return number - self.range.start
 
     def from_text(self, text: str) -> int:
         """Take decimal digits, or hexadecimal ones after `0x`."""
-        if (number := _integer(text)) is None:
-            raise self._not_digits(text, advice(text[:100], "units"))
+        if (number := _parse_integer(text)) is None:
+            raise self._make_digits_error(text, advice(text[:100], "units"))
         return number
 
     def from_json(self, value: object) -> int:
-        """Refuse a JSON number, which JavaScript may have rounded."""
+        """Accept only a string: JavaScript may have rounded a JSON number."""
         if not isinstance(value, str):
-            raise self.wrong(value, 'write it as in "20000"', "a whole number in a string")
+            raise self.make_value_error(
+                value, 'write it as in "20000"', "a whole number in a string"
+            )
         return self.from_text(value)
 
     def from_cell(self, cell: object) -> object:
-        """Refuse a float, which pandas may have rounded."""
+        """Convert a table's cell. Rejects a float, which pandas may have rounded."""
         if isinstance(cell, float):
             hint = "give integers, in the smallest units; in pandas, convert whole floats with "
-            raise self._not_digits(cell, hint + ".astype(int)")
+            raise self._make_digits_error(cell, hint + ".astype(int)")
         return super().from_cell(cell)
 
-    def _not_digits(self, got: object, hint: str) -> InvalidInput:
-        said = f"got {as_given(got, 60)}, expected a whole number, digits only"
-        return InvalidInput(said, hint=hint)
+    def _make_digits_error(self, value: object, hint: str) -> InvalidInput:
+        message = f"got {as_given(value, 60)}, expected a whole number, digits only"
+        return InvalidInput(message, hint=hint)
 
     def to_python(self, number: int, names: Names | None = None) -> Any:
         """Return an `int`. A method's result may lie outside the range."""
@@ -153,13 +155,13 @@ class _Bool(Scalar):
             getattr(value, "shape", None) == () and str(getattr(value, "dtype", "")) == "bool"
         )
         if not isinstance(value, bool) and not is_numpy:
-            raise self.wrong(value)
+            raise self.make_value_error(value)
         return int(bool(value))
 
     def from_text(self, text: str) -> bool:
-        if (found := _BOOLS.get(pasted(text).lower())) is None:
-            raise self.wrong(text, expected="yes or no, true or false, 1 or 0")
-        return found
+        if (value := _BOOLS.get(pasted(text).lower())) is None:
+            raise self.make_value_error(text, expected="yes or no, true or false, 1 or 0")
+        return value
 
     def from_cell(self, cell: object) -> object:
         is_plain = isinstance(cell, str | int) or getattr(cell, "shape", None) == ()
@@ -170,7 +172,7 @@ class _Bool(Scalar):
 
 
 class TextType(Scalar):
-    """A text of at most `size` bytes."""
+    """A string of at most `size` bytes."""
 
     kind: Kind = "text"
     written, expected = "str", "a short text"
@@ -180,33 +182,33 @@ class TextType(Scalar):
         """Take a `str`. A wallet stands for its name."""
         value = getattr(value, "name", value)
         if not isinstance(value, str):
-            raise self.wrong(value)
+            raise self.make_value_error(value)
         if any("\ud800" <= char <= "\udfff" for char in value):  # a lone surrogate
-            raise self.wrong(value, "set your terminal to UTF-8", "valid Unicode")
+            raise self.make_value_error(value, "set your terminal to UTF-8", "valid Unicode")
         return text_number(value, self.size)
 
     def to_python(self, number: int, names: Names | None = None) -> str:
         """Return a `str`."""
         return text_of(number, self.size)
 
-    def brief(self, number: int, name_of: NameOf) -> str:
+    def brief(self, number: int, name_of: NameLookup) -> str:
         """Return the text in quotes."""
         return repr(text_of(number, self.size))
 
 
 @cache
-def sized_text(size: int) -> TextType:
+def make_sized_text_type(size: int) -> TextType:
     """Return the type of `Annotated[str, MaxBytes(size)]`."""
-    made = TextType(f"Text{size}")
-    vars(made).update(written=f"str of up to {size} bytes", expected="a text", stored_as="u128")
-    made.size, made.bits, made.pieces = size, 8 * size, -(-size // 16)
-    return made
+    type_ = TextType(f"Text{size}")
+    vars(type_).update(written=f"str of up to {size} bytes", expected="a text", stored_as="u128")
+    type_.size, type_.bits, type_.pieces = size, 8 * size, -(-size // 16)
+    return type_
 
 
 class _Id(Scalar):
-    """A number of 253 bits that stands for something else."""
+    """A 253-bit identifier, such as an owner, a token or a hash."""
 
-    def brief(self, number: int, name_of: NameOf) -> str:
+    def brief(self, number: int, name_of: NameLookup) -> str:
         return name_of(self.name, number) or f"{number:064x}"[:16] + ".."
 
 
@@ -220,7 +222,7 @@ class _Owner(_Id):
     def to_python(self, number: int, names: Names | None = None) -> str:
         return (names and names.owner(number)) or f"{number:064x}"
 
-    def brief(self, number: int, name_of: NameOf) -> str:
+    def brief(self, number: int, name_of: NameLookup) -> str:
         return super().brief(number, name_of) if number else "nobody"
 
 
@@ -247,12 +249,12 @@ class _App(_Token):
     def to_python(self, number: int, names: Names | None = None) -> str:
         return super().to_python(number, names) if number else OWNER.to_python(0, names)
 
-    def brief(self, number: int, name_of: NameOf) -> str:
+    def brief(self, number: int, name_of: NameLookup) -> str:
         return TOKEN.brief(number, name_of) if number else "nobody"
 
 
 class _Digits(_Id):
-    """A hash or a key. A number below `least` is probably the value that should be hashed."""
+    """A hash or a key. A number below `least` is probably a value that was not hashed."""
 
     kind: Kind = "hash"
     least, hint = 1 << 64, ""
@@ -260,9 +262,9 @@ class _Digits(_Id):
     """Whether Python shows a plain `int`, whose `hex` may have fewer than 64 digits."""
 
     def from_python(self, value: object, resolver: Resolver) -> int:
-        number = value if (digits := _hexadecimal(value)) is None else digits
+        number = value if (digits := _parse_hex256(value)) is None else digits
         if not isinstance(number, int) or isinstance(number, bool) or not self._is_valid(number):
-            raise self.wrong(value, self.hint)
+            raise self.make_value_error(value, self.hint)
         return int(number)
 
     def _is_valid(self, number: int) -> bool:
@@ -270,15 +272,15 @@ class _Digits(_Id):
 
     def from_text(self, text: str) -> object:
         """Take the 64 digits that a state shows, or the number as Python prints it."""
-        word = joined(text)
-        if (number := _hexadecimal(word)) is not None and not number >> ID_BITS:
+        digits = joined(text)
+        if (number := _parse_hex256(digits)) is not None and not number >> ID_BITS:
             return number
-        is_cut_off = word[:2].lower() == "0x" and not self.is_printed_as_number
-        return text if is_cut_off or (number := _integer(word)) is None else number
+        is_cut_off = digits[:2].lower() == "0x" and not self.is_printed_as_number
+        return text if is_cut_off or (number := _parse_integer(digits)) is None else number
 
-    def is_typical(self, cell: object) -> bool:
+    def is_typical_cell(self, cell: object) -> bool:
         is_text = isinstance(cell, str) and not self.is_printed_as_number
-        return not is_text or _hexadecimal(cell) is not None
+        return not is_text or _parse_hex256(cell) is not None
 
 
 class _Hash(_Digits):
@@ -315,14 +317,16 @@ class _Seal(_Digits):
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         if isinstance(value, Mapping) and set(value) == {"number", "salt"}:
-            return resolver.seal(*(part_number(part, value[part]) for part in ("number", "salt")))
+            return resolver.seal(
+                *(parse_part_integer(part, value[part]) for part in ("number", "salt"))
+            )
         return super().from_python(getattr(value, "seal", value), resolver)
 
     def from_text(self, text: str) -> object:
-        return json_parts(text) if text.lstrip().startswith("{") else super().from_text(text)
+        return parse_json_parts(text) if text.lstrip().startswith("{") else super().from_text(text)
 
     def from_json(self, value: object) -> object:
-        return self.from_text(value) if isinstance(value, str) else json_parts(value)
+        return self.from_text(value) if isinstance(value, str) else parse_json_parts(value)
 
 
 class _Bytes32(Scalar):
@@ -334,19 +338,19 @@ class _Bytes32(Scalar):
     given_as, pasted = "32 bytes, or 64 hexadecimal digits", "64 hexadecimal digits"
 
     def from_python(self, value: object, resolver: Resolver) -> int:
-        got = type(value).__name__
+        actual = type(value).__name__
         if isinstance(value, str):
-            if (number := _hexadecimal(value)) is not None:
+            if (number := _parse_hex256(value)) is not None:
                 return number
             digits = joined(value).lower().removeprefix("0x")
             is_hex = re.fullmatch("[0-9a-f]*", digits)
-            got = f"{len(digits)} digits" if is_hex else "a text that is not hexadecimal"
+            actual = f"{len(digits)} digits" if is_hex else "a text that is not hexadecimal"
         elif isinstance(value, bytes | bytearray):
             if len(value) == 32:
                 return int.from_bytes(value)
-            got = f"{len(value)} bytes"
+            actual = f"{len(value)} bytes"
         raise InvalidInput(
-            f"got {got}, expected 32 bytes",
+            f"got {actual}, expected 32 bytes",
             hint="give 64 hexadecimal digits, or bytes such as hashlib.sha256(..).digest()",
         )
 
@@ -372,18 +376,26 @@ JOURNAL, HIGH = Internal("Journal", "u128"), Internal("High", "u128")
 APP, IDENTITY = _App("AppId"), Internal("Identity", "id")
 
 SCALARS: dict[str, Scalar] = {
-    each.name: each for each in vars().values() if isinstance(each, Scalar)
+    type_.name: type_ for type_ in vars().values() if isinstance(type_, Scalar)
 }
 """The registry: each type above, by its name in a description."""
 
 
-def known(name: str) -> Scalar | None:
+def find_scalar(name: str) -> Scalar | None:
     """Return the type with this name, or None if this version has none."""
-    if name not in SCALARS and (text := _SIZED.fullmatch(name)) and int(text[1]) <= MAX_LONG_TEXT:
-        return sized_text(int(text[1]))
-    return defined.parsed(name, known) if name.startswith(defined.PREFIX) else SCALARS.get(name)
+    if (
+        name not in SCALARS
+        and (match := _SIZED_TEXT_NAME.fullmatch(name))
+        and int(match[1]) <= MAX_LONG_TEXT
+    ):
+        return make_sized_text_type(int(match[1]))
+    return (
+        defined.parse_type_name(name, find_scalar)
+        if name.startswith(defined.PREFIX)
+        else SCALARS.get(name)
+    )
 
 
-def scalar(name: str) -> Scalar:
+def get_scalar(name: str) -> Scalar:
     """Return the type of a field, of a result, or of a part of a map, an event or a message."""
-    return known(name) or Scalar(name)
+    return find_scalar(name) or Scalar(name)

@@ -1,4 +1,4 @@
-"""What every type can do. `scalars` and `composites` have the types themselves."""
+"""The base classes of ABI types. `scalars` and `composites` have the types themselves."""
 
 # ruff: noqa: ARG002 -- all types have the same methods
 
@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, Literal
 
-from grail.contract.abi.names import NameOf, Names, Resolver
+from grail.contract.abi.names import NameLookup, Names, Resolver
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 
@@ -20,7 +20,7 @@ ID_BITS = 253
 
 
 class AbiType:
-    """The type of a parameter. Its readers raise `InvalidInput`, and callers add the place."""
+    """A parameter's type. Its parsers raise `InvalidInput`; callers add the location."""
 
     name: str
     """The type's text in a description. It is hashed into the ids of apps, so it never changes."""
@@ -48,22 +48,22 @@ class AbiType:
         return f"a {self.written}"
 
     def from_text(self, text: str) -> object:
-        """Return what Python code would pass for a text of a shell, a form, JSON or a file."""
+        """Parse a string from a shell, a web form, JSON or a file into a Python argument."""
         return text
 
     def from_json(self, value: object) -> object:
-        """Return what Python code would pass for a value of the JSON API."""
+        """Convert a value of the JSON API into a Python argument."""
         return self.from_text(value) if isinstance(value, str) else value
 
     def inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
         """Return a proof's private inputs for the parameter `name`."""
-        raise self.wrong(value)
+        raise self.make_value_error(value)
 
-    def wrong(self, value: object, hint: str = "", expected: str = "") -> InvalidInput:
+    def make_value_error(self, value: object, hint: str = "", expected: str = "") -> InvalidInput:
         """Return the error for a value that is not of this type."""
-        got, of = as_given(value, 60).partition("\n")[0], type(value).__name__
-        got = f"a value of type {of}" if self.is_secret else f"{got} ({of})"
-        return InvalidInput(f"got {got}, expected {expected or self.expected}", hint=hint)
+        actual, type_name = as_given(value, 60).partition("\n")[0], type(value).__name__
+        actual = f"a value of type {type_name}" if self.is_secret else f"{actual} ({type_name})"
+        return InvalidInput(f"got {actual}, expected {expected or self.expected}", hint=hint)
 
 
 class Scalar(AbiType):
@@ -95,13 +95,15 @@ class Scalar(AbiType):
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         """Return the stored number of a value."""
-        raise self.wrong(value, "use a newer version of Grail Pro, which knows this type")
+        raise self.make_value_error(
+            value, "use a newer version of Grail Pro, which knows this type"
+        )
 
     def from_cell(self, cell: object) -> object:
-        """Return what Python code would pass for a cell of a file or a table."""
+        """Convert a cell of a file or a table into a Python argument."""
         return self.from_text(cell) if isinstance(cell, str) else cell
 
-    def is_typical(self, cell: object) -> bool:
+    def is_typical_cell(self, cell: object) -> bool:
         """Whether a valid cell suggests that its column has this type."""
         return True
 
@@ -118,17 +120,17 @@ class Scalar(AbiType):
         value = self.to_python(number, names)
         return value if isinstance(value, bool) else str(value)
 
-    def brief(self, number: int, name_of: NameOf) -> int | bool | str:
+    def brief(self, number: int, name_of: NameLookup) -> int | bool | str:
         """Return a stored number for a trace or a `repr`."""
         value = self.to_python(number)
         return value if isinstance(value, int) else str(value)
 
 
 @contextmanager
-def about(*places: str) -> Iterator[None]:
-    """Put these places, such as an action and its parameter, before the message of an error."""
+def prefix_errors(*labels: str) -> Iterator[None]:
+    """Prefix an `InvalidInput`'s message with labels, such as an action and its parameter."""
     try:
         yield
     except InvalidInput as exc:
-        exc.args = (": ".join([*filter(None, places), str(exc)]),)
+        exc.args = (": ".join([*filter(None, labels), str(exc)]),)
         raise

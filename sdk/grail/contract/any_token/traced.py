@@ -17,7 +17,7 @@ from typing import Any
 from grail.contract.any_token import refusals
 from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.chosen_tokens import Chosen, Units
-from grail.contract.held import Held, Layout, fields_of, units_of, value_of
+from grail.contract.held import Held, Layout, fields_of, get_stored_value, units_of
 from grail.contract.values import Number, Token, mark_used
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import IN, OWN, FieldRef, Name, NextRef
@@ -26,12 +26,12 @@ from grail.zk.circuit import Field, circuit_of, enforce_zero
 from grail.zk.gadgets.bits import Bool, equal
 from grail.zk.gadgets.integers import UInt, select_uint
 
-Line = tuple[str, int]
+SourceLine = tuple[str, int]
 
 
 @dataclass(frozen=True, slots=True)
 class AnyToken(Chosen):
-    """A chosen token that need not be one of the pool's. Its units are in `Units.others`.
+    """A chosen token that need not be one of the app's. Its units are in `Units.others`.
 
     If it is one of the pool's, the units of that token count, and `others` is ignored.
     """
@@ -42,30 +42,32 @@ class AnyToken(Chosen):
     def equals(self, other: AnyToken) -> Bool:
         """Return whether two tokens are the same. Each pair is compared only once."""
         if other not in self._equal:
-            self._equal[other] = other._equal[self] = is_same(self.value, other.value)
+            self._equal[other] = other._equal[self] = is_same_token(self.value, other.value)
         return self._equal[other]
 
-    def otherwise(self, units: Units) -> UInt:
-        """Return the token's units, if it is none of the pool's tokens."""
+    def get_other_balance(self, units: Units) -> UInt:
+        """Return the token's units, if it is none of the main UTXO's tokens."""
         if self in units.others:
             return units.others[self].uint
-        found = UInt.constant(0)
+        balance = UInt.constant(0)
         for other, amount in units.others.items():
             if amount.element.terms:
-                found = select_uint(self.equals(other), amount.uint, found)
-        return found
+                balance = select_uint(self.equals(other), amount.uint, balance)
+        return balance
 
-    def keep(self, units: Units, amount: Number) -> None:
+    def set_other_balance(self, units: Units, amount: Number) -> None:
         """Set the units of this token, and of each equal one."""
-        for other, had in units.others.items():
+        for other, previous in units.others.items():
             if other != self:
-                units.others[other] = Number(select_uint(self.equals(other), amount.uint, had.uint))
+                units.others[other] = Number(
+                    select_uint(self.equals(other), amount.uint, previous.uint)
+                )
         units.others[self] = Number(amount.uint)
         units.lines[self] = location.app_line()
 
 
 class AnyTokens:
-    """The tokens of one run, beside those of the pool.
+    """Tracks the tokens of one run, besides those that the main UTXO names.
 
     - `named`: the fields of guarded coins by which the action's facts count tokens.
     - `gained`: what the pool has got from its callees, beside its own tokens; negative if it paid.
@@ -73,9 +75,12 @@ class AnyTokens:
     """
 
     def __init__(
-        self, layout: Layout, pool: Callable[[], Held], own: Callable[[], Token | None]
+        self,
+        layout: Layout,
+        get_main_utxo: Callable[[], Held],
+        get_own_token: Callable[[], Token | None],
     ) -> None:
-        self._layout, self._pool, self._own_token = layout, pool, own
+        self._layout, self._pool, self._own_token = layout, get_main_utxo, get_own_token
         self._taken: list[dict[AnyToken, Number]] = []
         self.gained: list[tuple[Field, Field]] = []
         self._known: dict[frozenset[tuple[int, int]], AnyToken] = {}
@@ -85,7 +90,7 @@ class AnyTokens:
         self.is_used = False
 
     def chosen(self, token: Token) -> AnyToken:
-        """Return the key in `Units` of a token that the method gives."""
+        """Return the key in `Units` for a token that the method passes, and mark the use."""
         self.is_used = True
         return self._of(token)
 
@@ -95,65 +100,78 @@ class AnyTokens:
     def hash(self) -> int:
         """Return the one hash of all tokens. A dict then compares them with `==`, a branch."""
         self.is_used = True
-        user = sys._getframe(2).f_globals.get("__name__", "")  # noqa: SLF001 -- of `Token.__hash__`
-        self.hashed += not user.startswith("grail.contract.")
+        caller_module = sys._getframe(2).f_globals.get("__name__", "")  # noqa: SLF001 -- of `Token.__hash__`
+        self.hashed += not caller_module.startswith("grail.contract.")
         return 0
 
-    def check_keys(self, holding: Iterable[object]) -> None:
+    def check_distinct_tokens(self, holding: Iterable[object]) -> None:
         """Raise `InvalidInput` if two tokens in the dict of `tx.open` may be equal."""
-        tokens = [each for each in holding if isinstance(each, Token)]
-        if len(tokens) > 1 and any(each.ref is None for each in tokens):
-            refusals.several_keys()
+        tokens = [token for token in holding if isinstance(token, Token)]
+        if len(tokens) > 1 and any(token.ref is None for token in tokens):
+            refusals.reject_ambiguous_keys()
 
-    def note_payment(self, coin: Held, token: object) -> None:
-        """Note a payment out of a coin, which may so pass on a token that it cannot keep."""
+    def record_payment(self, coin: Held, token: object) -> None:
+        """Record a payment out of a coin, which lets it forward a token that it cannot keep."""
         if isinstance(token, AnyToken):
             self._paying.add(id(coin))
 
     def _of(self, token: Token) -> AnyToken:
         wires = frozenset(token.field.terms.items())
         if wires not in self._known:
-            pool = self._of_pool()
-            among = tuple((each.ref, is_same(token.field, each.field)) for each in pool if each.ref)
-            self._known[wires] = AnyToken(wires, among, token.field)
+            app_tokens = self._list_app_tokens()
+            matches = tuple(
+                (app_token.ref, is_same_token(token.field, app_token.field))
+                for app_token in app_tokens
+                if app_token.ref
+            )
+            self._known[wires] = AnyToken(wires, matches, token.field)
         return self._known[wires]
 
-    def _of_pool(self) -> list[Token]:
-        own = self._own_token()
-        return [*_tokens(self._pool()).values(), *([] if own is None else [own])]
+    def _list_app_tokens(self) -> list[Token]:
+        own_token = self._own_token()
+        return [
+            *_get_token_fields(self._pool()).values(),
+            *([] if own_token is None else [own_token]),
+        ]
 
-    def _own(self, coin: Held) -> dict[int, AnyToken]:
-        """Return a guarded coin's tokens, or the shares of the pool's app values, by field."""
-        named = _shares(coin) if coin is self._pool() else _tokens(coin)
-        return {at: self._of(token) for at, token in named.items()}
+    def _get_coin_tokens(self, coin: Held) -> dict[int, AnyToken]:
+        """Return a guarded coin's tokens, or those of the main UTXO's app values, by field."""
+        tokens = _get_app_value_tokens(coin) if coin is self._pool() else _get_token_fields(coin)
+        return {index: self._of(token) for index, token in tokens.items()}
 
-    def take(self, coin: Held, kind: int, j: int, fact: Callable[..., Field]) -> None:
+    def take(self, coin: Held, kind: int, j: int, get_fact: Callable[..., Field]) -> None:
         """Read what a spent coin holds of its own tokens. By the invariant, it holds no others."""
-        for at, token in self._own(coin).items():
-            self.named[ref := FieldRef(kind, j, at)] = token
+        for index, token in self._get_coin_tokens(coin).items():
+            self.named[ref := FieldRef(kind, j, index)] = token
             name = f"{token.value.name} in the {type(coin).__name__.lower()}"
             units_of(coin).others[token] = Number.read(
-                fact(Name.UNITS, IN, kind, j, ref).named(name)
+                get_fact(Name.UNITS, IN, kind, j, ref).named(name)
             )
         self._taken.append({**units_of(coin).others})
 
-    def released(
+    def iter_sender_amounts(
         self, live: Iterable[Held], paid: Iterable[Units]
     ) -> Iterator[tuple[Field, Field]]:
-        """Yield tokens with amounts whose sums the sender gets, beside the pool's tokens."""
+        """Yield (token, amount) pairs whose sums the sender gets, besides the app's tokens."""
         yield from self.gained
-        left = [
-            {token: Number(token.otherwise(units_of(coin))) for token in self._own(coin).values()}
+        remaining = [
+            {
+                token: Number(token.get_other_balance(units_of(coin)))
+                for token in self._get_coin_tokens(coin).values()
+            }
             for coin in (live if self._layout.any_token else ())
         ]
-        for sign, places in ((1, self._taken), (-1, [*left, *(each.others for each in paid)])):
-            for held in places:
-                for at, (token, amount) in enumerate(held.items()):
-                    counted = amount.element * sign
-                    earlier = (token.equals(each) for each in [*held][:at])
-                    for is_counted in (*(yes for _, yes in token.among), *earlier):
-                        counted *= 1 - is_counted.field
-                    yield token.value, counted
+        for sign, holders in (
+            (1, self._taken),
+            (-1, [*remaining, *(payment.others for payment in paid)]),
+        ):
+            for balances in holders:
+                for index, (token, amount) in enumerate(balances.items()):
+                    delta = amount.element * sign
+                    earlier = (token.equals(other) for other in [*balances][:index])
+                    for is_counted in (*(is_match for _, is_match in token.among), *earlier):
+                        delta *= 1 - is_counted.field
+                    yield token.value, delta
 
     def finish(
         self,
@@ -165,45 +183,63 @@ class AnyTokens:
         count: Counter[int] = Counter()
         for coin in live:
             kind = self._layout.number(type(coin))
-            for at, token in self._own(coin).items():
+            for index, token in self._get_coin_tokens(coin).items():
                 # if a spent coin has this number too, the operators read that coin's field
-                spent = self.named.setdefault(FieldRef(kind, count[kind], at), token)
+                spent = self.named.setdefault(FieldRef(kind, count[kind], index), token)
                 if not kind and spent != token:
-                    self.named[NextRef(0, 0, at)] = token
+                    self.named[NextRef(0, 0, index)] = token
             count[kind] += 1
-        self.named = dict(sorted(self.named.items(), key=lambda p: (p[0].kind, p[0].j, p[0].field)))
+        self.named = dict(
+            sorted(
+                self.named.items(), key=lambda entry: (entry[0].kind, entry[0].j, entry[0].field)
+            )
+        )
         for coin in (*live, *escrows):
-            self._close(coin)
+            self._constrain_final_balances(coin)
         for units in paid:
             for token, amount in units.others.items():
                 line = units.lines[token]
-                if not self.named and not self._of_pool():
-                    _never(refusals.UNNAMED_PAYMENT, line)
-                self._among(amount.uint, token, self.named.values(), refusals.UNNAMED_PAYMENT, line)
+                if not self.named and not self._list_app_tokens():
+                    _reject_unnamed_token(refusals.UNNAMED_PAYMENT, line)
+                self._require_named_or_zero(
+                    amount.uint, token, self.named.values(), refusals.UNNAMED_PAYMENT, line
+                )
 
-    def _close(self, coin: Held) -> None:
-        units, own = units_of(coin), [*dict.fromkeys(self._own(coin).values())]
-        holder = refusals.holder(type(coin).__name__, is_pool=coin is self._pool())
-        last = [("", 0), *units.lines.values()][-1]
-        if units.lines and not (own or self._of_pool() or id(coin) in self._paying):
-            _never(refusals.unnamed(holder), last)
+    def _constrain_final_balances(self, coin: Held) -> None:
+        units, coin_tokens = units_of(coin), [*dict.fromkeys(self._get_coin_tokens(coin).values())]
+        holder = refusals.format_holder(type(coin).__name__, is_main_utxo=coin is self._pool())
+        last_line = [("", 0), *units.lines.values()][-1]
+        if units.lines and not (coin_tokens or self._list_app_tokens() or id(coin) in self._paying):
+            _reject_unnamed_token(refusals.format_unnamed_token(holder), last_line)
         for token, amount in units.others.items():
-            line = units.lines.get(token, last)
-            self._among(amount.uint, token, own, refusals.unnamed(holder), line)
-        for token in own:
+            line = units.lines.get(token, last_line)
+            self._require_named_or_zero(
+                amount.uint, token, coin_tokens, refusals.format_unnamed_token(holder), line
+            )
+        for token in coin_tokens:
             if token not in self.named.values():
-                amount, said = Number(token.otherwise(units)), refusals.replaced(holder)
-                self._among(amount.uint, token, self.named.values(), said, last)
-        self._kept[id(coin)] = [(token.value, units[token]) for token in own]
+                amount, message = (
+                    Number(token.get_other_balance(units)),
+                    refusals.format_replaced_coin(holder),
+                )
+                self._require_named_or_zero(
+                    amount.uint, token, self.named.values(), message, last_line
+                )
+        self._kept[id(coin)] = [(token.value, units[token]) for token in coin_tokens]
 
-    def _among(
-        self, amount: UInt, token: AnyToken, names: Collection[AnyToken], message: str, line: Line
+    def _require_named_or_zero(
+        self,
+        amount: UInt,
+        token: AnyToken,
+        allowed: Collection[AnyToken],
+        message: str,
+        line: SourceLine,
     ) -> None:
-        """Add the rule that an amount is 0, unless its token is one of `names` or of the pool's."""
-        if token in names or not amount.field.terms:
+        """Constrain an amount to 0, unless its token is in `allowed` or is one of the app's."""
+        if token in allowed or not amount.field.terms:
             return
-        values = [each.value for each in dict.fromkeys(names)]
-        values += [each.field for each in self._of_pool()]
+        values = [candidate.value for candidate in dict.fromkeys(allowed)]
+        values += [candidate.field for candidate in self._list_app_tokens()]
         circuit = circuit_of(amount.field, token.value, *values)
         with nullcontext() if circuit is None else circuit.statement_at(line, message):
             product = amount.field
@@ -215,25 +251,29 @@ class AnyTokens:
         """Return each token that a coin names after the run, with its units there."""
         return self._kept.get(id(coin), [])
 
-    def counted(self, units: Units, listed: Iterable[Any]) -> dict[Any, Number | None]:
-        """Return what each token of a payment's fact must count. None stands for 0.
+    def compute_payment_amounts(
+        self, units: Units, refs: Iterable[Any]
+    ) -> dict[Any, Number | None]:
+        """Return the amount that a payment's fact must have for each token. None means 0.
 
         A circuit need not know the app's own token, and a coin's field may name it. So only a
         payment of a chosen token is compared with these fields, and with `OWN` only if it is known.
         """
         if not units.others:
-            return {ref: units.get(ref) for ref in listed if ref not in self.named}
-        known = (ref for ref in listed if ref != OWN or self._layout.holds_own)
-        return {ref: units[self.named.get(ref, ref)] for ref in known}
+            return {ref: units.get(ref) for ref in refs if ref not in self.named}
+        known_refs = (ref for ref in refs if ref != OWN or self._layout.holds_own)
+        return {ref: units[self.named.get(ref, ref)] for ref in known_refs}
 
-    def uncounted(self, units: Units, listed: Mapping[Any, Field]) -> Iterator[tuple[Field, Field]]:
-        """Yield the pairs that must be equal to fix the amounts that `counted` leaves out.
+    def iter_remaining_equalities(
+        self, units: Units, amounts: Mapping[Any, Field]
+    ) -> Iterator[tuple[Field, Field]]:
+        """Yield the equalities that fix the amounts which `compute_payment_amounts` omits.
 
         If the circuit cannot tell whether a token is the one that is paid, its amount is 0 or the
         whole payment. That leaves no choice: operators sign no payment with two tokens.
         """
         zero, knows_own = Field.constant(0), self._layout.holds_own
-        for ref, amount in listed.items():
+        for ref, amount in amounts.items():
             if units.others:
                 if ref == OWN and not knows_own:
                     [paid] = units.others.values()
@@ -242,27 +282,40 @@ class AnyTokens:
                 if OWN in units and not knows_own:
                     yield amount * (amount - units[OWN].element), zero
                 else:
-                    same = ((yes, units[of]) for of, yes in self.named[ref].among if of in units)
-                    yield amount, sum((yes.field * paid.element for yes, paid in same), zero)
+                    matches = (
+                        (is_match, units[app_ref])
+                        for app_ref, is_match in self.named[ref].among
+                        if app_ref in units
+                    )
+                    yield (
+                        amount,
+                        sum((is_match.field * paid.element for is_match, paid in matches), zero),
+                    )
 
 
-def is_same(one: Field, other: Field) -> Bool:
+def is_same_token(left: Field, right: Field) -> Bool:
     """Compare two tokens. The author has not written this comparison, so it may have no effect."""
-    mark_used((found := equal(one, other)).field)
-    return found
+    mark_used((is_equal := equal(left, right)).field)
+    return is_equal
 
 
-def _tokens(coin: Held) -> dict[int, Token]:
+def _get_token_fields(coin: Held) -> dict[int, Token]:
     fields = enumerate(fields_of(type(coin)).items())
-    return {at: value_of(coin, name) for at, (name, type_) in fields if type_ is Token}
+    return {
+        index: get_stored_value(coin, name) for index, (name, type_) in fields if type_ is Token
+    }
 
 
-def _shares(pool: Held) -> dict[int, Token]:
-    fields = enumerate(fields_of(type(pool)).items())
-    return {at: vars(pool)[name].token for at, (name, type_) in fields if issubclass(type_, AppId)}
+def _get_app_value_tokens(main_utxo: Held) -> dict[int, Token]:
+    fields = enumerate(fields_of(type(main_utxo)).items())
+    return {
+        index: vars(main_utxo)[name].token
+        for index, (name, type_) in fields
+        if issubclass(type_, AppId)
+    }
 
 
-def _never(message: str, line: Line) -> None:
+def _reject_unnamed_token(message: str, line: SourceLine) -> None:
     raise InvalidInput(
         f"{location.place(*line)}: {message}",
         hint="the operators count only tokens that fields name: take or open a guarded coin with "

@@ -1,1 +1,1 @@
-"""`app.audit()`: searches for broken invariants ("promises") of an app, and for needless rules."""
+"""`app.audit()`: searches an app for broken invariants and for needless rules."""

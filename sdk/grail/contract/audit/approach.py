@@ -10,13 +10,21 @@ from collections import defaultdict
 from dataclasses import replace
 
 from grail.contract.audit.random_steps import Players
-from grail.contract.audit.simulation import CoinRef, Deed, Moment, Quote, Refusal, State, refs
+from grail.contract.audit.simulation import (
+    CoinRef,
+    Deed,
+    Moment,
+    Quote,
+    Refusal,
+    State,
+    iter_coin_refs,
+)
 
-KEPT = 6
+MAX_NEAR_MISSES = 6
 """Number of calls that are kept for each rule, and of calls that have worked."""
 
 
-class Approach:
+class HillClimber:
     """The nearest misses of each action."""
 
     def __init__(self, players: Players) -> None:
@@ -24,13 +32,13 @@ class Approach:
         self._near: dict[str, dict[object, list[tuple[float, Moment, Deed]]]]
         self._near = defaultdict(lambda: defaultdict(list))
 
-    def note(self, moment: Moment, deed: Deed, refusal: Refusal | None) -> None:
+    def note(self, moment: Moment, step: Deed, refusal: Refusal | None) -> None:
         """Keep a call if it has worked, or was nearer than another. A tie goes to the newer one."""
         place, gap = ((refusal.message, refusal.line), refusal.gap) if refusal else (("", 0), 0)
-        kept = self._near[deed.action][place]
-        if len(kept) < KEPT or gap <= kept[-1][0]:
-            kept.insert(sum(each[0] < gap for each in kept), (gap, moment, deed))
-            del kept[KEPT:]
+        nearest = self._near[step.action][place]
+        if len(nearest) < MAX_NEAR_MISSES or gap <= nearest[-1][0]:
+            nearest.insert(sum(entry[0] < gap for entry in nearest), (gap, moment, step))
+            del nearest[MAX_NEAR_MISSES:]
 
     def start(self, action: str) -> tuple[Moment, Deed] | None:
         """Return a call that was kept. Each rule is as likely, however seldom it has refused."""
@@ -38,38 +46,38 @@ class Approach:
             return None
         return self.random.choice(self.random.choice(rules))[1:]
 
-    def beside(self, deed: Deed, state: State) -> Deed:
-        """Return a wait, or a call that takes the deed's coins if its action takes such coins."""
-        if self.random.random() < 0.3 or not (names := self.players.possible(state)):
-            return self.players.wait(state)
+    def choose_related_step(self, step: Deed, state: State) -> Deed:
+        """Return a wait, or a call that takes the step's coins if its action can."""
+        if self.random.random() < 0.3 or not (names := self.players.list_possible_actions(state)):
+            return self.players.choose_wait(state)
         other = self.players.use(self.random.choice(names), state)
-        mine = {ref.kind: ref for ref in refs(deed)}
-        given = {
-            name: mine.pop(value.kind, value) if isinstance(value, CoinRef) else value
+        refs_by_kind = {ref.kind: ref for ref in iter_coin_refs(step)}
+        arguments = {
+            name: refs_by_kind.pop(value.kind, value) if isinstance(value, CoinRef) else value
             for name, value in other.given.items()
         }
         chain = self.players.chain
-        coins = [c for c in state.coins if CoinRef(c.kind, chain.serial(c)) in given.values()]
+        coins = [c for c in state.coins if CoinRef(c.kind, chain.serial(c)) in arguments.values()]
         owners = [owner for coin in coins for owner in chain.owners(coin)]
-        by = self.random.choice(owners) if owners else other.by
-        return self._priced(Deed(by, other.action, given), state)
+        sender = self.random.choice(owners) if owners else other.by
+        return self._refresh_prices(Deed(sender, other.action, arguments), state)
 
-    def varied(self, deed: Deed, state: State) -> Deed:
-        """Return the deed with the prices of this state, and with some other arguments."""
-        other, chance = self.players.use(deed.action, state), self.random.choice((0, 0.3, 0.6))
-        given = {
+    def vary_arguments(self, step: Deed, state: State) -> Deed:
+        """Return the step with the prices of this state, and with some other arguments."""
+        other, chance = self.players.use(step.action, state), self.random.choice((0, 0.3, 0.6))
+        arguments = {
             name: other.given[name] if self.random.random() < chance else old
-            for name, old in deed.given.items()
+            for name, old in step.given.items()
         }
-        by = other.by if self.random.random() < chance else deed.by
-        return self._priced(Deed(by, deed.action, given), state)
+        sender = other.by if self.random.random() < chance else step.by
+        return self._refresh_prices(Deed(sender, step.action, arguments), state)
 
-    def _priced(self, deed: Deed, state: State) -> Deed:
-        """Return the deed with the oracles' present prices."""
+    def _refresh_prices(self, step: Deed, state: State) -> Deed:
+        """Return the step with the oracles' current prices."""
         keys = self.players.chain.keys
         prices = {
             name: Quote(state.prices[name], 0, old.key if old.key in keys else keys[0])
-            for name, old in deed.given.items()
+            for name, old in step.given.items()
             if isinstance(old, Quote) and keys
         }
-        return replace(deed, given={**deed.given, **prices}) if prices else deed
+        return replace(step, given={**step.given, **prices}) if prices else step

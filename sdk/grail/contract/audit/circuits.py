@@ -11,18 +11,26 @@ from typing import Any
 
 from grail.contract import branches
 from grail.contract.audit.other_apps import ChainOfApps
-from grail.contract.audit.simulation import Chain, Coin, Deed, Done, State, escrows, refs
-from grail.contract.bytes32.halves import stored_fields
+from grail.contract.audit.simulation import (
+    Chain,
+    Coin,
+    Deed,
+    Done,
+    State,
+    iter_coin_refs,
+    list_escrows,
+)
+from grail.contract.bytes32.halves import split_field_values
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.list_parameters import Items
-from grail.contract.declarations.stored_names import stored_name
+from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.description import Method, Outcome
-from grail.contract.held import CARRIER, actions_of, stored_types
+from grail.contract.held import CARRIER, actions_of, get_stored_types
 from grail.contract.maps.journal import EventShape
 from grail.contract.maps.tree import Tree
 from grail.contract.own_tokens import identity
-from grail.contract.plain.stored import written
-from grail.contract.pooled_compiler import _asked, with_other_apps
+from grail.contract.plain.stored import apply_map_writes
+from grail.contract.pooled_compiler import _describe_view_paths, compile_dependencies
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.fact_list import IN, OUT, Fact, Name
 
@@ -34,18 +42,20 @@ class Circuits:
         self._chain, self._layout = chain, chain.layout
         self._methods: dict[str, Method] = {}
 
-    def _method(self, name: str) -> Method:
+    def _compile_method(self, name: str) -> Method:
         if name not in self._methods:
             if not self._methods:
-                with_other_apps(self._layout)
-            ways = _asked(self._layout, branches.ways(self._layout, name, trial=True))
-            self._methods[name] = Method(name, True, "", {}, {}, tuple(ways))
+                compile_dependencies(self._layout)
+            paths = _describe_view_paths(
+                self._layout, branches.find_execution_paths(self._layout, name, trial=True)
+            )
+            self._methods[name] = Method(name, True, "", {}, {}, tuple(paths))
         return self._methods[name]
 
-    def fault(self, action: str) -> str:
+    def find_compile_error(self, action: str) -> str:
         """Say why the compiler refuses an action, or return an empty text."""
         try:
-            self._method(action)
+            self._compile_method(action)
         except InvalidInput as exc:
             return f"{action} cannot be compiled: {exc.args[0]}"
         return ""
@@ -55,65 +65,74 @@ class Circuits:
         shapes = []
         for action in actions_of(self._chain.app):
             with suppress(InvalidInput):
-                with_other_apps(self._layout)
-                for call in branches.made(branches.ways(self._layout, action, trial=True)):
+                compile_dependencies(self._layout)
+                for call in branches.list_successful_calls(
+                    branches.find_execution_paths(self._layout, action, trial=True)
+                ):
                     shapes += [shape for shape, _ in call.recorder.entries]
         return {shape.name for shape in shapes if isinstance(shape, EventShape)}
 
-    def doubt(self, story: Iterable[tuple[Deed, Done]]) -> str:
-        """Say where the circuits do not do what a story tells, or return an empty text."""
+    def doubt(self, steps: Iterable[tuple[Deed, Done]]) -> str:
+        """Say where the circuits disagree with these steps, or return an empty string."""
         state: State | None = None
-        for deed, done in story:
+        for step, result in steps:
             if isinstance(self._chain, ChainOfApps):  # these runs lack the facts of other apps
-                if deed.action and not done.other and (fault := self.fault(deed.action)):
-                    return fault
+                if (
+                    step.action
+                    and not result.other
+                    and (error := self.find_compile_error(step.action))
+                ):
+                    return error
                 continue
-            before, state = state or self._chain.undeployed(deed), done.state
-            if not deed.action:
+            before, state = state or self._chain.build_initial_state(step), result.state
+            if not step.action:
                 continue
-            if fault := self.fault(deed.action):
-                return fault
+            if error := self.find_compile_error(step.action):
+                return error
             try:
-                outcome = self._run(deed, before)
+                outcome = self._run_circuit(step, before)
             except Unsatisfied as exc:
-                return f"the circuit of {deed.action} refuses: {exc.args[0]}"
-            if not self._agrees(outcome, deed, before, done):
-                return f"the circuit of {deed.action} has another result"
+                return f"the circuit of {step.action} refuses: {exc.args[0]}"
+            if not self._has_same_effects(outcome, step, before, result):
+                return f"the circuit of {step.action} has another result"
         return ""
 
-    def _run(self, deed: Deed, state: State) -> Outcome:
+    def _run_circuit(self, step: Deed, state: State) -> Outcome:
         chain, trees = self._chain, []
-        for each, content in zip(chain.plain.maps, state.maps, strict=True):
-            trees.append(Tree(each.shape))
+        for app_map, content in zip(chain.plain.maps, state.maps, strict=True):
+            trees.append(Tree(app_map.shape))
             for key, values in content.items():
                 trees[-1].put(key, values)
         private = {identity.ADDRESS: int(chain.owner), identity.TOKEN: int(chain.token)}
-        types = chain.plain.methods[deed.action].types
-        for name, value in zip(types, chain.arguments(deed, state), strict=True):
+        types = chain.plain.methods[step.action].types
+        for name, value in zip(types, chain.arguments(step, state), strict=True):
             if isinstance(value, int):
                 private[name] = value
             elif isinstance(value, Items):
                 private |= types[name].inputs(name, value)
             elif isinstance(value, Mapping):
                 private |= {f"{name}.{part}": number for part, number in value.items()}
-        facts = self._facts(deed, state, trees)
-        return self._method(deed.action).follow(facts, private, trees=trees)
+        facts = self._build_facts(step, state, trees)
+        return self._compile_method(step.action).follow(facts, private, trees=trees)
 
-    def _facts(self, deed: Deed, state: State, trees: Sequence[Tree]) -> dict[Any, int]:
+    def _build_facts(self, step: Deed, state: State, trees: Sequence[Tree]) -> dict[Any, int]:
         facts: dict[Any, int] = {
-            Fact(Name.HEIGHT, ()): state.height - deed.late,
-            Fact(Name.SIGNER, (0,)): int(deed.by or 0),
+            Fact(Name.HEIGHT, ()): state.height - step.late,
+            Fact(Name.SIGNER, (0,)): int(step.by or 0),
             Fact(Name.FRESH, ()): 1,
         }
-        pool = dict(zip(self._chain.names[0], state.pool.fields, strict=True))
+        main_fields = dict(zip(self._chain.names[0], state.pool.fields, strict=True))
         for tree in trees:
-            pool |= {tree.shape.root_field: tree.root, tree.shape.size_field: len(tree.entries)}
-        taken = [state.pool._replace(fields=tuple(pool.values()))]
-        taken += [self._chain.coin(state, ref) for ref in refs(deed)]
-        taken = [*map(self._stored, taken)]
-        side = OUT if deed.action == DEPLOY else IN  # a deployment reads its fields from its output
-        for at, (kind, fields, (*units, sats)) in enumerate(taken):
-            coin = side, kind, sum(each.kind == kind for each in taken[:at])
+            main_fields |= {
+                tree.shape.root_field: tree.root,
+                tree.shape.size_field: len(tree.entries),
+            }
+        taken = [state.pool._replace(fields=tuple(main_fields.values()))]
+        taken += [self._chain.coin(state, ref) for ref in iter_coin_refs(step)]
+        taken = [*map(self._split_bytes32_fields, taken)]
+        side = OUT if step.action == DEPLOY else IN  # a deployment reads its fields from its output
+        for index, (kind, fields, (*units, sats)) in enumerate(taken):
+            coin = side, kind, sum(each.kind == kind for each in taken[:index])
             facts |= {Fact(Name.STATE, (*coin, i)): int(n) for i, n in enumerate(fields)}
             for ref, n in zip(self._layout.refs, units, strict=False):
                 facts[Fact(Name.UNITS, (*coin, ref))] = n
@@ -121,51 +140,61 @@ class Circuits:
             own = self._chain.plain.amounts.facts(*coin[1:], fields)
             facts |= {fact: held.get(token, 0) for fact, token in own.items()}
             facts[Fact(Name.SATS, coin)] = CARRIER + sats
-        rows = [len(escrows(deed))]
-        for left in escrows(deed):
-            units, sats = [*left.holds[1 : len(self._layout.refs)]], left.holds[-1]
-            rows += [1, CARRIER + sats, 0, *(n for each in units for n in (each, 0)), *left.numbers]
+        rows = [len(list_escrows(step))]
+        for escrow in list_escrows(step):
+            units, sats = [*escrow.holds[1 : len(self._layout.refs)]], escrow.holds[-1]
+            rows += [
+                1,
+                CARRIER + sats,
+                0,
+                *(n for each in units for n in (each, 0)),
+                *escrow.numbers,
+            ]
         return facts | {(Fact(Name.ROWS, self._layout.tokens), i): n for i, n in enumerate(rows)}
 
-    def _agrees(self, outcome: Outcome, deed: Deed, before: State, done: Done) -> bool:
+    def _has_same_effects(self, outcome: Outcome, step: Deed, before: State, result: Done) -> bool:
         """Return whether a circuit leaves the same coins and maps, and pays everybody the same."""
-        chain, way, value = self._chain, outcome.way, outcome.value
+        chain, path, value = self._chain, outcome.way, outcome.value
 
-        def holds(coin: Any) -> tuple[int, ...]:
+        def read_holdings(coin: Any) -> tuple[int, ...]:
             units = {ref: value(terms) for ref, terms in coin.units}
-            units |= outcome.chosen(coin.units)
+            units |= outcome.evaluate_chosen_amounts(coin.units)
             refs = (*self._layout.refs, *chain.plain.more_tokens)
             return (*(units.get(ref, 0) for ref in refs), value(coin.sats) - CARRIER)
 
-        coins = [Coin(c.kind, tuple(map(value, c.fields)), holds(c)) for c in way.coins]
-        if self._own(coins) != self._own([*map(self._stored, (done.state.pool, *done.left))]):
+        coins = [Coin(c.kind, tuple(map(value, c.fields)), read_holdings(c)) for c in path.coins]
+        if self._normalize_coins(coins) != self._normalize_coins(
+            [*map(self._split_bytes32_fields, (result.state.pool, *result.left))]
+        ):
             return False
         maps = [dict(each) for each in before.maps]
         for write in outcome.writes:
-            at = [each.shape for each in chain.plain.maps].index(write.shape)
-            maps[at] = written(maps[at], {write.key: write.new})
-        payouts = tuple(map(holds, way.payouts))[: len(done.paid)]
-        if maps != [*done.state.maps] or payouts != done.paid:
+            index = [each.shape for each in chain.plain.maps].index(write.shape)
+            maps[index] = apply_map_writes(maps[index], {write.key: write.new})
+        payouts = tuple(map(read_holdings, path.payouts))[: len(result.paid)]
+        if maps != [*result.state.maps] or payouts != result.paid:
             return False
         # Everybody but the sender gets only payments and payouts. The sender gets the rest.
-        flows = [(value(each.to), holds(each)) for each in way.payments]
-        for left, back in zip(escrows(deed), payouts, strict=True):
-            flows.append((left.owner, tuple(map(int.__sub__, back, left.holds))))
+        flows = [(value(each.to), read_holdings(each)) for each in path.payments]
+        for escrow, payout in zip(list_escrows(step), payouts, strict=True):
+            flows.append((escrow.owner, tuple(map(int.__sub__, payout, escrow.holds))))
         return all(
-            done.gets.get(who) == tuple(map(sum, zip(*his, strict=True)))
-            for who in {*done.gets, *dict(flows)} - {int(deed.by or 0)}
-            for his in [[numbers for to, numbers in flows if to == who]]
+            result.gets.get(owner) == tuple(map(sum, zip(*owner_flows, strict=True)))
+            for owner in {*result.gets, *dict(flows)} - {int(step.by or 0)}
+            for owner_flows in [[numbers for to, numbers in flows if to == owner]]
         )
 
-    def _stored(self, coin: Coin) -> Coin:
+    def _split_bytes32_fields(self, coin: Coin) -> Coin:
         """Return a coin with each `Bytes32` in two fields, as a circuit has it."""
-        means = [stored_name(each) for each in self._chain.types[coin.kind].values()]
-        return coin._replace(fields=stored_fields(means, coin.fields))
+        type_names = [
+            get_stored_type_name(type_) for type_ in self._chain.types[coin.kind].values()
+        ]
+        return coin._replace(fields=split_field_values(type_names, coin.fields))
 
-    def _own(self, coins: Sequence[Coin]) -> list[Coin]:
+    def _normalize_coins(self, coins: Sequence[Coin]) -> list[Coin]:
         """Sort coins, and leave out the roots and sizes of maps, which a simulation lacks."""
-        pool, *others = coins
-        hidden = {name for each in self._chain.plain.maps for name in each.of.fields}
-        fields = zip(stored_types(self._chain.app), pool.fields, strict=True)
+        main_utxo, *others = coins
+        hidden = {name for app_map in self._chain.plain.maps for name in app_map.of.fields}
+        fields = zip(get_stored_types(self._chain.app), main_utxo.fields, strict=True)
         own = tuple(number for name, number in fields if name not in hidden)
-        return [pool._replace(fields=own), *sorted(others)]
+        return [main_utxo._replace(fields=own), *sorted(others)]

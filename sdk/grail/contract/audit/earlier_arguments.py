@@ -9,35 +9,42 @@ from grail.contract.audit.random_steps import Players
 from grail.contract.audit.simulation import Chain, Deed, State
 
 
-def matching(chain: Chain, action: str, earlier: str) -> dict[str, str]:
+def match_parameters(chain: Chain, action: str, earlier: str) -> dict[str, str]:
     """Pair the parameters of two actions: by name and type, and the rest by type, in order."""
-    wanted, offered = chain.types_of(action), {**chain.types_of(earlier)}
-    pairs = {name: name for name, type_ in wanted.items() if offered.get(name) == type_}
-    for name, type_ in wanted.items():
-        free = (n for n, other in offered.items() if other == type_ and n not in pairs.values())
+    types, earlier_types = chain.types_of(action), {**chain.types_of(earlier)}
+    pairs = {name: name for name, type_ in types.items() if earlier_types.get(name) == type_}
+    for name, type_ in types.items():
+        free = (
+            n for n, other in earlier_types.items() if other == type_ and n not in pairs.values()
+        )
         if name not in pairs and (match := next(free, None)):
             pairs[name] = match
     return pairs
 
 
-def repeating(players: Players, action: str, earlier: Deed, state: State) -> Deed:
+def reuse_arguments(players: Players, action: str, earlier: Deed, state: State) -> Deed:
     """Return a call with an earlier call's arguments, and in half of the cases its sender."""
-    call, pairs = players.use(action, state), matching(players.chain, action, earlier.action)
-    given = {name: earlier.given[other] for name, other in pairs.items()}
+    call, pairs = (
+        players.use(action, state),
+        match_parameters(players.chain, action, earlier.action),
+    )
+    arguments = {name: earlier.given[other] for name, other in pairs.items()}
     sender = players.random.choice((call.by, earlier.by))
-    return replace(call, by=sender, given={**call.given, **given})
+    return replace(call, by=sender, given={**call.given, **arguments})
 
 
-def giving_back(players: Players, trade: Deed, amount: int, state: State) -> Deed:
-    """Return a call by a trade's sender, with the amount that he got as one of its numbers."""
+def make_reverse_trade(players: Players, trade: Deed, amount: int, state: State) -> Deed:
+    """Return a call by a trade's sender, with the received amount as an argument."""
     call = players.use(players.random.choice([*players.actions]), state)
     types = players.chain.types_of(call.action)
     names = [n for n, value in call.given.items() if type(value) is int and types[n] is not bool]
-    given = {players.random.choice(names): amount} if names else {}
-    return replace(call, by=trade.by, given={**call.given, **given})
+    arguments = {players.random.choice(names): amount} if names else {}
+    return replace(call, by=trade.by, given={**call.given, **arguments})
 
 
-def sources(chain: Chain, action: str, among: Sequence[str]) -> list[str]:
+def find_similar_actions(chain: Chain, action: str, candidates: Sequence[str]) -> list[str]:
     """Return the other actions that share the most parameters with this one."""
-    counts = {name: len(matching(chain, action, name)) for name in among if name != action}
+    counts = {
+        name: len(match_parameters(chain, action, name)) for name in candidates if name != action
+    }
     return [name for name, count in counts.items() if 0 < count == max(counts.values())]

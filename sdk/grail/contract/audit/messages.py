@@ -10,7 +10,7 @@ from typing import Any
 from grail.contract.abi.message_shape import MessageShape
 from grail.contract.plain.messages import PlainSigned
 from grail.contract.plain.refusal import Refusal
-from grail.contract.signed.parameter import ANOTHER_KEY
+from grail.contract.signed.parameter import WRONG_KEY
 
 SIGNER = "signed by"
 """The name of the key among a simulated message's numbers."""
@@ -39,6 +39,6 @@ class SimulatedSigned(PlainSigned):
 
     __slots__ = ()
 
-    def _verify(self, key: int) -> None:
+    def _verify_signature(self, key: int) -> None:
         if key != self._inputs[SIGNER]:
-            raise Refusal(ANOTHER_KEY)
+            raise Refusal(WRONG_KEY)

@@ -24,12 +24,17 @@ from grail.contract.audit.simulation import (
     OtherState,
     State,
 )
-from grail.contract.audit.strangers import Strangers
-from grail.contract.held import Layout, Pooled, apps_of, code_of, fields_of
-from grail.contract.interfaces.signatures import is_open
-from grail.contract.plain.around import Around, Found, with_payment, without_collected
+from grail.contract.audit.strangers import WorstCaseApps
+from grail.contract.held import Layout, Pooled, collect_app_code, fields_of, get_app_fields
+from grail.contract.interfaces.signatures import uses_app_values
+from grail.contract.plain.around import (
+    CallContext,
+    ResolvedApp,
+    add_pending_payment,
+    remove_collected_payments,
+)
 from grail.contract.plain.call import PlainCall
-from grail.contract.pooled_compiler import with_other_apps
+from grail.contract.pooled_compiler import compile_dependencies
 from grail.contract.reflection import traced_code
 from grail.contract.values import Token
 
@@ -40,25 +45,27 @@ class LeavingOut(Deed):
     __slots__ = ()
 
 
-def leaving_out(deed: Deed) -> Deed:
+def omit_waiting_payments(step: Deed) -> Deed:
     """Return the same call by a sender who leaves the waiting payments out."""
-    return LeavingOut(deed.by, deed.action, deed.given, late=deed.late)
+    return LeavingOut(step.by, step.action, step.given, late=step.late)
 
 
 def chain_of(app: type[Pooled], whole: Chain | None = None) -> Chain:
     """Return the chain for an app. See `Chain` for `whole`."""
-    has_others = apps_of(app) or code_of(app).uses("collect") or is_open(app)
+    has_others = (
+        get_app_fields(app) or collect_app_code(app).uses("collect") or uses_app_values(app)
+    )
     return ChainOfApps(app, whole) if has_others else Chain(app, whole)
 
 
-def changed_chain(whole: Chain, codes: traced_code.Codes) -> Chain:
+def create_mutant_chain(original: Chain, codes: traced_code.CodeReplacements) -> Chain:
     """Return another chain of an app, on which some of its functions have this code."""
-    chain = chain_of(whole.app, whole)
+    chain = chain_of(original.app, original)
     plain, copies = chain.plain, chain.plain.code.copies
     for function in codes.keys() & copies.keys():
         copies[function].__code__ = codes[function]
     if shared := {function: codes[function] for function in codes.keys() - copies.keys()}:
-        vars(plain)["run"] = traced_code.swapped(shared)(plain.run)
+        vars(plain)["run"] = traced_code.swap_function_code(shared)(plain.run)
     return chain
 
 
@@ -75,107 +82,126 @@ class ChainOfApps(Chain):
     ) -> None:
         """`own` is the app's own token. New tokens get the next of the `numbers`."""
         super().__init__(app, whole, tokens, own)
-        self.plain.divisions.with_other_apps = with_other_apps
+        self.plain.divisions.with_other_apps = compile_dependencies
         self._all_tokens = own, *self.tokens, 0
         self.shares = None if own is OWN_TOKEN else own
         numbers = numbers or count(401)
-        self.others = whole.others if whole else {f: self._forms(f, numbers) for f in apps_of(app)}
+        self.others = (
+            whole.others
+            if whole
+            else {f: self._create_field_chains(f, numbers) for f in get_app_fields(app)}
+        )
 
-    def _forms(self, field: str, numbers: Iterator[int]) -> list[Chain]:
+    def _create_field_chains(self, field: str, numbers: Iterator[int]) -> list[Chain]:
         """Return the chains of a field's app: one for each order of its tokens."""
-        app, mine = apps_of(self.app)[field], {token.name: token for token in self.tokens}
+        app, own_tokens = (
+            get_app_fields(self.app)[field],
+            {token.name: token for token in self.tokens},
+        )
         names = [name for name, type_ in fields_of(app).items() if type_ is Token]
-        given = {name: token for name, token in mine.items() if name not in apps_of(self.app)}
-        free = [token for name, token in given.items() if name not in names]
+        shared_tokens = {
+            name: token
+            for name, token in own_tokens.items()
+            if name not in get_app_fields(self.app)
+        }
+        free = [token for name, token in shared_tokens.items() if name not in names]
         orders = [free, free[::-1]] if len(free) > 1 else [free]
-        forms: list[Chain] = []
-        for left in map(iter, orders):
+        chains: list[Chain] = []
+        for remaining in map(iter, orders):
             tokens = [
-                (None if name in apps_of(app) else given.get(name) or next(left, None))
+                (
+                    None
+                    if name in get_app_fields(app)
+                    else shared_tokens.get(name) or next(remaining, None)
+                )
                 or Named(next(numbers), f"{field}.{name}")
                 for name in names
             ]
             if Layout(app).any_token:  # users bring it the tokens that this app can have
-                more = [*left, *(Named(next(numbers), f"{field}.{n}") for n in OTHER_TOKENS)]
+                more = [*remaining, *(Named(next(numbers), f"{field}.{n}") for n in OTHER_TOKENS)]
                 tokens += more[: len(OTHER_TOKENS)]
-            forms.append(made := ChainOfApps(app, None, tokens, mine[field], numbers))
-            made.named[self.owner] = self.owner
-        return forms
+            chains.append(chain := ChainOfApps(app, None, tokens, own_tokens[field], numbers))
+            chain.named[self.owner] = self.owner
+        return chains
 
-    def around(self, state: State) -> Around:
+    def build_context(self, state: State) -> CallContext:
         """Return what the app finds beside its own coins."""
         apps = {}
         for field, (chain, other) in state.others.items():
-            around = chain.around(other)
-            assert around is not None
-            apps[field] = Found(chain.plain, other.pool, other.maps, (0, 0), around)
-        strangers = Strangers(self.tokens[-len(OTHER_TOKENS) :]) if self.layout.is_open else None
-        return Around(self.token, self.owner, state.waiting, apps, strangers)
+            context = chain.build_context(other)
+            assert context is not None
+            apps[field] = ResolvedApp(chain.plain, other.pool, other.maps, (0, 0), context)
+        unknown_apps = (
+            WorstCaseApps(self.tokens[-len(OTHER_TOKENS) :]) if self.layout.is_open else None
+        )
+        return CallContext(self.token, self.owner, state.waiting, apps, unknown_apps)
 
-    def undeployed(self, deed: Deed) -> State:
+    def build_initial_state(self, step: Deed) -> State:
         """Deploy the other apps, and return the state in which `start` runs. Raises `Refusal`."""
-        state, others = super().undeployed(deed), {}
+        state, others = super().build_initial_state(step), {}
         for field in self.others:
-            first = deed.given[field]
+            first = step.given[field]
             assert isinstance(first, OtherDeployment)
             others[field] = OtherState(first.chain, first.chain.act(first.deed, None).state)
         state.others = others
         return state
 
-    def act(self, deed: Deed, state: State | None) -> Done:
-        """Carry out a deed on the app, or on another one. Raises `Refusal`."""
-        field, _, action = deed.action.partition(".")
-        if not action and isinstance(deed, LeavingOut) and state is not None:
-            done = super().act(deed, replace(state, waiting={}))
+    def act(self, step: Deed, state: State | None) -> Done:
+        """Execute a step on the app, or on another one. Raises `Refusal`."""
+        field, _, action = step.action.partition(".")
+        if not action and isinstance(step, LeavingOut) and state is not None:
+            result = super().act(step, replace(state, waiting={}))
             for token, payments in state.waiting.items():
                 for units in payments:
-                    done.state.waiting = with_payment(done.state.waiting, token, units)
-            return done
+                    result.state.waiting = add_pending_payment(result.state.waiting, token, units)
+            return result
         if not action:
-            done = super().act(deed, state)
-            for token, units in zip(self._all_tokens, deed.gifts, strict=False):
+            result = super().act(step, state)
+            for token, units in zip(self._all_tokens, step.gifts, strict=False):
                 if units:
-                    done.state.waiting = with_payment(done.state.waiting, token, units)
-            return done
+                    result.state.waiting = add_pending_payment(result.state.waiting, token, units)
+            return result
         assert state is not None
         chain, other = state.other(field)
-        done = chain.act(replace(deed, action=action), other)
+        result = chain.act(replace(step, action=action), other)
         after = state.at(state.height)
-        after.others = {**state.others, field: OtherState(chain, done.state)}
-        if done.sent and self.owner is APP:
-            after = self._delivered(after, done.sent)
+        after.others = {**state.others, field: OtherState(chain, result.state)}
+        if result.sent and self.owner is APP:
+            after = self._deliver_payments(after, result.sent)
         assert isinstance(chain, ChainOfApps)
-        gets = zip(chain._all_tokens, done.beside or done.gets[deed.by or 0], strict=True)  # noqa: SLF001
-        return Done(after, {}, sent=done.sent, other=done, beside=self.in_units(dict(gets)))
+        gets = zip(chain._all_tokens, result.beside or result.gets[step.by or 0], strict=True)  # noqa: SLF001
+        return Done(
+            after, {}, sent=result.sent, other=result, beside=self.order_amounts(dict(gets))
+        )
 
-    def _settled(self, deed: Deed, by: Named, state: State, tx: PlainCall) -> Done:
-        done = super()._settled(deed, by, state, tx)
-        done.state.waiting = without_collected(state.waiting, tx.collected)
-        done.sent = tx.payments(self.token)
-        for field, _, inner in (each for each in tx.called if each.field):
+    def _settle_call(self, step: Deed, sender: Named, state: State, tx: PlainCall) -> Done:
+        result = super()._settle_call(step, sender, state, tx)
+        result.state.waiting = remove_collected_payments(state.waiting, tx.collected)
+        result.sent = tx.payments(self.token)
+        for field, _, inner in (call for call in tx.called if call.field):
             chain, other = state.other(field)
             assert isinstance(chain, ChainOfApps)
-            called = chain._settled(Deed(self.owner, inner.inputs[1]), self.owner, other, inner)  # noqa: SLF001
-            done.state.others = {**done.state.others, field: OtherState(chain, called.state)}
-            done.sent = [*done.sent, *called.sent]
+            called = chain._settle_call(Deed(self.owner, inner.inputs[1]), self.owner, other, inner)  # noqa: SLF001
+            result.state.others = {**result.state.others, field: OtherState(chain, called.state)}
+            result.sent = [*result.sent, *called.sent]
             for to, token, units in called.sent:
-                self._add(cast(Any, done.gets), to, self.in_units({token: units}))
-        if done.sent and self.owner is APP:
-            done.state = self._delivered(done.state, done.sent)
-        return done
+                self._add_flows(cast(Any, result.gets), to, self.order_amounts({token: units}))
+        if result.sent and self.owner is APP:
+            result.state = self._deliver_payments(result.state, result.sent)
+        return result
 
-    def in_units(self, units: Mapping[int, int]) -> tuple[int, ...]:
+    def order_amounts(self, units: Mapping[int, int]) -> tuple[int, ...]:
         """Return amounts by token in the order of `Coin.holds`. Other tokens are left out."""
         return tuple(units.get(token, 0) for token in self._all_tokens)
 
-    def _delivered(self, state: State, sent: Sequence[tuple[int, int, int]]) -> State:
+    def _deliver_payments(self, state: State, sent: Sequence[tuple[int, int, int]]) -> State:
         """Return a state in which the payments to this app and to the other apps wait."""
         state = state.at(state.height)
         for to, token, units in sent:
             if to == self.owner and units:
-                state.waiting = with_payment(state.waiting, token, units)
+                state.waiting = add_pending_payment(state.waiting, token, units)
         state.others = {
-            field: OtherState(chain, chain._delivered(other, sent))  # noqa: SLF001
+            field: OtherState(chain, chain._deliver_payments(other, sent))  # noqa: SLF001
             for field, (chain, other) in state.others.items()
             if isinstance(chain, ChainOfApps)
         }

@@ -36,7 +36,7 @@ def a_round_trip_gains_nothing(self, step):
 '''
 
 
-class _Call(NamedTuple):
+class _ObservedCall(NamedTuple):
     action: str
     before: State
     after: State
@@ -46,60 +46,82 @@ class _Call(NamedTuple):
         return self.after.pool.holds[place] - self.before.pool.holds[place]
 
 
-def proposed(chain: Chain, accepted: Mapping[str, Sequence[tuple[Moment, Deed]]]) -> list[str]:
+def propose_invariants(
+    chain: Chain, accepted: Mapping[str, Sequence[tuple[Moment, Deed]]]
+) -> list[str]:
     """Return the code of each invariant that fits the app. It need not hold."""
     if any(is_invariant(getattr(chain.app, name, None)) for name in dir(chain.app)):
         return []
     calls = []
     for action in (name for name in chain.plain.methods if name in accepted):
-        for moment, deed in accepted[action][:SAMPLE]:
-            done = chain.act(deed, moment.state)
-            gets = done.gets.get(deed.by or 0, chain.nothing)
-            calls.append(_Call(action, moment.state, done.state, gets))
-    tokens, gains = _tokens(chain), [call for call in calls if max(call.gets) > 0]
+        for moment, step in accepted[action][:SAMPLE]:
+            result = chain.act(step, moment.state)
+            gets = result.gets.get(step.by or 0, chain.nothing)
+            calls.append(_ObservedCall(action, moment.state, result.state, gets))
+    tokens, gains = _format_token_names(chain), [call for call in calls if max(call.gets) > 0]
     only_trades = bool(gains) and all(
-        _often([min(call.gets) < 0 for call in gains if call.action == name])
+        _is_often_true([min(call.gets) < 0 for call in gains if call.action == name])
         for name in {call.action for call in gains}
     )
-    return [*_backed(chain, tokens, calls), *_product(tokens, calls), *[ROUND_TRIP] * only_trades]
+    return [
+        *_propose_backing(chain, tokens, calls),
+        *_propose_constant_product(tokens, calls),
+        *[ROUND_TRIP] * only_trades,
+    ]
 
 
-def _tokens(chain: Chain) -> dict[int, str]:
+def _format_token_names(chain: Chain) -> dict[int, str]:
     """Return how an invariant names each of the pool's tokens, by its place in `Coin.holds`."""
     lists = several_of(chain.app).items()
-    items = {item: f"{name}[{at}]" for name, of in lists for at, item in enumerate(of.names)}
+    items = {
+        item: f"{name}[{index}]"
+        for name, list_field in lists
+        for index, item in enumerate(list_field.names)
+    }
     fields = [name for name, type_ in chain.types[0].items() if type_ is Token]
-    return {at: f"self.{items.get(n, n)}" for at, n in enumerate(fields, 1)} | {-1: "grail.SATS"}
+    return {index: f"self.{items.get(n, n)}" for index, n in enumerate(fields, 1)} | {
+        -1: "grail.SATS"
+    }
 
 
-def _backed(chain: Chain, tokens: Mapping[int, str], calls: Sequence[_Call]) -> Iterator[str]:
+def _propose_backing(
+    chain: Chain, tokens: Mapping[int, str], calls: Sequence[_ObservedCall]
+) -> Iterator[str]:
     """A map fits if its sum has often grown by just what a call has paid in."""
-    for at, each in enumerate(chain.plain.maps):
-        if each.record or len(each.keys) > 1 or [*each.of.values] not in ([Number], [Wide]):
+    for index, app_map in enumerate(chain.plain.maps):
+        if (
+            app_map.record
+            or len(app_map.keys) > 1
+            or [*app_map.of.values] not in ([Number], [Wide])
+        ):
             continue
-        sums = [[sum(n for [n] in s.maps[at].values()) for s in (c.before, c.after)] for c in calls]
+        sums = [
+            [sum(n for [n] in s.maps[index].values()) for s in (c.before, c.after)] for c in calls
+        ]
         grown = [(c, new - old) for c, (old, new) in zip(calls, sums, strict=True) if new > old]
         for place, token in tokens.items():
-            if _often([c.growth(place) == n for c, n in grown if c.growth(place) > 0]):
-                yield BACKED.format(name=each.name, token=token)
+            if _is_often_true([c.growth(place) == n for c, n in grown if c.growth(place) > 0]):
+                yield BACKED.format(name=app_map.name, token=token)
                 break
 
 
-def _product(tokens: Mapping[int, str], calls: Sequence[_Call]) -> Iterator[str]:
+def _propose_constant_product(
+    tokens: Mapping[int, str], calls: Sequence[_ObservedCall]
+) -> Iterator[str]:
     """Two tokens fit if even the trades that double a reserve often keep their product."""
     for x, y in combinations(tokens, 2):
         trades = [call for call in calls if call.growth(x) * call.growth(y) < 0]
         products = [
             [state.pool.holds[x] * state.pool.holds[y] for state in (call.before, call.after)]
             for call in trades
-            if any(0 < call.before.pool.holds[at] < call.growth(at) for at in (x, y))
-            and min(call.after.pool.holds[at] for at in (x, y)) > 100  # else rounding decides
+            if any(0 < call.before.pool.holds[index] < call.growth(index) for index in (x, y))
+            and min(call.after.pool.holds[index] for index in (x, y)) > 100  # else rounding decides
         ]
-        if _often([10 * abs(new - old) < old for old, new in products]):
+        if _is_often_true([10 * abs(new - old) < old for old, new in products]):
             actions = sorted({call.action for call in trades})
             yield PRODUCT.format(x=tokens[x], y=tokens[y], actions=str(actions).replace("'", '"'))
             return
 
 
-def _often(cases: Sequence[bool]) -> bool:
+def _is_often_true(cases: Sequence[bool]) -> bool:
     return 3 * sum(cases) > len(cases)

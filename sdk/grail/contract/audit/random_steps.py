@@ -24,7 +24,7 @@ from grail.contract.audit.simulation import (
     KEYS,
     OTHER_TOKENS,
     OWNERS,
-    STRANGER,
+    UNTRUSTED_KEY,
     Chain,
     Coin,
     CoinRef,
@@ -40,9 +40,9 @@ from grail.contract.audit.simulation import (
     Quote,
     State,
     Value,
-    named_bytes,
+    decode_named_bytes,
 )
-from grail.contract.audit.views import plain
+from grail.contract.audit.views import build_map_view
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.app_values import AppId
@@ -53,13 +53,13 @@ from grail.contract.forms.packed import Packed
 from grail.contract.held import (
     Pooled,
     actions_of,
-    code_of,
-    coin_field,
     coins_of,
+    collect_app_code,
     defaults_of,
     fields_of,
+    find_app_field_for_coin,
+    get_own_tokens,
     maps_of,
-    own_tokens_of,
     several_of,
 )
 from grail.contract.maps import hashes
@@ -67,7 +67,7 @@ from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import Hash, Note
 from grail.contract.maps.journal import Numbers
 from grail.contract.price import Price
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.secret import Secret
 from grail.contract.signed.keys import PublicKey
 from grail.contract.signed.parameter import MessageType
@@ -103,11 +103,11 @@ WAITS = (1, 2, 5, 10, 50, 144, 1_000, 52_560)
 SCALES = (1, 1, 10**9, 10**18, 2**64, 2**87)
 """Factors that turn an amount into a `U128`, such as an index or a price in fixed point."""
 
-MOVES = (30, 70, 90, 95, 100, 100, 105, 110, 140, 300)
+PRICE_MOVES = (30, 70, 90, 95, 100, 100, 105, 110, 140, 300)
 """Possible next prices, in percent of the last price."""
 
 
-ELSEWHERE = 0.25
+OTHER_APP_RATE = 0.25
 """Fraction of calls that go to one of the apps in the app's fields."""
 
 
@@ -119,12 +119,12 @@ class Players:
         self.actions = {
             name: chain.parameters(method) for name, method in actions_of(chain.app).items()
         }
-        types = [(n, t) for given in self.actions.values() for n, t in given.items()]
+        types = [(n, t) for parameters in self.actions.values() for n, t in parameters.items()]
         self.priced = sorted({name for name, type_ in types if _is_price(type_)})
         self.direct = [
             name
-            for name, given in self.actions.items()
-            if not any(_is_price(type_) or escrows_of(type_) for type_ in given.values())
+            for name, parameters in self.actions.items()
+            if not any(_is_price(type_) or escrows_of(type_) for type_ in parameters.values())
         ]
         """The actions that users call if this is the app in another app's field."""
         self._collects = chain.layout.code.uses("collect")
@@ -132,19 +132,21 @@ class Players:
         number = chain.layout.number
 
         def own_coins(type_: object) -> Sequence[Any]:
-            return [kind for kind in coins_of(type_) if not coin_field(chain.app, kind)]
+            return [
+                kind for kind in coins_of(type_) if not find_app_field_for_coin(chain.app, kind)
+            ]
 
         self.takes = {
-            name: {number(kind) for type_ in given.values() for kind in own_coins(type_)}
-            for name, given in self.actions.items()
+            name: {number(kind) for type_ in parameters.values() for kind in own_coins(type_)}
+            for name, parameters in self.actions.items()
         }
         self.worked: Counter[str] = Counter()
         """How often the app has allowed each action."""
-        self.constants = sorted(set(_constants(chain.app)))
-        self.ends, self.lasts = _times(chain.app)
-        self.indexes = _indexes(chain)
-        known = [*map(PlainText, sorted(set(_texts(chain.app))))]
-        self.texts = (*TEXTS, *known, *known)
+        self.constants = sorted(set(_find_constants(chain.app)))
+        self.ends, self.lasts = _find_time_names(chain.app)
+        self.indexes = _find_index_names(chain)
+        app_texts = [*map(PlainText, sorted(set(_find_strings(chain.app))))]
+        self.texts = (*TEXTS, *app_texts, *app_texts)
         self._times = self.ends | self.lasts
         self._choices: Mapping[object, Sequence[Value]] = {
             Condition: (0, 1),
@@ -153,16 +155,16 @@ class Players:
             str: self.texts,
             Owner: OWNERS,
             Token: (*chain.tokens, *[chain.token] * chain.layout.holds_own),
-            OracleKey: (*chain.keys, STRANGER),
+            OracleKey: (*chain.keys, UNTRUSTED_KEY),
             Note: NOTES,
         }
         self._brought = {
             name: [
-                (each, tuple(map(number, own_coins(t))), typing.get_origin(t) is tuple)
-                for each, t in given.items()
+                (parameter, tuple(map(number, own_coins(t))), typing.get_origin(t) is tuple)
+                for parameter, t in parameters.items()
                 if own_coins(t) or _is_price(t)
             ]
-            for name, given in self.actions.items()
+            for name, parameters in self.actions.items()
         }
         """For each action its coins and prices: the name, the kinds, and whether it is a tuple."""
         self._last_records: dict[type, int] = {}
@@ -173,34 +175,42 @@ class Players:
         chain = self.chain
         fields, defaults = chain.types[0], defaults_of(chain.app)
         types: dict[str, Any] = {n: type_ for n, type_ in fields.items() if n not in defaults}
-        maps = {name: of for name, of in maps_of(chain.app).items() if of.is_given}
-        types = {n: t for n, t in types.items() if not any(n in of.fields for of in maps.values())}
+        maps = {name: app_map for name, app_map in maps_of(chain.app).items() if app_map.is_given}
+        types = {
+            n: t
+            for n, t in types.items()
+            if not any(n in app_map.fields for app_map in maps.values())
+        }
         types |= chain.parameters(chain.app.start)
         ids = {Token: iter(chain.tokens), OracleKey: iter(chain.keys), Owner: self._owners()}
         if any_owners:
             del ids[Owner]
-        given = {
-            n: next(ids[t]) if t in ids else self._time(n) or self._value(t)
+        arguments = {
+            n: next(ids[t]) if t in ids else self._choose_time(n) or self._choose_value(t)
             for n, t in types.items()
         }
-        given |= {name: self._first_entries(of) for name, of in maps.items()}
-        for field, forms in chain.others.items():
-            given[field] = made = self._other_deployment(cast(Named, given[field]), forms)
-            if field in own_tokens_of(chain.app):
-                made.deed = replace(made.deed, given={"owner": getattr(chain, "owner", APP)})
-        return Deed(OWNERS[0], DEPLOY, given)
+        arguments |= {name: self._choose_first_entries(app_map) for name, app_map in maps.items()}
+        for field, chains in chain.others.items():
+            arguments[field] = deployment = self._choose_other_deployment(
+                cast(Named, arguments[field]), chains
+            )
+            if field in get_own_tokens(chain.app):
+                deployment.deed = replace(
+                    deployment.deed, given={"owner": getattr(chain, "owner", APP)}
+                )
+        return Deed(OWNERS[0], DEPLOY, arguments)
 
-    def _other_deployment(self, token: Named, forms: Sequence[Chain]) -> OtherDeployment:
+    def _choose_other_deployment(self, token: Named, chains: Sequence[Chain]) -> OtherDeployment:
         """Return a deployment of the app in a field. This app is often an owner of it."""
-        chain = forms[-1] if self.random.random() < 0.2 else forms[0]
-        deed = self._of(chain).deployment()
-        owners = [name for name in deed.given if chain.types[0].get(name) is Owner]
+        chain = chains[-1] if self.random.random() < 0.2 else chains[0]
+        step = self._of(chain).deployment()
+        owners = [name for name in step.given if chain.types[0].get(name) is Owner]
         if owners and self._may_own and self.random.random() < 0.6:
             owner = getattr(self.chain, "owner", APP)
-            deed = replace(deed, given={**deed.given, self.random.choice(owners): owner})
-        made = OtherDeployment(token, token.name)
-        made.chain, made.deed = chain, deed
-        return made
+            step = replace(step, given={**step.given, self.random.choice(owners): owner})
+        deployment = OtherDeployment(token, token.name)
+        deployment.chain, deployment.deed = chain, step
+        return deployment
 
     def _of(self, chain: Chain) -> Players:
         players: Players = chain.players or Players(chain, self.random)
@@ -213,45 +223,50 @@ class Players:
         chain, other = state.others[field]
         return self._of(chain).at(rest, other) if rest else self._of(chain)
 
-    def _elsewhere(self, state: State) -> str:
+    def _choose_other_app_action(self, state: State) -> str:
         """Return an action of another app, such as `pair.sell`, or an empty text."""
         field = self.random.choice([*state.others])
         chain, other = state.others[field]
         players = self._of(chain)
         if other.others and self.random.random() < 0.5:
-            action = players._elsewhere(other)  # noqa: SLF001 -- of this class
+            action = players._choose_other_app_action(other)  # noqa: SLF001 -- of this class
         else:
-            possible = [name for name in players.possible(other) if name in players.direct]
+            possible = [
+                name for name in players.list_possible_actions(other) if name in players.direct
+            ]
             action = self.random.choice(possible or [""])
         return action and f"{field}.{action}"
 
-    def _first_entries(self, of: Declared) -> FirstEntries:
+    def _choose_first_entries(self, app_map: Declared) -> FirstEntries:
         """Return a few entries for a map. Some users are usually left out."""
 
         def numbers(types: Sequence[type]) -> Numbers:
-            values = [(type_, int(cast(int, self._value(type_)))) for type_ in types]
+            values = [(type_, int(cast(int, self._choose_value(type_)))) for type_ in types]
             return tuple(stored(t, n) if issubclass(t, Number) else n for t, n in values)
 
         content = {
-            numbers(of.keys): (1,) if of.shape.is_set else numbers(of.values) for _ in OWNERS
+            numbers(app_map.keys): (1,) if app_map.shape.is_set else numbers(app_map.values)
+            for _ in OWNERS
         }
-        shown = plain(of, content, self.chain.shown)
-        return FirstEntries(content, repr(shown if isinstance(shown, dict) else sorted(shown)))
+        view = build_map_view(app_map, content, self.chain.shown)
+        return FirstEntries(content, repr(view if isinstance(view, dict) else sorted(view)))
 
-    def _in_maps(self, state: State | None) -> Mapping[type, list[int]]:
+    def _index_map_numbers(self, state: State | None) -> Mapping[type, list[int]]:
         """Return the parts of all keys and values in the app's maps, by their types."""
         if state is None or not state.maps:
             return {}
         if state.maps is not self._last_maps[0]:
-            found: dict[type, list[int]] = {}
-            for each, content in zip(self.chain.plain.maps, state.maps, strict=True):
+            by_type: dict[type, list[int]] = {}
+            for app_map, content in zip(self.chain.plain.maps, state.maps, strict=True):
                 rows = [key + values for key, values in content.items()]
                 columns = zip(*rows, strict=True)
-                for type_, column in zip((*each.of.keys, *each.of.values), columns, strict=False):
-                    found.setdefault(type_, []).extend(column)
-            if Signed in found:
-                found[Signed] = [self.chain.shown(Signed, n) for n in found[Signed]]
-            self._last_maps = state.maps, found
+                for type_, column in zip(
+                    (*app_map.of.keys, *app_map.of.values), columns, strict=False
+                ):
+                    by_type.setdefault(type_, []).extend(column)
+            if Signed in by_type:
+                by_type[Signed] = [self.chain.shown(Signed, n) for n in by_type[Signed]]
+            self._last_maps = state.maps, by_type
         return self._last_maps[1]
 
     def _owners(self) -> Iterator[Named]:
@@ -263,30 +278,34 @@ class Players:
 
     def market(self, state: State | None = None) -> Deed:
         """Return the step that sets the oracles' first prices, often near a number in the state."""
-        return Deed(None, prices={name: self._price(state) for name in self.priced})
+        return Deed(None, prices={name: self._choose_price(state) for name in self.priced})
 
-    def _price(self, state: State | None) -> int:
+    def _choose_price(self, state: State | None) -> int:
         fields = () if state is None else state.pool.fields
         near = [n for n in fields if 1_000 <= n <= 10**12]
         if near and self.random.random() < 0.7:
-            return self.random.choice(near) * self.random.choice(MOVES) // 100
+            return self.random.choice(near) * self.random.choice(PRICE_MOVES) // 100
         return int(10 ** self.random.randint(7, 9))
 
-    def next(self, state: State) -> Deed:
+    def choose_step(self, state: State) -> Deed:
         """Return a step: a call, or time passing. Prefers actions that have rarely succeeded."""
         if self.random.random() < 0.2:
-            return self.wait(state)
-        if state.others and self.random.random() < ELSEWHERE and (name := self._elsewhere(state)):
+            return self.choose_wait(state)
+        if (
+            state.others
+            and self.random.random() < OTHER_APP_RATE
+            and (name := self._choose_other_app_action(state))
+        ):
             return self.use(name, state)
-        if not (names := self.possible(state)):
-            return self.wait(state)
+        if not (names := self.list_possible_actions(state)):
+            return self.choose_wait(state)
         weights = [1 / (3 + self.worked[name]) for name in names]
         return self.use(self.random.choices(names, weights)[0], state)
 
-    def possible(self, state: State) -> list[str]:
+    def list_possible_actions(self, state: State) -> list[str]:
         """Return the actions for which the state has coins."""
-        there = {coin.kind for coin in state.coins}
-        return [name for name, kinds in self.takes.items() if kinds <= there]
+        coin_kinds = {coin.kind for coin in state.coins}
+        return [name for name, kinds in self.takes.items() if kinds <= coin_kinds]
 
     def use(self, name: str, state: State) -> Deed:
         """Return a call of this action, usually by an owner of the coins that the action takes."""
@@ -294,30 +313,30 @@ class Players:
             field, _, action = name.partition(".")
             chain, other = state.other(field)
             return replace(self._of(chain).use(action, other), action=name)
-        by = self.random.choice(OWNERS)
-        given: dict[str, Value] = {}
+        sender = self.random.choice(OWNERS)
+        arguments: dict[str, Value] = {}
         taken: list[Coin] = []
         for parameter, kinds, is_tuple in self._brought[name]:
             if kinds:
-                found = self._choose_coins(kinds, state, taken)
-                given[parameter] = found if is_tuple else found[0]
+                refs = self._choose_coins(kinds, state, taken)
+                arguments[parameter] = refs if is_tuple else refs[0]
             else:
-                given[parameter] = self._quote(parameter, state)
+                arguments[parameter] = self._choose_quote(parameter, state)
         if taken:
-            owners = [each for coin in taken for each in self.chain.owners(coin)]
+            owners = [owner for coin in taken for owner in self.chain.owners(coin)]
             if owners and self.random.random() < 0.6:
-                by = self.random.choice(owners)
+                sender = self.random.choice(owners)
         ordered: dict[str, Value] = {}
         for parameter, type_ in self.actions[name].items():
             length = self.indexes.get(parameter) if type_ is Number or type_ is int else None
-            if parameter in given:
-                ordered[parameter] = given[parameter]
+            if parameter in arguments:
+                ordered[parameter] = arguments[parameter]
             elif length and self.random.random() < 0.7:
                 ordered[parameter] = self.random.randrange(length)
             else:
-                time = parameter in self._times and self._time(parameter, state)
-                ordered[parameter] = time or self._value(type_, by, state, taken)
-        return Deed(by, name, ordered)
+                time = parameter in self._times and self._choose_time(parameter, state)
+                ordered[parameter] = time or self._choose_value(type_, sender, state, taken)
+        return Deed(sender, name, ordered)
 
     def _choose_coins(
         self, kinds: Sequence[int], state: State, taken: list[Coin]
@@ -332,116 +351,132 @@ class Players:
             refs.append(CoinRef(kind, self.chain.serial(taken[-1]) if free else 0))
         return tuple(refs)
 
-    def wait(self, state: State) -> Deed:
+    def choose_wait(self, state: State) -> Deed:
         """Let prices change and time pass. Some waits end near a deadline that the app stores."""
         numbers = [n for coin in (state.pool, *state.coins) for n in coin.fields]
-        numbers += self._in_maps(state).get(Number, ())
+        numbers += self._index_map_numbers(state).get(Number, ())
         ahead = [n - state.height for n in numbers if 0 < n - state.height <= WAITS[-1]]
         blocks = self.random.choice(ahead if ahead and self.random.random() < 0.5 else WAITS)
         if ahead:
             blocks = max(1, blocks + self.random.choice((-1, 0, 0, 1, 2)))
         prices = {
-            name: max(1, price * self.random.choice(MOVES) // 100)
+            name: max(1, price * self.random.choice(PRICE_MOVES) // 100)
             if self.random.random() < 0.9
-            else self._price(state)
+            else self._choose_price(state)
             for name, price in state.prices.items()
         }
         gifts = [0] * len(self.chain.units) if self._collects else []
         if gifts:
             gifts[self.random.randrange(1, len(gifts))] = (
-                self._number(OWNERS[0], state, ()) % 10**12
+                self._choose_number(OWNERS[0], state, ()) % 10**12
             )
         return Deed(None, blocks=blocks, prices=prices, gifts=tuple(gifts))
 
-    def _quote(self, name: str, state: State) -> Quote:
+    def _choose_quote(self, name: str, state: State) -> Quote:
         """Return the current price, or sometimes an old price or a price that a stranger signed."""
         value, chance = state.prices[name], self.random.random()
-        keys = self.chain.keys or (STRANGER,)
+        keys = self.chain.keys or (UNTRUSTED_KEY,)
         if chance < 0.1:
-            return Quote(max(1, value * self.random.choice((1, 10_000)) // 100), 0, STRANGER)
+            return Quote(max(1, value * self.random.choice((1, 10_000)) // 100), 0, UNTRUSTED_KEY)
         ages = (0,) if chance < 0.8 else (1, 3, 6, 7, 20, 200, 2_000)
         return Quote(value, self.random.choice(ages), self.random.choice(keys))
 
-    def _value(
+    def _choose_value(
         self,
         type_: object,
-        by: Named = OWNERS[0],
+        sender: Named = OWNERS[0],
         state: State | None = None,
         taken: Sequence[Coin] = (),
     ) -> Value:
         """Return a random argument of this type. Raises `InvalidInput` for an unsupported type."""
         if type_ is Number or type_ is int:
-            return self._number(by, state, taken)
+            return self._choose_number(sender, state, taken)
         if type_ in self._choices:
             return self.random.choice(self._choices[type_])
         if isinstance(type_, ListType):  # short lists are accepted more often
             length = self.random.choice(self.random.choice((type_.lengths[:3], type_.lengths)))
             rows = [type_.parts] * length
-            return type_.made(rows, lambda part, _: self._value(part, by, state, taken))
+            return type_.build_list(
+                rows, lambda part, _: self._choose_value(part, sender, state, taken)
+            )
         if isinstance(type_, MessageType):
-            return self._message(type_, by, state, taken)
+            return self._choose_message(type_, sender, state, taken)
         if isinstance(type_, type) and issubclass(type_, Choice | Packed):
-            return self._form(type_, by, state, taken)
+            return self._choose_enum_or_record(type_, sender, state, taken)
         if type_ is PublicKey:  # usually the sender's own
-            is_own = by in OWNERS and self.random.random() < 0.8
-            return KEYS[OWNERS.index(by)] if is_own else self.random.choice(KEYS)
-        if left := escrows_of(type_):
-            numbers = len(fields_of(left[0])) - 1
-            if type_ is left[0]:
-                return self._escrow(numbers, by, state)
+            is_own = sender in OWNERS and self.random.random() < 0.8
+            return KEYS[OWNERS.index(sender)] if is_own else self.random.choice(KEYS)
+        if escrow_types := escrows_of(type_):
+            numbers = len(fields_of(escrow_types[0])) - 1
+            if type_ is escrow_types[0]:
+                return self._choose_escrow(numbers, sender, state)
             count = self.random.choice((1, 1, 2, 3))
-            return tuple(self._escrow(numbers, by, state) for _ in range(count))
-        if state and (kinds := coins_of(type_)) and (field := coin_field(self.chain.app, kinds[0])):
+            return tuple(self._choose_escrow(numbers, sender, state) for _ in range(count))
+        if (
+            state
+            and (kinds := coins_of(type_))
+            and (field := find_app_field_for_coin(self.chain.app, kinds[0]))
+        ):
             chain, other = state.others[field]
             [ref] = self._of(chain)._choose_coins([chain.layout.number(kinds[0])], other, [])  # noqa: SLF001
             return OtherCoin(field, ref)
         if isinstance(type_, type) and issubclass(type_, AppId):
             return self.random.choice(self.chain.tokens[-len(OTHER_TOKENS) :])
         if type_ is Hash:  # often a hash that the app has stored
-            kept = self._in_maps(state).get(Hash, ())
-            n = self.random.choice((*HASHES, *kept, *kept))
-            return next((each for each in HASHES if each == n), Named(n, f"hash {n >> 229:06x}"))
+            stored_hashes = self._index_map_numbers(state).get(Hash, ())
+            n = self.random.choice((*HASHES, *stored_hashes, *stored_hashes))
+            return next(
+                (candidate for candidate in HASHES if candidate == n),
+                Named(n, f"hash {n >> 229:06x}"),
+            )
         if size := getattr(type_, "SIZE", 0):
-            texts = [each for each in self.texts if not each >> 8 * size]
+            texts = [candidate for candidate in self.texts if not candidate >> 8 * size]
             return self.random.choice((*texts, PlainText("x" * size)))
         if type_ is Bytes32:
-            return self._bytes32(state, taken)
+            return self._choose_bytes32(state, taken)
         if type_ is Seal:
             secret = self.random.choice(SECRETS)
             return Named(secret.seal, f"the seal of {secret.number}")
         if type_ is Secret:  # usually a secret whose seal (commitment) is in one of the coins
             sealed = {n for coin in taken for n in coin.fields}
-            fit = [each for each in SECRETS if each.seal in sealed]
+            fit = [candidate for candidate in SECRETS if candidate.seal in sealed]
             return self.random.choice(fit if fit and self.random.random() < 0.8 else SECRETS)
         if type_ is Wide or type_ is Signed:
-            return self._wide(type_, by, state, taken)
+            return self._choose_wide_number(type_, sender, state, taken)
         raise InvalidInput(f"audit cannot generate a random {getattr(type_, '__name__', type_)}")
 
-    def _form(self, type_: Any, by: Named, state: State | None, taken: Sequence[Coin]) -> Named:
+    def _choose_enum_or_record(
+        self, type_: Any, sender: Named, state: State | None, taken: Sequence[Coin]
+    ) -> Named:
         """Return a member, a record or an `X | None`. A record is often the last one again."""
         random, chain = self.random, self.chain
         if issubclass(type_, Flags):
-            number = sum(each.value for each in type_.ENUM if random.random() < 0.6)
+            number = sum(flag.value for flag in type_.ENUM if random.random() < 0.6)
         elif issubclass(type_, Choice):
             number = random.choice(type_.stored_numbers())
         elif type_ in self._last_records and random.random() < 0.5:
             number = self._last_records[type_]
         else:
             parts = [
-                chain.stored(t, self._value(t, by, state, taken)) for t in type_.PARTS.values()
+                chain.stored(t, self._choose_value(t, sender, state, taken))
+                for t in type_.PARTS.values()
             ]
             number = type_.ABI.joined(parts) if type_.RECORD or parts[0] else 0
             self._last_records[type_] = number
-        value = NamedForm(number, text_of(shown := chain.shown(type_, number)) or "None")
-        value.shown = shown
+        value = NamedForm(number, text_of(decoded := chain.shown(type_, number)) or "None")
+        value.shown = decoded
         return value
 
-    def _message(
-        self, of: MessageType, by: Named, state: State | None, taken: Sequence[Coin]
+    def _choose_message(
+        self, message_type: MessageType, sender: Named, state: State | None, taken: Sequence[Coin]
     ) -> Message:
         """Return a message that was used before, or a new one, which a stranger may have signed."""
-        random, in_maps = self.random, self._in_maps(state)
-        earlier = [each for each in state.messages if each.shape == of.shape] if state else []
+        random, in_maps = self.random, self._index_map_numbers(state)
+        earlier = (
+            [message for message in state.messages if message.shape == message_type.shape]
+            if state
+            else []
+        )
         if earlier and random.random() < 0.3:
             return random.choice(earlier)
         # A serial number or a nonce must be exact, so numbers are often those that the app stores.
@@ -451,31 +486,35 @@ class Players:
         values = tuple(
             random.choice(exact)
             if part is Number and random.random() < 0.5
-            else self._value(part, by, state, taken)
-            for part in of.parts
+            else self._choose_value(part, sender, state, taken)
+            for part in message_type.parts
         )
-        known = [key for key in KEYS if key in (*stored, *in_maps.get(PublicKey, ()))]
-        keys = random.choices((known or KEYS, KEYS, (STRANGER,)), (8, 1, 1))[0]
-        return Message(of.shape, values, random.choice(keys))
+        stored_keys = [key for key in KEYS if key in (*stored, *in_maps.get(PublicKey, ()))]
+        keys = random.choices((stored_keys or KEYS, KEYS, (UNTRUSTED_KEY,)), (8, 1, 1))[0]
+        return Message(message_type.shape, values, random.choice(keys))
 
-    def _bytes32(self, state: State | None, taken: Sequence[Coin]) -> Named:
+    def _choose_bytes32(self, state: State | None, taken: Sequence[Coin]) -> Named:
         """Return 32 bytes: often a value that the app has stored, or a preimage of one."""
-        kept = [*self._in_maps(state).get(Bytes32, ())]
+        stored_values = [*self._index_map_numbers(state).get(Bytes32, ())]
         for coin in () if state is None else (state.pool, *taken):
             types = self.chain.types[coin.kind].values()
-            kept += [n for n, type_ in zip(coin.fields, types, strict=True) if type_ is Bytes32]
-        opening = [
+            stored_values += [
+                n for n, type_ in zip(coin.fields, types, strict=True) if type_ is Bytes32
+            ]
+        preimages = [
             p
-            for each in HASH_CHAINS
-            for at, p in enumerate(each)
-            if {*kept} & {*map(int, each[at + 1 :])}
+            for hash_chain in HASH_CHAINS
+            for index, p in enumerate(hash_chain)
+            if {*stored_values} & {*map(int, hash_chain[index + 1 :])}
         ]
-        fresh = [value for each in HASH_CHAINS for value in (*each, each[1])]
-        among: Sequence[int] = self.random.choice((opening, opening, kept, fresh)) or fresh
-        return named_bytes(int(self.random.choice(among)))
+        fresh = [value for hash_chain in HASH_CHAINS for value in (*hash_chain, hash_chain[1])]
+        candidates: Sequence[int] = (
+            self.random.choice((preimages, preimages, stored_values, fresh)) or fresh
+        )
+        return decode_named_bytes(int(self.random.choice(candidates)))
 
-    def _wide(
-        self, type_: type[Number], by: Named, state: State | None, taken: Sequence[Coin]
+    def _choose_wide_number(
+        self, type_: type[Number], sender: Named, state: State | None, taken: Sequence[Coin]
     ) -> int:
         """Return a `U128` or an `I64`: a scaled amount, or a number near one in the state."""
         random, coins = self.random, () if state is None else (state.pool, *taken)
@@ -485,37 +524,41 @@ class Players:
         if near and random.random() < 0.3:
             n = random.choice(near) + random.choice((-1, 0, 0, 1))
         else:
-            n = self._number(by, state, taken) * (random.choice(SCALES) if type_ is Wide else 1)
-        return clamped(type_, n * random.choice((1, -1)) if type_ is Signed else n)
+            n = self._choose_number(sender, state, taken) * (
+                random.choice(SCALES) if type_ is Wide else 1
+            )
+        return clamp_to_type(type_, n * random.choice((1, -1)) if type_ is Signed else n)
 
-    def _time(self, name: str, state: State | None = None) -> int:
+    def _choose_time(self, name: str, state: State | None = None) -> int:
         """Return a random height, or number of blocks, for the parameter or field called `name`.
 
         Returns 0 if the app uses `name` neither as a height nor as a duration, and at random in a
-        fifth of the other cases. After a 0, `_value` chooses the argument instead.
+        fifth of the other cases. After a 0, `_choose_value` chooses the argument instead.
         """
         if name not in self._times or self.random.random() < 0.2:
             return 0
         now = self.chain.first_block if state is None else state.height
         return self.random.choice(WAITS[:-1]) + (now if name in self.ends else 0)
 
-    def _escrow(self, numbers: int, by: Named, state: State | None) -> Left:
+    def _choose_escrow(self, numbers: int, sender: Named, state: State | None) -> Left:
         """Return an escrow (such as an order), usually with one token and with easy terms."""
-        random, owner = self.random, self.random.choice((by, *OWNERS))
+        random, owner = self.random, self.random.choice((sender, *OWNERS))
         holds = [0] * len(self.chain.units)
         for _ in range(random.choice((1, 1, 1, 1, 2))):
-            holds[random.randrange(1, self.chain.plain.amounts.width - 1)] = self._number(
+            holds[random.randrange(1, self.chain.plain.amounts.width - 1)] = self._choose_number(
                 owner, state, ()
             )
         holds[-1] = random.choice((0, 0, 700))
-        wants = (random.choice((0, 1, self._number(owner, state, ()))) for _ in range(numbers))
-        is_forged = owner != by and self.chain.plain.layout.code.uses("belongs_to")
-        return Left(owner, tuple(holds), (owner, *wants), by if is_forged else None)
+        wants = (
+            random.choice((0, 1, self._choose_number(owner, state, ()))) for _ in range(numbers)
+        )
+        is_forged = owner != sender and self.chain.plain.layout.code.uses("belongs_to")
+        return Left(owner, tuple(holds), (owner, *wants), sender if is_forged else None)
 
-    def _number(self, by: Named, state: State | None, taken: Sequence[Coin]) -> int:
+    def _choose_number(self, sender: Named, state: State | None, taken: Sequence[Coin]) -> int:
         """Return an amount: a round number, or a number near one that the app uses."""
         random, chance = self.random, self.random.random()
-        in_maps = self._in_maps(state)
+        in_maps = self._index_map_numbers(state)
         keys = in_maps.get(Number)
         if keys and random.random() < 0.25:  # only the very key finds its entry
             return random.choice(keys)
@@ -524,7 +567,7 @@ class Players:
         if chance < 0.5:
             return int(random.choice((1, 1, 2, 5, 7)) * 10 ** random.randint(3, 9))
         if state is None:
-            known = [*self.constants, *(self.chain.first_block + blocks for blocks in WAITS)]
+            candidates = [*self.constants, *(self.chain.first_block + blocks for blocks in WAITS)]
         else:
             near: list[int] = []
             for coin in (state.pool, *taken):
@@ -533,13 +576,13 @@ class Players:
                 near += other.pool.holds
             for type_ in (Number, Wide, Signed) if in_maps else ():
                 near += in_maps.get(type_, ())
-            known = [*self.constants, state.height, *state.got.get(by, ()), *near, *near]
-        n = abs(random.choice([*filter(None, known)]))
+            candidates = [*self.constants, state.height, *state.got.get(sender, ()), *near, *near]
+        n = abs(random.choice([*filter(None, candidates)]))
         n = random.choice((n, n, n + 1, n - 1, n // 2, n * 3 // 4, n * 2))
         return min(max(n, 0), MAX_AMOUNT)
 
 
-def clamped(type_: type[Number], number: int) -> int:
+def clamp_to_type(type_: type[Number], number: int) -> int:
     """Return the nearest number that this type has."""
     return min(max(number, type_.RANGE[0]), type_.RANGE[-1])
 
@@ -548,22 +591,25 @@ def _is_price(type_: object) -> bool:
     return isinstance(type_, type) and issubclass(type_, Price)
 
 
-def _value_of(function: FunctionType, name: str) -> Any:
+def _read_outer_variable(function: FunctionType, name: str) -> Any:
     """Return the value of a variable outside a function. A local variable has none."""
-    is_outside = name in (*summary(function.__code__).globals, *function.__code__.co_freevars)
-    return source.value_of(function, name) if is_outside else None
+    is_outside = name in (
+        *summarize_bytecode(function.__code__).globals,
+        *function.__code__.co_freevars,
+    )
+    return source.resolve_name(function, name) if is_outside else None
 
 
-def _constants(app: type[Pooled]) -> Iterator[int]:
+def _find_constants(app: type[Pooled]) -> Iterator[int]:
     """Yield the integers in the app's code, and the values of the constants that it uses."""
-    for function in code_of(app).functions:
-        tree = source.tree_of(function)
+    for function in collect_app_code(app).functions:
+        tree = source.parse_function(function)
         for node in () if tree is None else ast.walk(tree):
             match node:
                 case ast.Constant(value=value):
                     pass
                 case ast.Name(id=name):
-                    value = _value_of(function, name)
+                    value = _read_outer_variable(function, name)
                 case ast.Attribute(attr=name):
                     value = getattr(app, name, None)
                 case _:
@@ -572,51 +618,58 @@ def _constants(app: type[Pooled]) -> Iterator[int]:
                 yield value
 
 
-def _texts(app: type[Pooled]) -> Iterator[str]:
+def _find_strings(app: type[Pooled]) -> Iterator[str]:
     """Yield the texts that the app compares with, and those in the constants that it uses."""
-    for function in code_of(app).functions:
-        tree, found = source.tree_of(function), list[object]()
+    for function in collect_app_code(app).functions:
+        tree, values = source.parse_function(function), list[object]()
         for node in () if tree is None else ast.walk(tree):
             match node:
                 case ast.Compare() | ast.MatchValue() | ast.Tuple() | ast.List():
-                    found += [n.value for n in ast.walk(node) if isinstance(n, ast.Constant)]
+                    values += [n.value for n in ast.walk(node) if isinstance(n, ast.Constant)]
                 case ast.Name(id=name):
-                    found.append(_value_of(function, name))
+                    values.append(_read_outer_variable(function, name))
                 case ast.Attribute(attr=name):
-                    found.append(getattr(app, name, None))
-        for value in found:
+                    values.append(getattr(app, name, None))
+        for value in values:
             for text in value if isinstance(value, tuple | list | dict) else (value,):
                 if isinstance(text, str) and text.isprintable() and len(text.encode()) <= MAX_TEXT:
                     yield text
 
 
-def _indexes(chain: Chain) -> dict[str, int]:
+def _find_index_names(chain: Chain) -> dict[str, int]:
     """Return the names that the app uses as an index of a list field, with the list's length."""
     classes = chain.layout.classes
-    lengths = {name: len(of.names) for each in classes for name, of in several_of(each).items()}
-    found: dict[str, int] = {}
+    lengths = {
+        name: len(list_field.names)
+        for coin_class in classes
+        for name, list_field in several_of(coin_class).items()
+    }
+    index_lengths: dict[str, int] = {}
     for function in chain.layout.code.functions:
-        tree = source.tree_of(function)
+        tree = source.parse_function(function)
         for node in () if tree is None else ast.walk(tree):
             match node:
                 case ast.Subscript(
-                    value=ast.Attribute(attr=of), slice=ast.Name(id=name) | ast.Attribute(attr=name)
-                ) if of in lengths:
-                    found[name] = max(lengths[of], found.get(name, 0))
-    return found
+                    value=ast.Attribute(attr=list_field),
+                    slice=ast.Name(id=name) | ast.Attribute(attr=name),
+                ) if list_field in lengths:
+                    index_lengths[name] = max(lengths[list_field], index_lengths.get(name, 0))
+    return index_lengths
 
 
-def _times(app: type[Pooled]) -> tuple[set[str], set[str]]:
+def _find_time_names(app: type[Pooled]) -> tuple[set[str], set[str]]:
     """Return the names that the app compares with a height, and those that it adds to a height."""
-    ends, lasts = set[str](), set[str]()
-    for function in code_of(app).functions:
-        tree = source.tree_of(function)
+    deadlines, durations = set[str](), set[str]()
+    for function in collect_app_code(app).functions:
+        tree = source.parse_function(function)
         for node in () if tree is None else ast.walk(tree):
-            if isinstance(node, ast.Compare | ast.BinOp) and "height" in (names := _names(node)):
-                (ends if isinstance(node, ast.Compare) else lasts).update(names)
-    return ends, lasts - ends
+            if isinstance(node, ast.Compare | ast.BinOp) and "height" in (
+                names := _collect_names(node)
+            ):
+                (deadlines if isinstance(node, ast.Compare) else durations).update(names)
+    return deadlines, durations - deadlines
 
 
-def _names(node: ast.AST) -> set[str]:
-    found = (getattr(each, "attr", getattr(each, "id", "")) for each in ast.walk(node))
-    return {name for name in found if name}
+def _collect_names(node: ast.AST) -> set[str]:
+    names = (getattr(child, "attr", getattr(child, "id", "")) for child in ast.walk(node))
+    return {name for name in names if name}

@@ -13,13 +13,13 @@ from contextlib import suppress
 from random import Random
 
 from grail.contract import source
-from grail.contract.audit.other_apps import changed_chain
+from grail.contract.audit.other_apps import create_mutant_chain
 from grail.contract.audit.random_steps import Players
 from grail.contract.audit.rules import Rule
-from grail.contract.audit.search import BEGINNINGS, REPLAYED, Breach, Search
+from grail.contract.audit.search import DEPLOYMENT_SAMPLES, REPLAYED, Breach, Search
 from grail.contract.audit.simulation import Chain, Deed, Refusal, State
-from grail.contract.held import Pooled, code_of
-from grail.contract.reflection.traced_code import Codes
+from grail.contract.held import Pooled, collect_app_code
+from grail.contract.reflection.traced_code import CodeReplacements
 
 Sample = tuple[Deed, State | None]
 """A call and the state before it. A deploy has no state."""
@@ -47,7 +47,7 @@ def _is_in_own_class(app: type[Pooled], rule: Rule) -> bool:
     members = list(vars(app).values())
     inner_classes = [member for member in members if isinstance(member, type)]
     members += [member for inner in inner_classes for member in vars(inner).values()]
-    methods = filter(None, map(source.function_in, members))
+    methods = filter(None, map(source.unwrap_function, members))
     return any(inspect.unwrap(method) in rule.without[0] for method in methods)
 
 
@@ -59,7 +59,7 @@ class _Finder:
         self._seeds = seeds
         self._samples = _collect_samples(search)
         self._stricter = [(rule, codes) for rule in needed for codes in rule.without]
-        self._removed: Codes = {}
+        self._removed: CodeReplacements = {}
         self._base_searches: dict[tuple[type, int], Search] = {}
 
     def explain_rule(self, rule: Rule) -> str:
@@ -68,29 +68,31 @@ class _Finder:
         for codes in rule.without:
             # Redundant rules stay removed, so that two equal rules do not excuse each other.
             removed = {**self._removed, **codes}
-            if _has_different_effects(chain, changed_chain(chain, removed), self._samples):
+            if _has_different_effects(chain, create_mutant_chain(chain, removed), self._samples):
                 continue
             if reason := self._find_stricter_rule(codes) or self._find_base(rule, codes):
                 self._removed = removed
                 return reason
         return ""
 
-    def _find_stricter_rule(self, codes: Codes) -> str:
+    def _find_stricter_rule(self, codes: CodeReplacements) -> str:
         chain = self._search.chain
         samples = _collect_samples(self._search, REPLAYED)
         for rule, without_rule in self._stricter:
             if not without_rule.keys().isdisjoint(codes):
                 continue  # a function can lack only one rule at a time
             without_both = {**without_rule, **codes}
-            looser = changed_chain(chain, without_rule)
-            if _has_different_effects(looser, changed_chain(chain, without_both), samples):
+            looser = create_mutant_chain(chain, without_rule)
+            if _has_different_effects(looser, create_mutant_chain(chain, without_both), samples):
                 self._stricter.append((rule, without_both))  # a third rule may lie behind both
                 return f"{rule.place} makes it redundant"
         return ""
 
-    def _find_base(self, rule: Rule, codes: Codes) -> str:
+    def _find_base(self, rule: Rule, codes: CodeReplacements) -> str:
         for base in reversed(self._search.app.__mro__[1:]):
-            if not issubclass(base, Pooled) or codes.keys().isdisjoint(code_of(base).functions):
+            if not issubclass(base, Pooled) or codes.keys().isdisjoint(
+                collect_app_code(base).functions
+            ):
                 continue
             # An incomplete base may raise anything, as for a field that only its subclasses have.
             with suppress(Exception):
@@ -102,16 +104,16 @@ class _Finder:
         if (base, seed) not in self._base_searches:
             search = Search(base, seed)
             while breach := next(filter(None, search.play()), None):
-                search.set_aside(breach.promise.name)
+                search.skip_invariant(breach.promise.name)
             self._base_searches[base, seed] = search
         return self._base_searches[base, seed]
 
 
-def _has_effect(search: Search, rule: Rule, codes: Codes) -> bool:
+def _has_effect(search: Search, rule: Rule, codes: CodeReplacements) -> bool:
     chain = search.chain
-    if _has_different_effects(chain, changed_chain(chain, codes), _collect_samples(search)):
+    if _has_different_effects(chain, create_mutant_chain(chain, codes), _collect_samples(search)):
         return True
-    breach = search.missed(rule)  # only an invariant notices a rule of a view method
+    breach = search.search_without_rule(rule)  # only an invariant notices a rule of a view method
     return isinstance(breach, Breach) and not search.told(chain, breach.deeds)
 
 
@@ -122,7 +124,7 @@ def _collect_samples(search: Search, limit: int | None = None) -> list[Sample]:
         (call, moment.state) for group in groups for moment, call in group[:limit]
     ]
     deployers = Players(search.chain, Random(0))  # noqa: S311 -- reproducible
-    samples += [(deployers.deployment(any_owners=True), None) for _ in range(BEGINNINGS)]
+    samples += [(deployers.deployment(any_owners=True), None) for _ in range(DEPLOYMENT_SAMPLES)]
     return samples
 
 
@@ -133,10 +135,10 @@ def _has_different_effects(one: Chain, other: Chain, samples: Iterable[Sample]) 
 def _run_sample(chain: Chain, sample: Sample) -> object:
     """Return the effects of a call, or None if the app rejects it."""
     try:
-        done = chain.act(*sample)
+        result = chain.act(*sample)
     except Refusal:
         return None
-    return _snapshot_state(done.state), done.gets, done.paid, list(done.events)
+    return _snapshot_state(result.state), result.gets, result.paid, list(result.events)
 
 
 def _snapshot_state(state: State) -> object:

@@ -15,7 +15,7 @@ from operator import add
 from typing import Any, NamedTuple, Self
 
 from grail.contract import source
-from grail.contract.abi.scalars import scalar
+from grail.contract.abi.scalars import get_scalar
 from grail.contract.audit.messages import SIGNER, Message, SimulatedSigned
 from grail.contract.bytes32.traced import Bytes32, constant_number
 from grail.contract.call import DEPLOY, STATE
@@ -23,23 +23,30 @@ from grail.contract.declarations.list_parameters import Items, ListType
 from grail.contract.escrow import escrows_of
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed
-from grail.contract.held import SATS, FieldClass, Pooled, coin_field, coins_of, fields_of
+from grail.contract.held import (
+    SATS,
+    FieldClass,
+    Pooled,
+    coins_of,
+    fields_of,
+    find_app_field_for_coin,
+)
 from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.contract.maps.hashes import Note
 from grail.contract.maps.journal import EventShape, Numbers
 from grail.contract.plain import refusal
 from grail.contract.plain.app import PlainApp
-from grail.contract.plain.around import Around, Waiting
+from grail.contract.plain.around import CallContext, PendingPayments
 from grail.contract.plain.brought import PlainPrice
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.coins import ESCROW
 from grail.contract.plain.coins import Coin as Coin  # noqa: PLC0414 -- exports it
-from grail.contract.plain.maps import Content, reads_of, writes_of
-from grail.contract.plain.messages import was_used
-from grail.contract.plain.stored import written
+from grail.contract.plain.maps import Content, get_map_reads, get_map_writes
+from grail.contract.plain.messages import is_used_message
+from grail.contract.plain.stored import apply_map_writes
 from grail.contract.pooled_compiler import trace_if_needed
-from grail.contract.price import ANOTHER, UNIT, Price
-from grail.contract.reflection.instructions import summary
+from grail.contract.price import UNIT, WRONG_ORACLE, Price
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.secret import Secret
 from grail.contract.signed.keys import PublicKey
 from grail.contract.signed.parameter import MessageType
@@ -67,7 +74,7 @@ PEOPLE = ("alice", "bob", "carol", "dave")
 OTHER_TOKENS = ("GOLD", "SALT", "IRON")
 """The tokens that users bring to an app with coins of any token."""
 
-STRANGER = 99
+UNTRUSTED_KEY = 99
 """The key of an oracle or a signer that the simulated app does not trust."""
 
 
@@ -78,9 +85,9 @@ class Named(int):
 
     def __new__(cls, number: int, name: str) -> Self:
         """Create an id that compares like its number."""
-        made = super().__new__(cls, number)
-        made.name = name
-        return made
+        instance = super().__new__(cls, number)
+        instance.name = name
+        return instance
 
     def __repr__(self) -> str:
         return self.name
@@ -111,9 +118,9 @@ class PlainText(Named):
 
     def __new__(cls, text: str) -> Self:
         """Raises `InvalidInput` for a text that is too long."""
-        made = super().__new__(cls, text_number(text, MAX_LONG_TEXT), repr(text))
-        made.text = text
-        return made
+        instance = super().__new__(cls, text_number(text, MAX_LONG_TEXT), repr(text))
+        instance.text = text
+        return instance
 
     def __eq__(self, other: object) -> bool:
         return self.text == other if isinstance(other, str) else int(self) == other
@@ -154,10 +161,10 @@ HASH_CHAINS = tuple(tuple(_hash_chain(byte)) for byte in (0, 1, 255))
 _NAMED_BYTES = {int(each): each for chain in HASH_CHAINS for each in chain}
 
 
-def named_bytes(number: int) -> NamedBytes:
+def decode_named_bytes(number: int) -> NamedBytes:
     """Return the `Bytes32` for a stored number."""
-    found = _NAMED_BYTES.get(number)
-    return NamedBytes(number, f'bytes.fromhex("{number:064x}")') if found is None else found
+    value = _NAMED_BYTES.get(number)
+    return NamedBytes(number, f'bytes.fromhex("{number:064x}")') if value is None else value
 
 
 OWNERS = tuple(Named(101 + i, name) for i, name in enumerate(PEOPLE))
@@ -166,9 +173,9 @@ KEYS = tuple(Named(401 + i, f"{name}'s key") for i, name in enumerate(PEOPLE))
 """The key with which each of `OWNERS` signs messages."""
 
 
-def person(number: int) -> str:
+def get_owner_name(number: int) -> str:
     """Return the name of an owner, or "nobody" for a number that is not in `OWNERS`."""
-    return next((each.name for each in OWNERS if each == number), "nobody")
+    return next((owner.name for owner in OWNERS if owner == number), "nobody")
 
 
 class NumberedNote(Note):
@@ -298,13 +305,13 @@ class State:
     traded: Mapping[int, Numbers] = field(default_factory=dict)
     messages: tuple[Message, ...] = ()
     others: Mapping[str, OtherState] = field(default_factory=dict)
-    waiting: Waiting = field(default_factory=dict)
+    waiting: PendingPayments = field(default_factory=dict)
     in_a_row: Mapping[int, Numbers] | None = field(default=None, init=False)
     """By the last sender, what he has got since a block has passed or somebody else has called."""
     seen: tuple[Chain, State] | None = field(default=None, init=False, repr=False)
     """The last result of `Chain.now`."""
     view: Any = field(default=None, init=False, repr=False)
-    """The last result of `views.view_of`."""
+    """The last result of `views.get_state_view`."""
 
     def at(self, height: int, prices: Mapping[str, int] | None = None) -> State:
         """Return the same state at another height, and perhaps with other prices."""
@@ -320,7 +327,7 @@ class State:
 
 @dataclass(slots=True)
 class Moment:
-    """A state, and the deeds that led to it."""
+    """A state, and the steps that led to it."""
 
     state: State
     deed: Deed
@@ -331,27 +338,27 @@ class Moment:
     steps: int = 0
 
     def story(self) -> list[Deed]:
-        """Return all deeds, beginning with the deployment."""
+        """Return all steps, beginning with the deployment."""
         return [*(self.before.story() if self.before else ()), self.deed]
 
-    def states(self) -> list[State]:
-        """Return the state after each deed of the story."""
-        return [*(self.before.states() if self.before else ()), self.state]
+    def list_states(self) -> list[State]:
+        """Return the state after each step."""
+        return [*(self.before.list_states() if self.before else ()), self.state]
 
 
-def refs(deed: Deed) -> Iterator[CoinRef]:
-    """Yield the references to the coins that a deed takes, in order."""
-    for value in deed.given.values():
+def iter_coin_refs(step: Deed) -> Iterator[CoinRef]:
+    """Yield the references to the coins that a step takes, in order."""
+    for value in step.given.values():
         if isinstance(value, CoinRef):
             yield value
         elif isinstance(value, tuple):
-            yield from (each for each in value if isinstance(each, CoinRef))
+            yield from (item for item in value if isinstance(item, CoinRef))
 
 
-def escrows(deed: Deed) -> list[Left]:
-    """Return the escrows that a deed takes, in order."""
-    values = (v if isinstance(v, tuple) else (v,) for v in deed.given.values())
-    return [each for value in values for each in value if isinstance(each, Left)]
+def list_escrows(step: Deed) -> list[Left]:
+    """Return the escrows that a step takes, in order."""
+    values = (v if isinstance(v, tuple) else (v,) for v in step.given.values())
+    return [item for value in values for item in value if isinstance(item, Left)]
 
 
 class Refusal(Exception):
@@ -385,7 +392,7 @@ class Refusal(Exception):
 
 @dataclass(slots=True)
 class Done:
-    """The result of a deed: the new state, and what each person got.
+    """The result of a step: the new state, and what each person got.
 
     `paid` has the payment to the owner of each escrow, in the order of the escrows. All amounts are
     in the order of `Coin.holds`. `has_found` says whether the call found a key in a map. `taken`
@@ -414,7 +421,7 @@ class _Quoted(PlainPrice):
 
     def check_signature(self, key: int, _: int) -> None:
         if key != self.parts["key"]:
-            raise refusal.Refusal(ANOTHER)
+            raise refusal.Refusal(WRONG_ORACLE)
 
 
 Reader = Callable[[Any, Any, int], Any]
@@ -422,7 +429,7 @@ Reader = Callable[[Any, Any, int], Any]
 
 
 class Chain:
-    """A simulated chain with one app. `act(deed, state)` returns `Done`, or raises `Refusal`."""
+    """A simulated chain with one app, on which steps are executed."""
 
     first_block = 1_000
     others: Mapping[str, Sequence[Chain]] = {}
@@ -466,7 +473,7 @@ class Chain:
         self.keys = tuple(Named(301 + i, name) for i, name in enumerate(keys))
         ids = {Owner: OWNERS, Token: self.tokens, OracleKey: self.keys, PublicKey: KEYS}
         self.id_types: Mapping[int, type] = {each: type_ for type_ in ids for each in ids[type_]}
-        self.places = self.plain.places_of([*map(int, self.tokens[:count])])
+        self.places = self.plain.build_token_slots([*map(int, self.tokens[:count])])
         self.nothing = (0,) * len(self.units)
         self.asked = 0
         """How often invariants have run the app's own code: a question, or an action."""
@@ -476,22 +483,28 @@ class Chain:
         self.named |= {self.owner: self.owner, self.token: self.token}
         self._place_of = {token: at for at, token in enumerate([self.token, *self.tokens, SATS])}
         self._serials = [each.index("serial") if "serial" in each else 0 for each in self.names]
-        self._owners, self._signed = self._places_of(Owner), self._places_of(Signed)
+        self._owners, self._signed = (
+            self._find_field_indexes(Owner),
+            self._find_field_indexes(Signed),
+        )
         self._has_before = sum("before" in vars(base) for base in app.__mro__) > 1
         self._readers = {
-            name: [(each, self._reader(hint)) for each, hint in method.types.items()]
+            name: [(each, self._make_reader(hint)) for each, hint in method.types.items()]
             for name, method in self.plain.methods.items()
         }
 
-    def _places_of(self, type_: type) -> list[list[int]]:
-        return [[at for at, t in enumerate(each.values()) if t is type_] for each in self.types]
+    def _find_field_indexes(self, type_: type) -> list[list[int]]:
+        return [
+            [index for index, t in enumerate(fields.values()) if t is type_]
+            for fields in self.types
+        ]
 
     @cached_property
     def used_names(self) -> set[str]:
         """The names that the app's actions, questions and hooks use, at any depth."""
-        methods = {*self.plain.methods, *source.OWN}
-        called = self.layout.code.called_by(*methods)
-        return methods.union(*(summary(each.__code__).names for each in called))
+        methods = {*self.plain.methods, *source.APP_HOOKS}
+        called = self.layout.code.find_called_functions(*methods)
+        return methods.union(*(summarize_bytecode(each.__code__).names for each in called))
 
     def parameters(self, method: Callable[..., object]) -> Mapping[str, type]:
         """Return the parameters of an action or of `start`, with their types."""
@@ -502,27 +515,27 @@ class Chain:
         name, _, rest = action.partition(".")
         return self.others[name][0].types_of(rest) if rest else self.plain.methods[name].types
 
-    def around(self, _: State) -> Around | None:
+    def build_context(self, _: State) -> CallContext | None:
         """Return what the app finds beside its own coins."""
         return None
 
-    def number_type(self, deed: Deed, name: str) -> type[Number]:
+    def get_number_type(self, step: Deed, name: str) -> type[Number]:
         """Return the type of a deed's argument if it is `U128` or `I64`, else `Number`."""
-        type_ = self.types_of(deed.action).get(name) or self.types[0].get(name)
+        type_ = self.types_of(step.action).get(name) or self.types[0].get(name)
         return type_ if type_ is Wide or type_ is Signed else Number
 
     def values(self, coin: Coin) -> list[int]:
         """Return a coin's fields as the app's methods see them: an `I64` may be negative."""
-        found = [*coin.fields]
-        for at in self._signed[coin.kind]:
-            found[at] -= BIAS
-        return found
+        fields = [*coin.fields]
+        for index in self._signed[coin.kind]:
+            fields[index] -= BIAS
+        return fields
 
     def coin(self, state: State, ref: CoinRef) -> Coin:
         """Return the coin that a reference names. Raises `Refusal` if there is none."""
-        kind, at = ref.kind, self._serials[ref.kind]
+        kind, index = ref.kind, self._serials[ref.kind]
         for coin in state.coins:
-            if coin.kind == kind and coin.fields[at] == ref.serial:
+            if coin.kind == kind and coin.fields[index] == ref.serial:
                 return coin
         raise Refusal(f"there is no {self.layout.classes[ref.kind].__name__} {ref.serial}")
 
@@ -533,7 +546,7 @@ class Chain:
     def owners(self, coin: Coin) -> list[Named]:
         """Return the users who are in a coin's fields of type `Owner`."""
         if self.layout.forms:
-            numbers = [*_owners_in(self.types[coin.kind].values(), coin.fields)]
+            numbers = [*_find_owners(self.types[coin.kind].values(), coin.fields)]
             return [*filter(numbers.__contains__, OWNERS)]
         if not (places := self._owners[coin.kind]):
             return []
@@ -546,12 +559,14 @@ class Chain:
             return state
         if state.seen is None or state.seen[0] is not self:
             try:
-                around, maps = self.around(state), state.maps
-                tx = self.plain.run(STATE, state.pool, (), maps, height=state.height, around=around)
+                context, maps = self.build_context(state), state.maps
+                tx = self.plain.run(
+                    STATE, state.pool, (), maps, height=state.height, around=context
+                )
             except (refusal.Refusal, InvalidInput):
                 return state  # nobody can use the app now: show the stored state
             seen = state.at(state.height)
-            seen.pool, seen.maps = tx.after[0], state.maps and _written(state.maps, tx)
+            seen.pool, seen.maps = tx.after[0], state.maps and _apply_map_writes(state.maps, tx)
             state.seen = self, seen
         return state.seen[1]
 
@@ -571,14 +586,14 @@ class Chain:
         if type_ is Signed:
             return number - BIAS
         if type_ is Bytes32:
-            return named_bytes(number)
+            return decode_named_bytes(number)
         if issubclass(type_, Choice):
             return type_.member_at(number)
         if issubclass(type_, Packed):
             parts = [*map(self.shown, type_.PARTS.values(), type_.ABI.numbers(number))]
             return type_.record(parts) if type_.RECORD else parts[1] if parts[0] else None
         if issubclass(type_, Text):
-            return PlainText(scalar(type_.__name__).to_python(number))
+            return PlainText(get_scalar(type_.__name__).to_python(number))
         return self.named.get(number, number) if issubclass(type_, Id) else number
 
     def stored(self, type_: Any, value: Any) -> int:
@@ -592,23 +607,23 @@ class Chain:
 
     # ---- one step
 
-    def act(self, deed: Deed, state: State | None) -> Done:
-        """Carry out a deed. Raises `Refusal` if the app forbids it, or the sender lacks shares."""
-        if deed.by is None:
+    def act(self, step: Deed, state: State | None) -> Done:
+        """Execute a step. Raises `Refusal` if the app forbids it or the sender lacks shares."""
+        if step.by is None:
             assert state is not None
-            return Done(state.at(state.height + deed.blocks, deed.prices), {})
-        state = state or self.undeployed(deed)
-        height = state.height - deed.late
-        given, around = self.arguments(deed, state), self.around(state)
+            return Done(state.at(state.height + step.blocks, step.prices), {})
+        state = state or self.build_initial_state(step)
+        height = state.height - step.late
+        arguments, context = self.arguments(step, state), self.build_context(state)
         try:
             tx = self.plain.run(
-                deed.action,
+                step.action,
                 state.pool,
-                given,
+                arguments,
                 state.maps,
                 height=height,
-                sender=deed.by,
-                around=around,
+                sender=step.by,
+                around=context,
             )
         except refusal.Refusal as exc:
             sides = exc.compared[::2] if exc.compared else exc.values.values()
@@ -619,65 +634,74 @@ class Chain:
             if "None" not in str(exc):
                 raise
             raise Refusal(str(exc)) from exc  # the rule that is left out was a test for None
-        return self._settled(deed, deed.by, state, tx)
+        return self._settle_call(step, step.by, state, tx)
 
-    def undeployed(self, deed: Deed) -> State:
+    def build_initial_state(self, step: Deed) -> State:
         """Return the state in which a deployment runs `start`."""
-        given: Mapping[str, Any] = deed.given
+        arguments: Mapping[str, Any] = step.given
         fields = {
-            name: int(given[name]) + BIAS * (type_ is Signed)
+            name: int(arguments[name]) + BIAS * (type_ is Signed)
             for name, type_ in self.types[0].items()
-            if name in given
+            if name in arguments
         }
-        maps = [given[each.name].content if each.of.is_given else {} for each in self.plain.maps]
-        return State(self.first_block, self.plain.first_pool(fields, self.first_block), maps=maps)
+        maps = [
+            arguments[app_map.name].content if app_map.of.is_given else {}
+            for app_map in self.plain.maps
+        ]
+        return State(
+            self.first_block, self.plain.build_initial_utxo(fields, self.first_block), maps=maps
+        )
 
-    def arguments(self, deed: Deed, state: State) -> list[Any]:
-        """Return a deed's arguments in the form of `PlainApp.run`. Raises `Refusal`."""
-        given, height = deed.given, state.height - deed.late
-        if state.coins and len(coins := [*refs(deed)]) > 1 and len({*coins}) < len(coins):
+    def arguments(self, step: Deed, state: State) -> list[Any]:
+        """Return a step's arguments in the form of `PlainApp.run`. Raises `Refusal`."""
+        values, height = step.given, state.height - step.late
+        if state.coins and len(coins := [*iter_coin_refs(step)]) > 1 and len({*coins}) < len(coins):
             raise Refusal("one coin is given twice")
-        return [read(given[name], state, height) for name, read in self._readers[deed.action]]
+        return [read(values[name], state, height) for name, read in self._readers[step.action]]
 
-    def _items(self, of: ListType) -> Reader:
-        parts = [self._reader(bool if each is Condition else each) for each in of.parts]
+    def _make_list_reader(self, list_type: ListType) -> Reader:
+        parts = [
+            self._make_reader(bool if type_ is Condition else type_) for type_ in list_type.parts
+        ]
 
         def read(items: Sequence[Any], state: State, height: int) -> Items:
-            if len(items) not in of.lengths:  # an invariant may ask about any list
-                raise Refusal(f"a list must have {of.length}")
-            rows = (zip(parts, of.cells(item), strict=True) for item in items)
+            if len(items) not in list_type.lengths:  # an invariant may ask about any list
+                raise Refusal(f"a list must have {list_type.length_text}")
+            rows = (zip(parts, list_type.split_item(item), strict=True) for item in items)
             return Items(tuple(tuple(part(n, state, height) for part, n in row) for row in rows))
 
         return read
 
-    def _message(self, of: MessageType) -> Reader:
-        parts = [self._reader(bool if each is Condition else each) for each in of.parts]
+    def _make_message_reader(self, message_type: MessageType) -> Reader:
+        parts = [
+            self._make_reader(bool if type_ is Condition else type_) for type_ in message_type.parts
+        ]
 
         def read(message: Message, state: State, height: int) -> dict[str, int]:
-            fields = zip(of.shape.names, parts, message.values, strict=True)
+            fields = zip(message_type.shape.names, parts, message.values, strict=True)
             return {name: part(n, state, height) for name, part, n in fields} | {
                 SIGNER: message.key
             }
 
         return read
 
-    def _reader(self, hint: Any) -> Reader:
+    def _make_reader(self, hint: Any) -> Reader:
         if isinstance(hint, MessageType):
-            return self._message(hint)
+            return self._make_message_reader(hint)
         if isinstance(hint, ListType):
-            return self._items(hint)
-        if left := escrows_of(hint):
-            if hint is left[0]:
-                return lambda one, *_: _escrow(one)
-            return lambda several, *_: [*map(_escrow, several)]
+            return self._make_list_reader(hint)
+        if escrow_types := escrows_of(hint):
+            if hint is escrow_types[0]:
+                return lambda escrow, *_: _encode_escrow(escrow)
+            return lambda items, *_: [*map(_encode_escrow, items)]
         if kinds := coins_of(hint):
-            if coin_field(self.app, kinds[0]):
-                return lambda coin, state, _: _other_coin(state, coin)
+            if find_app_field_for_coin(self.app, kinds[0]):
+                return lambda coin, state, _: _get_other_coin(state, coin)
             if hint in kinds:
                 return lambda ref, state, _: self.coin(state, ref)
-            return lambda several, state, _: [self.coin(state, ref) for ref in several]
+            return lambda items, state, _: [self.coin(state, ref) for ref in items]
         if issubclass(hint, Price):
-            return _price
+            return _encode_price
         if issubclass(hint, Secret | Note):
             return lambda parts, *_: parts
         if issubclass(hint, Choice | Packed):
@@ -687,102 +711,115 @@ class Chain:
                 bytes(value) if isinstance(value, NamedBytes) else value
             )
         if hint is bool:
-            return _number_in(range(2))
+            return _make_number_reader(range(2))
         if hint is int or issubclass(hint, Number):
-            return _number_in(getattr(hint, "RANGE", Number.RANGE))
+            return _make_number_reader(getattr(hint, "RANGE", Number.RANGE))
         return lambda value, *_: int(value)
 
-    def _settled(self, deed: Deed, by: Named, state: State, tx: PlainCall) -> Done:
+    def _settle_call(self, step: Deed, sender: Named, state: State, tx: PlainCall) -> Done:
         """Return a run's result. The sender gets or pays whatever balances inputs and outputs."""
-        if tx.moved is not None and not any(each.found.new for each in tx.called):
+        if tx.moved is not None and not any(each.callee.new for each in tx.called):
             raise Refusal("the call moves a token that the audit's users do not have")
-        mine = tuple(tx.gets())
+        sender_flows = tuple(tx.gets())
         if tx.moved is not None:  # a child's shares, which nobody uses later
-            mine = (*mine[: len(self.units) - 1], mine[-1])
-        gets: dict[int, Numbers] = {by: mine}
+            sender_flows = (*sender_flows[: len(self.units) - 1], sender_flows[-1])
+        gets: dict[int, Numbers] = {sender: sender_flows}
         paid: tuple[Numbers, ...] = ()
         for to, place, amount in tx.paid:
             if not to:
                 raise Refusal("the action would pay NOBODY, who has no address")
-            self._add(gets, to, [amount * (at == place) for at in range(len(mine))])
+            self._add_flows(
+                gets, to, [amount * (index == place) for index in range(len(sender_flows))]
+            )
         if tx.escrows:
             paid = tuple(each.holds for each in tx.payouts)
-            for left, back in zip(escrows(deed), paid, strict=True):
-                self._add(gets, left.owner, [*map(int.__sub__, back, left.holds)])
+            for escrow, payout in zip(list_escrows(step), paid, strict=True):
+                self._add_flows(gets, escrow.owner, [*map(int.__sub__, payout, escrow.holds)])
         got, traded, coins = {**state.got}, state.traded, state.coins
         for who, numbers in gets.items():
             got[who] = tuple(map(add, got.get(who, self.nothing), numbers))
-        if got[by][0] < 0 and not isinstance(by, AppOwner):  # an app holds what it pays
-            raise Refusal(f"{by} has too few shares")
-        if self._owners[0] and min(gets[by]) < 0 < max(gets[by]):
-            self._add(traded := {**traded}, by, gets[by])
-        (pool, *made), taken = tx.after, tx.before[1:]
-        if made or taken:
+        if got[sender][0] < 0 and not isinstance(sender, AppOwner):  # an app holds what it pays
+            raise Refusal(f"{sender} has too few shares")
+        if self._owners[0] and min(gets[sender]) < 0 < max(gets[sender]):
+            self._add_flows(traded := {**traded}, sender, gets[sender])
+        (main_utxo, *outputs), taken = tx.after, tx.before[1:]
+        if outputs or taken:
             spent = [*map(id, taken)]
-            made.sort(key=lambda coin: coin.kind)
-            coins = (*(coin for coin in coins if id(coin) not in spent), *made)
+            outputs.sort(key=lambda coin: coin.kind)
+            coins = (*(coin for coin in coins if id(coin) not in spent), *outputs)
         for place, token in enumerate(self.tokens if coins else (), 1):
-            grows = mine[place] < 0 or paid
-            if grows and sum(coin.holds[place] for coin in (pool, *coins)) > MAX_AMOUNT:
+            grows = sender_flows[place] < 0 or paid
+            if grows and sum(coin.holds[place] for coin in (main_utxo, *coins)) > MAX_AMOUNT:
                 raise Refusal(f"no token has so many units: {token} would exceed 2^64 - 1")
         maps, has_found = state.maps, False
         if maps:
-            maps = _written(maps, tx)
-            has_found = any(any(reads_of(each).values()) for each in tx.maps)
-        used: Any = [deed.given[name] for name, each in tx.arguments.items() if was_used(each)]
-        after = State(state.height, pool, coins, got, state.prices, maps, traded, state.messages)
+            maps = _apply_map_writes(maps, tx)
+            has_found = any(any(get_map_reads(each).values()) for each in tx.maps)
+        used: Any = [
+            step.given[name] for name, each in tx.arguments.items() if is_used_message(each)
+        ]
+        after = State(
+            state.height, main_utxo, coins, got, state.prices, maps, traded, state.messages
+        )
         after.others, after.waiting = state.others, state.waiting
-        earlier = state.in_a_row and state.in_a_row.get(by)
-        after.in_a_row = {by: tuple(map(add, earlier, gets[by])) if earlier else gets[by]}
-        if used and (any(map(any, gets.values())) or self._stored(state) != self._stored(after)):
+        earlier = state.in_a_row and state.in_a_row.get(sender)
+        after.in_a_row = {
+            sender: tuple(map(add, earlier, gets[sender])) if earlier else gets[sender]
+        }
+        if used and (
+            any(map(any, gets.values()))
+            or self._snapshot_storage(state) != self._snapshot_storage(after)
+        ):
             after.messages, after.seen = (*state.messages, *used), None
-        return Done(after, gets, paid, tx.events, has_found, taken, made, used)
+        return Done(after, gets, paid, tx.events, has_found, taken, outputs, used)
 
-    def _stored(self, state: State) -> object:
+    def _snapshot_storage(self, state: State) -> object:
         """Return what the app stores, without what each call changes."""
         now = self.now(state)
         fields = zip(self.names[0], now.pool.fields, strict=True)
         return [n for name, n in fields if name != "last_block"], sorted(now.coins), [*now.maps]
 
-    def _add(self, sums: dict[int, Numbers], who: int, more: Sequence[int]) -> None:
-        sums[who] = tuple(map(add, sums.get(who, self.nothing), more))
+    def _add_flows(self, sums: dict[int, Numbers], owner: int, amounts: Sequence[int]) -> None:
+        sums[owner] = tuple(map(add, sums.get(owner, self.nothing), amounts))
 
 
-def _written(maps: Sequence[Content], tx: PlainCall) -> Sequence[Content]:
+def _apply_map_writes(maps: Sequence[Content], tx: PlainCall) -> Sequence[Content]:
     """Return the maps after a call. A map that it has not written stays the same object."""
-    if not any(writes := [*map(writes_of, tx.maps)]):
+    if not any(writes := [*map(get_map_writes, tx.maps)]):
         return maps
-    return [written(old, new) if new else old for old, new in zip(maps, writes, strict=True)]
+    return [
+        apply_map_writes(old, new) if new else old for old, new in zip(maps, writes, strict=True)
+    ]
 
 
-def _other_coin(state: State, coin: OtherCoin) -> Coin:
+def _get_other_coin(state: State, coin: OtherCoin) -> Coin:
     chain, other = state.others[coin.field]
     return chain.coin(other, coin.ref)
 
 
-def _escrow(left: Left) -> Coin:
-    return Coin(ESCROW, left.numbers, left.holds)
+def _encode_escrow(escrow: Left) -> Coin:
+    return Coin(ESCROW, escrow.numbers, escrow.holds)
 
 
-def _price(quote: Quote, _: object, height: int) -> dict[str, int]:
-    value, at = quote.value, max(0, height - quote.age)
-    return {"value": value, "one": value, "other": value, "at": at, "key": quote.key}
+def _encode_price(quote: Quote, _: object, height: int) -> dict[str, int]:
+    value, signed_height = quote.value, max(0, height - quote.age)
+    return {"value": value, "one": value, "other": value, "at": signed_height, "key": quote.key}
 
 
-def _number_in(allowed: range) -> Reader:
-    least, end = allowed.start, allowed.stop
+def _make_number_reader(allowed: range) -> Reader:
+    minimum, end = allowed.start, allowed.stop
 
     def read(value: int, _state: object, _height: int) -> int:
-        if not least <= value < end:  # an invariant may ask about any number
+        if not minimum <= value < end:  # an invariant may ask about any number
             raise Refusal("an argument is out of the range of its type")
-        return int(value) - least
+        return int(value) - minimum
 
     return read
 
 
-def _owners_in(types: Iterable[Any], numbers: Iterable[int]) -> Iterator[int]:
+def _find_owners(types: Iterable[Any], numbers: Iterable[int]) -> Iterator[int]:
     for type_, number in zip(types, numbers, strict=True):
         if type_ is Owner:
             yield number
         elif issubclass(type_, Packed):
-            yield from _owners_in(type_.PARTS.values(), type_.ABI.numbers(number))
+            yield from _find_owners(type_.PARTS.values(), type_.ABI.numbers(number))

@@ -6,29 +6,37 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from grail.contract.plain.around import Around, Found, Replier, Reply, Request
+from grail.contract.plain.around import (
+    CallContext,
+    CalleeStub,
+    InterfaceReply,
+    InterfaceRequest,
+    ResolvedApp,
+)
 from grail.contract.values import MAX_AMOUNT, Condition
 
 _RESULTS = (0, 30, MAX_AMOUNT)
 _CHILD, _CHILDS_ADDRESS = 9_001, 9_002
 
 
-class Strangers(NamedTuple):
+class WorstCaseApps(NamedTuple):
     """Callees that do the worst that a call's bounds allow. Users also hold their `tokens`."""
 
     tokens: Sequence[int]
 
-    def find(self, token: int, /) -> Replier | None:
+    def find(self, token: int, /) -> CalleeStub | None:
         """See `Beyond`."""
         results = dict(zip(self.tokens, _RESULTS, strict=False))
-        return partial(_reply, results[token]) if token in results else None
+        return partial(_make_reply, results[token]) if token in results else None
 
-    def child(self, app: Any, /) -> Found:
+    def child(self, app: Any, /) -> ResolvedApp:
         """See `Beyond`. Nobody uses the child later."""
-        around = Around(_CHILD, _CHILDS_ADDRESS, {}, {})
-        return Found(app, None, [{} for _ in app.maps], (0, 0), around, new=True)
+        context = CallContext(_CHILD, _CHILDS_ADDRESS, {}, {})
+        return ResolvedApp(app, None, [{} for _ in app.maps], (0, 0), context, new=True)
 
 
-def _reply(result: int, request: Request) -> Reply:
+def _make_reply(result: int, request: InterfaceRequest) -> InterfaceReply:
     types = request.signature.results
-    return Reply([min(result, 1) if t is Condition else result for t in types], request.least)
+    return InterfaceReply(
+        [min(result, 1) if t is Condition else result for t in types], request.least
+    )

@@ -25,7 +25,7 @@ from grail.contract.audit.simulation import (
     Quote,
     Value,
 )
-from grail.contract.audit.thief import FLAGS, ZOE, Move, Theft
+from grail.contract.audit.thief import FLAGS, ZOE, Move, PriceTheft
 from grail.contract.held import several_of
 from grail.contract.price import Price
 from grail.contract.secret import Secret
@@ -38,7 +38,7 @@ KEPT, SCALE = 997, 1_000
 
 
 @dataclass(frozen=True)
-class Plan:
+class TheftPlan:
     """A theft in which each transaction also swaps in a pool, so that zoe holds only `money`.
 
     `swaps` has an amount for each move: she sells so much `goods`, or pays so much `money` if it is
@@ -46,7 +46,7 @@ class Plan:
     trade in a pool that the app names, and she needs no other.
     """
 
-    theft: Theft
+    theft: PriceTheft
     money: int
     goods: int
     reserves: tuple[int, int] | None
@@ -55,101 +55,109 @@ class Plan:
     profit: int
 
 
-def planned(theft: Theft) -> Plan | None:
+def plan_theft(theft: PriceTheft) -> TheftPlan | None:
     """Return the plan that needs the least capital, or None if the pool's fee eats the profit."""
     market = theft.market
     plans = (
-        _plan(theft, market.money, market.goods, market.price),
-        _plan(theft, market.goods, market.money, 1 / market.price),
+        _build_plan(theft, market.money, market.goods, market.price),
+        _build_plan(theft, market.goods, market.money, 1 / market.price),
     )
     gaining = (plan for plan in plans if plan.profit > 0)
     return min(gaining, key=lambda plan: plan.capital / plan.profit, default=None)
 
 
-def _plan(theft: Theft, money: int, goods: int, price: float) -> Plan:
-    most = max(10**4, round(10**4 / price), *(abs(move.gets[goods]) for move in theft.moves))
-    there: int = 10 ** len(str(DEPTH * most))
-    cash = round(float(f"{there * price:.3g}"))
-    reserves, left = (cash, there), 0
+def _build_plan(theft: PriceTheft, money: int, goods: int, price: float) -> TheftPlan:
+    largest_swap = max(
+        10**4, round(10**4 / price), *(abs(move.gets[goods]) for move in theft.moves)
+    )
+    goods_reserve: int = 10 ** len(str(DEPTH * largest_swap))
+    cash = round(float(f"{goods_reserve * price:.3g}"))
+    reserves, left = (cash, goods_reserve), 0
     swaps: list[int] = []
     gains: list[int] = []
     for move in theft.moves:
         left += move.gets[goods]
         if left < 0:
-            paid = cash * -left * SCALE // ((there + left) * KEPT) + 1
-            got, sold = -paid, -_bought(paid, cash, there)
+            paid = cash * -left * SCALE // ((goods_reserve + left) * KEPT) + 1
+            got, sold = -paid, -_compute_swap_output(paid, cash, goods_reserve)
             swaps.append(-paid)
         else:
-            got = _bought(left, there, cash) if move.gets[goods] else 0
+            got = _compute_swap_output(left, goods_reserve, cash) if move.gets[goods] else 0
             sold = left if got else 0
             swaps.append(sold)
-        cash, there, left = cash - got, there + sold, left - sold
+        cash, goods_reserve, left = cash - got, goods_reserve + sold, left - sold
         gains.append(move.gets[money] + got)
-    return Plan(theft, money, goods, reserves, swaps, -min(0, *accumulate(gains)), sum(gains))
+    return TheftPlan(theft, money, goods, reserves, swaps, -min(0, *accumulate(gains)), sum(gains))
 
 
-def _bought(paid: int, reserve: int, other: int) -> int:
+def _compute_swap_output(paid: int, reserve: int, other: int) -> int:
     return paid * KEPT * other // (reserve * SCALE + paid * KEPT)
 
 
 _NO_WAIT = "net.mine()  # she need not wait: operators accept the last two heights"
 
 
-def _name(token: str) -> str:
+def _format_ticker(token: str) -> str:
     return re.sub(r"[^A-Z0-9]", "", token.upper())
 
 
-def _variable(path: str) -> str:
+def _format_variable(path: str) -> str:
     """Return the variable for the app in a field, such as `vault.pair`, or for the app itself."""
     return f"the_{path.replace('.', '_')}" if path else "app"
 
 
-def _deployments(deed: Deed, above: str = "") -> Iterator[tuple[str, OtherDeployment]]:
+def _walk_deployments(step: Deed, prefix: str = "") -> Iterator[tuple[str, OtherDeployment]]:
     """Yield the apps in a deployment's fields, each after those in its own fields."""
-    for field, value in deed.given.items():
+    for field, value in step.given.items():
         if isinstance(value, OtherDeployment):
-            yield from _deployments(value.deed, f"{above}{field}.")
-            yield _variable(above + field), value
+            yield from _walk_deployments(value.deed, f"{prefix}{field}.")
+            yield _format_variable(prefix + field), value
 
 
-class Program:
+class TheftScript:
     """Writes the Python code of a plan. The code needs only the classes of the apps."""
 
-    def __init__(self, players: Players, plan: Plan) -> None:
+    def __init__(self, players: Players, plan: TheftPlan) -> None:
         self.players, self.chain, self.plan = players, players.chain, plan
-        self.names = [*map(_name, self.chain.units)]
-        self._others = dict(_deployments(plan.theft.story[0].deed))
+        self.names = [*map(_format_ticker, self.chain.units)]
+        self._others = dict(_walk_deployments(plan.theft.story[0].deed))
         """The deployments of the apps in fields, by the names of their variables."""
         self._shares = {int(each): f"{name}.token" for name, each in self._others.items()}
         chains = [self.chain, *(each.chain for each in self._others.values())]
-        self._tokens = {t: _name(t.name) for c in chains for t in c.tokens if t not in self._shares}
+        self._tokens = {
+            t: _format_ticker(t.name) for c in chains for t in c.tokens if t not in self._shares
+        }
 
     def __str__(self) -> str:
-        return "\n".join((*self._network(), *self._story(), "", *self._theft()))
+        return "\n".join(
+            (*self._format_network_setup(), *self._format_honest_steps(), "", *self._format_theft())
+        )
 
-    def _network(self) -> Iterator[str]:
+    def _format_network_setup(self) -> Iterator[str]:
         plan, names = self.plan, self.names
-        given = [move.deed.by for move in plan.theft.story]
-        given += [v for m in plan.theft.story for v in m.deed.given.values() if type(v) is Named]
+        participants = [move.deed.by for move in plan.theft.story]
+        participants += [
+            v for m in plan.theft.story for v in m.deed.given.values() if type(v) is Named
+        ]
         has_map = any(isinstance(v, FirstEntries) for v in plan.theft.story[0].deed.given.values())
         values = [v for m in (*plan.theft.story, *plan.theft.moves) for v in m.deed.given.values()]
         has_list = any(
             type(v) in (list, Message) or (type(v) is Named and v in KEYS) for v in values
         )
         has_all = has_map or has_list or self._others
-        people = [*(each for each in OWNERS if has_all or each in given), ZOE]
+        people = [*(person for person in OWNERS if has_all or person in participants), ZOE]
         yield "net = grail.local(proofs=False)"
-        yield f"{', '.join(map(str, people))} = map(net.wallet, {[each.name for each in people]})"
+        yield f"{', '.join(map(str, people))} = map(net.wallet, {[person.name for person in people]})"
         for name in self._tokens.values():
             yield f"alice.issue(10**19, {name!r})"
         yield "net.mine()"
-        for who, at in ((who, at) for who in people for at in range(1, len(names))):
-            need = sum(max(0, -m.gets[at]) for m in plan.theft.story if m.deed.by == who)
-            if need and at == len(names) - 1:
+        for who, index in ((who, index) for who in people for index in range(1, len(names))):
+            need = sum(max(0, -m.gets[index]) for m in plan.theft.story if m.deed.by == who)
+            if need and index == len(names) - 1:
                 yield f"net.faucet({who}, {need:_})"
-            elif need and who != OWNERS[0] and names[at] in self._tokens.values():
-                yield f"alice.transfer({names[at]!r}, {need:_}, {who})"
-        yield from self._capital()
+            elif need and who != OWNERS[0] and names[index] in self._tokens.values():
+                yield f"alice.transfer({names[index]!r}, {need:_}, {who})"
+        yield from self._format_funding()
         yield (
             f"net.mine({self.chain.first_block} - net.height)"
             if self.players.ends
@@ -159,75 +167,77 @@ class Program:
         for key in self.chain.keys:
             yield f"{key}_signer = grail.{'Oracle' if Price in types else 'OracleGroup'}()"
 
-    def _capital(self) -> Iterator[str]:
+    def _format_funding(self) -> Iterator[str]:
         plan, names = self.plan, self.names
         if plan.reserves is None:
-            for at in (plan.money, plan.goods):
-                if need := -min(0, *accumulate(move.gets[at] for move in plan.theft.moves)):
-                    yield f"alice.transfer({names[at]!r}, {need:_}, zoe)  # her capital"
+            for index in (plan.money, plan.goods):
+                if need := -min(0, *accumulate(move.gets[index] for move in plan.theft.moves)):
+                    yield f"alice.transfer({names[index]!r}, {need:_}, zoe)  # her capital"
             return
         if plan.capital:
             yield f"alice.transfer({names[plan.money]!r}, {plan.capital:_}, zoe)  # her capital"
-        cash, there = plan.reserves
-        reserves = f"{names[plan.goods]!r}, {there:_}, {names[plan.money]!r}, {cash:_}"
+        cash, goods_reserve = plan.reserves
+        reserves = f"{names[plan.goods]!r}, {goods_reserve:_}, {names[plan.money]!r}, {cash:_}"
         yield f"alice.create_pool({reserves}, name='POOL')"
 
-    def _deploy(self, chain: Chain, first: Deed) -> str:
-        given = {name: self._value(chain, first, name) for name in first.given}
+    def _format_deploy(self, chain: Chain, first: Deed) -> str:
+        values = {name: self._format_argument(chain, first, name) for name in first.given}
         for name, several in several_of(chain.app).items():
-            if all(item in given for item in several.names):
-                given[name] = f"[{', '.join(given.pop(item) for item in several.names)}]"
-        arguments = ", ".join(f"{name}={value}" for name, value in given.items())
+            if all(item in values for item in several.names):
+                values[name] = f"[{', '.join(values.pop(item) for item in several.names)}]"
+        arguments = ", ".join(f"{name}={value}" for name, value in values.items())
         return f"alice.deploy({chain.app.__name__}({arguments}))"
 
-    def _story(self) -> Iterator[str]:
+    def _format_honest_steps(self) -> Iterator[str]:
         first, *others = (move.deed for move in self.plan.theft.story)
-        for name, each in self._others.items():
-            yield f"{name} = {self._deploy(each.chain, each.deed)}"
+        for name, deployment in self._others.items():
+            yield f"{name} = {self._format_deploy(deployment.chain, deployment.deed)}"
             yield "net.mine()"
-        yield f"app = {self._deploy(self.chain, first)}"
-        for deed in others:
-            if deed.action:
-                yield self._use(deed)
-            elif deed.blocks:
-                yield f"net.mine({deed.blocks:_})" if deed.blocks > 1 else "net.mine()"
+        yield f"app = {self._format_deploy(self.chain, first)}"
+        for step in others:
+            if step.action:
+                yield self._format_use(step)
+            elif step.blocks:
+                yield f"net.mine({step.blocks:_})" if step.blocks > 1 else "net.mine()"
 
-    def _theft(self) -> Iterator[str]:
+    def _format_theft(self) -> Iterator[str]:
         plan, money = self.plan, self.names[self.plan.money]
         if plan.reserves is None:
             yield "print(zoe.balance())"
             for move in plan.theft.moves:
-                yield self._use(move.deed) if move.deed.action else _NO_WAIT
+                yield self._format_use(move.deed) if move.deed.action else _NO_WAIT
             yield "print(zoe.balance())"
             return
         yield "pool = net.app('POOL')"
         for move, swap in zip(plan.theft.moves, plan.swaps, strict=True):
-            yield from self._transaction(move, swap)
+            yield from self._format_transaction(move, swap)
         yield f"print(zoe.balance().units(net.token({money!r})))  # {plan.capital + plan.profit:_}"
 
-    def _transaction(self, move: Move, swap: int) -> Iterator[str]:
+    def _format_transaction(self, move: Move, swap: int) -> Iterator[str]:
         if not move.deed.action:
             yield _NO_WAIT
             return
         yield "with zoe.together() as t:"
-        yield f"    t.use({self._call(move.deed)})"
+        yield f"    t.use({self._format_call(move.deed)})"
         if swap:
             yield f"    t.use(pool.swap({abs(swap):_}, a_to_b={swap > 0}))"
 
-    def _use(self, deed: Deed) -> str:
-        return f"{deed.by}.use({self._call(deed)}{', slippage=10_000' * bool(self._others)})"
+    def _format_use(self, step: Deed) -> str:
+        return f"{step.by}.use({self._format_call(step)}{', slippage=10_000' * bool(self._others)})"
 
-    def _call(self, deed: Deed) -> str:
-        given = ", ".join(f"{name}={self._value(self.chain, deed, name)}" for name in deed.given)
-        path, _, action = deed.action.rpartition(".")
-        return f"{_variable(path)}.{action}({given})"
+    def _format_call(self, step: Deed) -> str:
+        arguments = ", ".join(
+            f"{name}={self._format_argument(self.chain, step, name)}" for name in step.given
+        )
+        path, _, action = step.action.rpartition(".")
+        return f"{_format_variable(path)}.{action}({arguments})"
 
-    def _value(self, chain: Chain, deed: Deed, name: str) -> str:
-        type_ = chain.types_of(deed.action).get(name) or chain.types[0].get(name)
-        value = deed.given[name]
-        return str(bool(value)) if type_ in FLAGS else self._code(value)
+    def _format_argument(self, chain: Chain, step: Deed, name: str) -> str:
+        type_ = chain.types_of(step.action).get(name) or chain.types[0].get(name)
+        value = step.given[name]
+        return str(bool(value)) if type_ in FLAGS else self._format_value(value)
 
-    def _code(self, value: Value) -> str:
+    def _format_value(self, value: Value) -> str:
         chain = self.chain
         match value:
             case NamedBytes():
@@ -242,7 +252,7 @@ class Program:
                 return f"{OWNERS[KEYS.index(value)]}.public_key({chain.app.__name__})"
             case Message(shape=shape, values=values, key=key):
                 fields = ", ".join(
-                    f"{name}={bool(n) if type_ is BOOL else self._code(n)}"
+                    f"{name}={bool(n) if type_ is BOOL else self._format_value(n)}"
                     for (name, type_), n in zip(shape.types.items(), values, strict=True)
                 )
                 signer = dict(zip(KEYS, OWNERS, strict=True)).get(cast(Named, key), ZOE)
@@ -254,13 +264,13 @@ class Program:
             case Named() if value.name.startswith("owner "):
                 return f"net.wallet({value.name.replace(' ', '')!r})"
             case Quote(value=price, key=key):
-                return f"{self._code(key)}.sign(app, {price:_})"
+                return f"{self._format_value(key)}.sign(app, {price:_})"
             case CoinRef(serial=serial) | OtherCoin(ref=CoinRef(serial=serial)):
                 return str(serial)
             case list():
-                return f"[{', '.join(map(self._code, value))}]"
+                return f"[{', '.join(map(self._format_value, value))}]"
             case tuple():
-                return f"({', '.join(map(self._code, value))})"
+                return f"({', '.join(map(self._format_value, value))})"
             case FirstEntries(text=text):
                 return text
             case Secret():

@@ -24,17 +24,17 @@ from grail.contract.audit.simulation import (
     PlainText,
     State,
 )
-from grail.contract.bytes32.long_texts import class_for
+from grail.contract.bytes32.long_texts import choose_text_class
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed
-from grail.contract.forms.runs import member_in, original
-from grail.contract.held import FIELD_CLASSES, Sats, maps_of, names_of, own_tokens_of, several_of
+from grail.contract.forms.runs import get_original_class, member_in
+from grail.contract.held import FIELD_CLASSES, Sats, get_own_tokens, maps_of, names_of, several_of
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
 from grail.contract.other_apps.reads import has_member
 from grail.contract.plain import numbers
 from grail.contract.plain.coins import PlainHeld
-from grail.contract.plain.field_types import class_of
+from grail.contract.plain.field_types import get_compiler_class
 from grail.contract.plain.ids import PlainBytes, PlainId
 from grail.contract.plain.lists import PlainCells
 from grail.contract.plain.maps import Content
@@ -46,7 +46,7 @@ from grail.contract.values import (
     Signed,
     Token,
     Wide,
-    in_python,
+    current_plain_call,
     loaded,
 )
 from grail.markup import is_member
@@ -60,10 +60,10 @@ class View:
 
     def __new__(cls, chain: Chain, coin: Coin, *_: object, **__: object) -> Self:
         """Each class of coins has a subclass, which gets each attribute at its first use."""
-        if (own := chain.views.get(coin.kind)) is None:
-            own = chain.views[coin.kind] = type("View", (View,), {})
-        made: Self = object.__new__(own)
-        return made
+        if (subclass := chain.views.get(coin.kind)) is None:
+            subclass = chain.views[coin.kind] = type("View", (View,), {})
+        view: Self = object.__new__(subclass)
+        return view
 
     def __init__(
         self,
@@ -106,7 +106,7 @@ class View:
         return object.__hash__(self) if self._coin.kind else hash(self._chain.owner)
 
     def __getattr__(self, name: str) -> Any:
-        attribute = _attribute(self._chain, self._coin.kind, name)
+        attribute = _make_descriptor(self._chain, self._coin.kind, name)
         if not name.startswith("__"):
             setattr(type(self), name, attribute)
         return attribute.__get__(self)
@@ -119,97 +119,102 @@ class View:
 # ruff: noqa: SLF001 -- a view's public names belong to the app
 
 
-def _attribute(chain: Chain, kind: int, name: str) -> Any:
+def _make_descriptor(chain: Chain, kind: int, name: str) -> Any:
     """Return the descriptor for an attribute of a coin's class. Raises `AttributeError`."""
-    held, types, shown = chain.layout.classes[kind], chain.types[kind], chain.shown
-    if not kind and name in chain.others and name not in own_tokens_of(held):
-        return property(lambda view: _other_view(view._state, name))
+    coin_class, types, decode = chain.layout.classes[kind], chain.types[kind], chain.shown
+    if not kind and name in chain.others and name not in get_own_tokens(coin_class):
+        return property(lambda view: _get_other_app_view(view._state, name))
     if not kind and not has_member(chain.layout.app, name):
         if name in {"token", "own_token"}:
             return property(lambda _: chain.token)
         if name == "state" and chain.shares:  # of an app in another app's field
             return property(lambda view: view)
     if name in types:
-        at, type_ = chain.names[kind].index(name), types[name]
+        index, type_ = chain.names[kind].index(name), types[name]
         if type_ is Number or type_ is Wide:
-            return property(lambda view: view._coin.fields[at])
+            return property(lambda view: view._coin.fields[index])
         if type_ in (Owner, Token):
             named = chain.named.get
-            return property(lambda view: named(n := view._coin.fields[at], n))
-        return property(lambda view: shown(type_, view._coin.fields[at]))
-    if of := maps_of(held).get(name):
-        at = [*maps_of(held)].index(name)
-        return property(lambda view: plain(of, view._maps[at], shown))
-    found = inspect.getattr_static(held, name, None)
-    if isinstance(found, FunctionType | staticmethod):
-        return _method(chain, kind, name, found)
-    if isinstance(found, property | cached_property):
-        getter: Any = found.fget if isinstance(found, property) else found.func
-        return property(_method(chain, kind, name, getter, is_property=True))
-    if found is None and name == "height":
+            return property(lambda view: named(n := view._coin.fields[index], n))
+        return property(lambda view: decode(type_, view._coin.fields[index]))
+    if app_map := maps_of(coin_class).get(name):
+        index = [*maps_of(coin_class)].index(name)
+        return property(lambda view: build_map_view(app_map, view._maps[index], decode))
+    member = inspect.getattr_static(coin_class, name, None)
+    if isinstance(member, FunctionType | staticmethod):
+        return _wrap_method(chain, kind, name, member)
+    if isinstance(member, property | cached_property):
+        getter: Any = member.fget if isinstance(member, property) else member.func
+        return property(_wrap_method(chain, kind, name, getter, is_property=True))
+    if member is None and name == "height":
         return property(lambda view: view._height)
-    if name in several_of(held):
-        items = several_of(held)[name].names
-        at = chain.names[kind].index(items[0]) if items else 0
-        places = slice(at, at + len(items))
+    if name in several_of(coin_class):
+        items = several_of(coin_class)[name].names
+        index = chain.names[kind].index(items[0]) if items else 0
+        places = slice(index, index + len(items))
         if not items or types[items[0]] in (Number, Wide):
             return property(lambda view: [*view._coin.fields[places]])
         type_ = types[items[0]]
-        return property(lambda view: [shown(type_, n) for n in view._coin.fields[places]])
-    getattr(held, name)
-    return property(lambda _: getattr(held, name))
+        return property(lambda view: [decode(type_, n) for n in view._coin.fields[places]])
+    getattr(coin_class, name)
+    return property(lambda _: getattr(coin_class, name))
 
 
-def _method(
-    chain: Chain, kind: int, name: str, found: Any, *, is_property: bool = False
+def _wrap_method(
+    chain: Chain, kind: int, name: str, function: Any, *, is_property: bool = False
 ) -> Callable[..., Any]:
     """Return a view's method for a function or a `staticmethod` of the app."""
     is_of_app, app = name in chain.used_names, chain.plain
-    known = app.methods.get(name) if not kind else None
-    hints = known.types if known else {}
-    names = names_of(getattr(found, "__func__", found))[isinstance(found, FunctionType) :]
+    signature = app.methods.get(name) if not kind else None
+    hints = signature.types if signature else {}
+    names = names_of(getattr(function, "__func__", function))[isinstance(function, FunctionType) :]
     in_order = [hints.get(each) for each in names]
 
-    def in_app(view: View, given: Sequence[Any], named: Mapping[str, Any]) -> Any:
-        around = None if view._state is None else chain.around(view._state)
-        tx, coin = app.asking(view._coin, chain.places, view._maps, view._height, around)
-        outer = in_python.set(tx)
+    def run_in_app(view: View, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
+        context = None if view._state is None else chain.build_context(view._state)
+        tx, coin = app.prepare_view_call(
+            view._coin, chain.places, view._maps, view._height, context
+        )
+        outer = current_plain_call.set(tx)
         try:
             answer = getattr(coin, name)
-            if not is_property and not given and not named:
+            if not is_property and not args and not kwargs:
                 answer = answer()
             elif not is_property:
-                hinted = zip(given, in_order[: len(given)], strict=True)
+                hinted = zip(args, in_order[: len(args)], strict=True)
                 answer = answer(
-                    *[_for_app(chain, *each) for each in hinted],
-                    **{n: _for_app(chain, each, hints.get(n)) for n, each in named.items()},
+                    *[_convert_argument(chain, *each) for each in hinted],
+                    **{
+                        n: _convert_argument(chain, each, hints.get(n))
+                        for n, each in kwargs.items()
+                    },
                 )
-            return _from_app(chain, answer)
+            return _convert_result(chain, answer)
         finally:
-            in_python.reset(outer)
+            current_plain_call.reset(outer)
 
-    def method(view: View, /, *given: Any, **named: Any) -> Any:
+    def method(view: View, /, *args: Any, **kwargs: Any) -> Any:
         chain.asked += 1
         if is_of_app:
-            has_none = not given and not named
+            has_none = not args and not kwargs
             if has_none and name in view._answers:
                 return view._answers[name]
             try:
-                answer = in_app(view, given, named)
+                answer = run_in_app(view, args, kwargs)
             except Exception:  # noqa: BLE001, S110 -- a fault of the method shows again below
                 pass
             else:
                 if has_none and isinstance(answer, int):
                     view._answers[name] = answer
                 return answer
-        return ordinary(found.__get__(view)(*given, **named))
+        return to_builtin_value(function.__get__(view)(*args, **kwargs))
 
     return method
 
 
-def _for_app(chain: Chain, value: Any, hint: object) -> Any:
+def _convert_argument(chain: Chain, value: Any, hint: object) -> Any:
     """Convert an invariant's argument. Raises `TypeError` if no app has such a value."""
-    value = ordinary(value)
+    value = to_builtin_value(value)
     kind, declared = type(value), FIELD_CLASSES.get(hint)
     if declared and issubclass(declared, Packed) and declared.RECORD is None:
         _, declared = declared.PARTS.values()  # the X of `X | None`
@@ -218,64 +223,66 @@ def _for_app(chain: Chain, value: Any, hint: object) -> Any:
     if kind is int and declared in (None, Number, Wide, Signed):
         return numbers.Signed(value) if value < 0 or declared is Signed else numbers.Unsigned(value)
     if kind is bool:
-        return numbers.condition(value)
+        return numbers.to_condition(value)
     if isinstance(value, View):
-        _, coin = chain.plain.asking(value._coin, chain.places, value._maps, value._height)
+        _, coin = chain.plain.prepare_view_call(
+            value._coin, chain.places, value._maps, value._height
+        )
         if inspect.getattr_static(type(coin), "height") is vars(PlainHeld)["height"]:
             vars(coin).setdefault("height", numbers.Unsigned(value._height))
         return coin
     if kind is str or kind is PlainText:
         text = getattr(value, "text", value)
-        return chain.plain.types[declared or class_for(text)].assigned(text)
+        return chain.plain.types[declared or choose_text_class(text)].assigned(text)
     if isinstance(value, bytes | NamedBytes):
         return PlainBytes.assigned(bytes(value))
     if kind is Named or kind is int:
         return chain.plain.types[declared or chain.id_types[value]].read(int(value))
     if kind is list or kind is tuple:
-        return kind(_for_app(chain, each, None) for each in value)
+        return kind(_convert_argument(chain, item, None) for item in value)
     if value is None or value is NOBODY or kind is Sats:
         return value
     raise TypeError(kind)
 
 
-def _from_app(chain: Chain, value: Any) -> Any:
+def _convert_result(chain: Chain, value: Any) -> Any:
     """Convert a method's result. Raises `TypeError` for a coin, a map and the like."""
     if is_member(value):
-        return member_in(original(type(value)), value)
+        return member_in(get_original_class(type(value)), value)
     if isinstance(value, numbers.PlainNumber):
         return int(value)
     if isinstance(value, numbers.Truth):
         return bool(value)
     if isinstance(value, PlainId):
-        return chain.shown(cast(Any, class_of(value)), value.number)
+        return chain.shown(cast(Any, get_compiler_class(value)), value.number)
     if isinstance(value, str):
         return value if type(value) is str else PlainText(str(value))
     if type(value) in (list, tuple, PlainCells):
-        items = [_from_app(chain, each) for each in value]
+        items = [_convert_result(chain, item) for item in value]
         return tuple(items) if type(value) is tuple else items
     if value is None or value is NOBODY or isinstance(value, int):
         return value
     raise TypeError(type(value))
 
 
-def ordinary(value: object) -> Any:
+def to_builtin_value(value: object) -> Any:
     """Convert a result of the language's functions, such as `where`, to an int or a bool."""
     if isinstance(value, Number):
         return loaded(Signed if isinstance(value, Signed) else Number, value.element.value)
     return bool(value) if isinstance(value, Condition) else value
 
 
-def view_of(chain: Chain, state: State) -> View:
+def get_state_view(chain: Chain, state: State) -> View:
     """Return the view of a state's pool. The steps before and after the state share it."""
     if state.view is None or state.view._chain is not chain:
         state.view = View(chain, state.pool, state.height, state.maps, state)
-    found: View = state.view
-    return found
+    view: View = state.view
+    return view
 
 
-def _other_view(state: State, field: str) -> View:
+def _get_other_app_view(state: State, field: str) -> View:
     chain, other = state.other(field)
-    return view_of(chain, chain.now(other))
+    return get_state_view(chain, chain.now(other))
 
 
 class LeftView:
@@ -338,33 +345,41 @@ class PlainSet(frozenset[Any]):
         return key in self
 
 
-def plain(of: Declared, content: Content, shown: Callable[[Any, int], int]) -> PlainMap | PlainSet:
-    """Return a map for invariants. `shown` converts a number of the given type."""
-    first_key, first_value = of.keys[0], of.values[0]
-    end = of.shape.levels[0]
+def build_map_view(
+    app_map: Declared, content: Content, decode: Callable[[Any, int], int]
+) -> PlainMap | PlainSet:
+    """Return a map for invariants. `decode` converts a number of the given type."""
+    first_key, first_value = app_map.keys[0], app_map.values[0]
+    end = app_map.shape.levels[0]
 
     def key(numbers: Numbers) -> object:
         if len(numbers) == 1:
-            return shown(first_key, numbers[0])
-        return tuple(map(shown, of.keys, numbers))
+            return decode(first_key, numbers[0])
+        return tuple(map(decode, app_map.keys, numbers))
 
     def value(numbers: Numbers) -> object:
-        if of.form:
-            return of.form.record(map(shown, of.values, numbers))
-        if of.record:
-            return of.record(*map(shown, of.values, numbers))
-        return shown(first_value, numbers[0])
+        if app_map.form:
+            return app_map.form.record(map(decode, app_map.values, numbers))
+        if app_map.record:
+            return app_map.record(*map(decode, app_map.values, numbers))
+        return decode(first_value, numbers[0])
 
-    if end < len(of.keys):
-        inner = replace(of, keys=of.keys[end:], shape=replace(of.shape, keys=of.shape.keys[end:]))
+    if end < len(app_map.keys):
+        inner = replace(
+            app_map,
+            keys=app_map.keys[end:],
+            shape=replace(app_map.shape, keys=app_map.shape.keys[end:]),
+        )
         groups: dict[Numbers, dict[Numbers, Numbers]] = {}
-        for each, numbers in content.items():
-            groups.setdefault(each[:end], {})[each[end:]] = numbers
-        nested = PlainMap({key(each): plain(inner, rest, shown) for each, rest in groups.items()})
-        nested.zero = plain(inner, {}, shown)
+        for raw_key, numbers in content.items():
+            groups.setdefault(raw_key[:end], {})[raw_key[end:]] = numbers
+        nested = PlainMap(
+            {key(raw_key): build_map_view(inner, rest, decode) for raw_key, rest in groups.items()}
+        )
+        nested.zero = build_map_view(inner, {}, decode)
         return nested
-    if of.shape.is_set:
-        return PlainSet(key(each) for each, (is_in,) in content.items() if is_in)
-    found = PlainMap({key(each): value(numbers) for each, numbers in content.items()})
-    found.zero, found.without_zero = value(of.shape.zeros), of.without_zero
-    return found
+    if app_map.shape.is_set:
+        return PlainSet(key(raw_key) for raw_key, (is_in,) in content.items() if is_in)
+    view = PlainMap({key(raw_key): value(numbers) for raw_key, numbers in content.items()})
+    view.zero, view.without_zero = value(app_map.shape.zeros), app_map.without_zero
+    return view

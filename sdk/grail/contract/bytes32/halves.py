@@ -18,110 +18,118 @@ from itertools import islice
 from typing import Any, Protocol
 
 from grail.contract.abi import scalars
-from grail.contract.abi.parsing import field_types
-from grail.contract.abi.results import whole
+from grail.contract.abi.parsing import parse_field_types
+from grail.contract.abi.results import join_pieces
 from grail.contract.abi.scalars import HexBytes as HexBytes  # noqa: PLC0414 -- pickles name it here
 
 BYTES32, HIGH = scalars.BYTES32.name, scalars.HIGH.name
 
 PIECE_BITS = 128
 
-_PIECE = 1 << PIECE_BITS
-_END = re.compile(r"#(?:high[0-9]*|low)\Z")
+_PIECE_MODULUS = 1 << PIECE_BITS
+_PIECE_SUFFIX = re.compile(r"#(?:high[0-9]*|low)\Z")
 
 
 def halves(number: int) -> tuple[int, int]:
     """Return the high and the low half of a `Bytes32`."""
-    return divmod(number, _PIECE)
+    return divmod(number, _PIECE_MODULUS)
 
 
-def split(number: int, count: int) -> list[int]:
-    """Return a number in this many pieces. The first has all that the others leave."""
-    high, *lower = (number >> PIECE_BITS * at for at in reversed(range(count)))
-    return [high, *(each % _PIECE for each in lower)]
+def split_into_pieces(number: int, count: int) -> list[int]:
+    """Split a number into this many 128-bit pieces. The first takes all remaining high bits."""
+    high, *lower = (number >> PIECE_BITS * index for index in reversed(range(count)))
+    return [high, *(piece % _PIECE_MODULUS for piece in lower)]
 
 
-def _whole(pieces: Iterable[int]) -> int:
-    """A circuit's run may give larger pieces, if its constraints then refuse it."""
-    return whole(each % _PIECE for each in pieces)
+def _join_truncated(pieces: Iterable[int]) -> int:
+    """Join pieces cut to 128 bits. A run that fails its constraints may give larger ones."""
+    return join_pieces(piece % _PIECE_MODULUS for piece in pieces)
 
 
-def _higher(count: int) -> list[str]:
-    return [f"high{at if at > 1 else ''}" for at in range(count - 1, 0, -1)]
+def _list_high_suffixes(count: int) -> list[str]:
+    return [f"high{index if index > 1 else ''}" for index in range(count - 1, 0, -1)]
 
 
 # ---- the fields of coins. `means` has the names of their types, as in a description.
 
 
-def high_fields(name: str, count: int) -> list[str]:
-    """Return the names of the fields with the higher ones of another field's `count` pieces."""
-    return [f"_{name}_{each}" for each in _higher(count)]
+def list_high_field_names(name: str, count: int) -> list[str]:
+    """Return the names of the hidden fields for the high pieces of a `count`-piece field."""
+    return [f"_{name}_{suffix}" for suffix in _list_high_suffixes(count)]
 
 
-def wide_places(means: Sequence[str]) -> list[int]:
+def list_high_piece_fields(type_names: Sequence[str]) -> list[int]:
     """Return for each higher piece the position of the field to which it belongs."""
-    return [at for at, each in enumerate(field_types(tuple(means))) for _ in range(each.pieces - 1)]
+    return [
+        index
+        for index, type_ in enumerate(parse_field_types(tuple(type_names)))
+        for _ in range(type_.pieces - 1)
+    ]
 
 
-def whole_fields(means: Sequence[str], stored: Iterable[Any]) -> tuple[Any, ...]:
-    """Return a coin's stored fields, with the whole number in the place of each lowest piece."""
-    found = [*stored]
-    if HIGH in means:
-        higher = iter(found[means.index(HIGH) :])
-        for at, count in Counter(wide_places(means)).items():
-            found[at] = _whole([*islice(higher, count), found[at]])
-    return tuple(found)
+def join_field_pieces(type_names: Sequence[str], stored: Iterable[Any]) -> tuple[Any, ...]:
+    """Return a coin's stored fields, with each lowest piece replaced by the full value."""
+    values = [*stored]
+    if HIGH in type_names:
+        high_pieces = iter(values[type_names.index(HIGH) :])
+        for index, count in Counter(list_high_piece_fields(type_names)).items():
+            values[index] = _join_truncated([*islice(high_pieces, count), values[index]])
+    return tuple(values)
 
 
-def stored_fields(means: Sequence[str], values: Iterable[int]) -> tuple[int, ...]:
+def split_field_values(type_names: Sequence[str], values: Iterable[int]) -> tuple[int, ...]:
     """Return the stored fields for the values of a coin's own fields."""
-    found = [*values]
-    for at, count in Counter(wide_places(means)).items():
-        *higher, found[at] = split(found[at], 1 + count)
-        found += higher
-    return tuple(found)
+    stored = [*values]
+    for index, count in Counter(list_high_piece_fields(type_names)).items():
+        *high_pieces, stored[index] = split_into_pieces(stored[index], 1 + count)
+        stored += high_pieces
+    return tuple(stored)
 
 
-def given_fields(
-    names: Sequence[str], means: Sequence[str], given: Mapping[str, int]
+def split_deploy_arguments(
+    names: Sequence[str], type_names: Sequence[str], arguments: Mapping[str, int]
 ) -> dict[str, int]:
-    """Return a deployment's arguments, with the pieces of those that are such fields."""
-    found = dict(given)
-    for at, count in Counter(wide_places(means)).items():
-        if (name := names[at]) in given:
-            pieces = split(given[name], 1 + count)
-            found |= zip([*high_fields(name, 1 + count), name], pieces, strict=True)
-    return found
+    """Return a deployment's arguments, with each multi-piece field split into its pieces."""
+    expanded = dict(arguments)
+    for index, count in Counter(list_high_piece_fields(type_names)).items():
+        if (name := names[index]) in arguments:
+            pieces = split_into_pieces(arguments[name], 1 + count)
+            expanded |= zip([*list_high_field_names(name, 1 + count), name], pieces, strict=True)
+    return expanded
 
 
 # ---- parameters
 
 
-def input_names(parameter: str, count: int = 2) -> list[str]:
+def list_piece_input_names(parameter: str, count: int = 2) -> list[str]:
     """Return the names of the private inputs with a parameter's pieces."""
-    return [f"{parameter}#{end}" for end in (*_higher(count), "low")] if count > 1 else [parameter]
+    return (
+        [f"{parameter}#{suffix}" for suffix in (*_list_high_suffixes(count), "low")]
+        if count > 1
+        else [parameter]
+    )
 
 
-def parameter_of(input_: str) -> str:
-    """The reverse of `input_names`. The name of any other input stays as it is."""
-    return _END.sub("", input_)
+def strip_piece_suffix(input_name: str) -> str:
+    """Return the parameter of a piece's private input. Other input names are unchanged."""
+    return _PIECE_SUFFIX.sub("", input_name)
 
 
-def with_halves(private: Mapping[str, int], inputs: Iterable[object]) -> Mapping[str, int]:
+def add_piece_inputs(private: Mapping[str, int], inputs: Iterable[object]) -> Mapping[str, int]:
     """Return a call's arguments, and the pieces that are among a circuit's inputs."""
     names = (n for n in inputs if isinstance(n, str) and "#high" in n)
-    found = dict(private)
-    for name, higher in Counter(map(parameter_of, names)).items():
+    expanded = dict(private)
+    for name, high_count in Counter(map(strip_piece_suffix, names)).items():
         if name in private:
-            pieces = split(private[name], 1 + higher)
-            found |= zip(input_names(name, 1 + higher), pieces, strict=True)
-    return found
+            pieces = split_into_pieces(private[name], 1 + high_count)
+            expanded |= zip(list_piece_input_names(name, 1 + high_count), pieces, strict=True)
+    return expanded
 
 
 # ---- the parts of maps
 
 
-class Part(Protocol):
+class ColumnLike(Protocol):
     """A part of a key or a value."""
 
     @property
@@ -129,26 +137,30 @@ class Part(Protocol):
         """The number of field elements that it takes."""
 
 
-def width(parts: Iterable[Part]) -> int:
+def count_elements(parts: Iterable[ColumnLike]) -> int:
     """Return the number of field elements that these parts take."""
     return sum(part.elements for part in parts)
 
 
-def split_row(parts: Sequence[Part], numbers: Sequence[int]) -> Sequence[int]:
+def split_row(parts: Sequence[ColumnLike], numbers: Sequence[int]) -> Sequence[int]:
     """Return the field elements for a number of each part."""
     pairs = zip(parts, numbers, strict=True)
     return [
-        each
-        for part, n in pairs
-        for each in (split(n, part.elements) if part.elements > 1 else (n,))
+        element
+        for part, number in pairs
+        for element in (
+            split_into_pieces(number, part.elements) if part.elements > 1 else (number,)
+        )
     ]
 
 
-def whole_row(parts: Sequence[Part], elements: Iterable[int]) -> tuple[int, ...]:
-    """The reverse of `split_row`. It ends with the parts, or with the elements."""
+def join_row(parts: Sequence[ColumnLike], elements: Iterable[int]) -> tuple[int, ...]:
+    """Invert `split_row`. Stops when either the parts or the elements run out."""
     rest = iter(elements)
     pairs = zip(parts, rest, strict=False)
     return tuple(
-        _whole([n, *islice(rest, part.elements - 1)]) if part.elements > 1 else n
-        for part, n in pairs
+        _join_truncated([element, *islice(rest, part.elements - 1)])
+        if part.elements > 1
+        else element
+        for part, element in pairs
     )

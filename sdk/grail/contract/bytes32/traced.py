@@ -8,9 +8,9 @@ from operator import and_
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast
 
 from grail.contract.action_spec import FieldType
-from grail.contract.bytes32.halves import PIECE_BITS, HexBytes, halves, input_names
+from grail.contract.bytes32.halves import PIECE_BITS, HexBytes, halves, list_piece_input_names
 from grail.contract.language.public_names import described
-from grail.contract.language.texts import formatted
+from grail.contract.language.texts import format_symbolic
 from grail.contract.values import Condition, Id, misused
 from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import equal, select
@@ -20,16 +20,16 @@ from grail.zk.gadgets.integers import UInt
 def constant_number(value: object) -> int:
     """Return the number for 32 bytes in an app's code. Raises `InvalidInput` for other values."""
     if not isinstance(value, bytes) or len(value) != 32:
-        got = f"{len(value)} bytes" if isinstance(value, bytes) else described(value)
+        actual = f"{len(value)} bytes" if isinstance(value, bytes) else described(value)
         misused(
-            f"got {got}, expected Bytes32",
+            f"got {actual}, expected Bytes32",
             "pass a Bytes32, or a constant such as bytes(32) or bytes.fromhex(..)",
         )
     return int.from_bytes(value)
 
 
-def only_whole(*_: object) -> NoReturn:
-    """Replaces what `bytes` can do, and a `Bytes32` cannot."""
+def reject_bytes_operation(*_: object) -> NoReturn:
+    """Raise `InvalidInput` for an operation of `bytes` that a `Bytes32` does not support."""
     misused(
         "a Bytes32 cannot be used in this way",
         "compare it, store it, emit it, or hash it: grail.sha256(a, b) hashes a + b",
@@ -51,7 +51,7 @@ class Split(Id):
     @classmethod
     def proven(cls, *pieces: Field) -> Self:
         """Return the value with these pieces, which are known to fit."""
-        return cls(*(UInt(each, (1 << PIECE_BITS) - 1) for each in pieces))
+        return cls(*(UInt(piece, (1 << PIECE_BITS) - 1) for piece in pieces))
 
     @classmethod
     def of(cls, *pieces: Field) -> Self:
@@ -67,21 +67,21 @@ class Split(Id):
     def _from_inputs(cls, name: str, private: Callable[[str], Field]) -> Self:
         """Read private inputs. The range of the pieces is proven at their first use."""
         bits = [cls.BITS % PIECE_BITS or PIECE_BITS, *[PIECE_BITS] * (cls.COUNT - 1)]
-        return cls(*map(UInt.awaiting, map(private, input_names(name, cls.COUNT)), bits))
+        return cls(*map(UInt.awaiting, map(private, list_piece_input_names(name, cls.COUNT)), bits))
 
     @classmethod
     def either(cls, condition: Condition, if_true: object, if_false: object) -> Self:
-        """Return `where` of two values."""
+        """Select one of two values by a condition, as `where` does."""
         pairs = zip(cls.assigned(if_true).pieces, cls.assigned(if_false).pieces, strict=True)
         return cls.proven(*(select(condition.yes, *pair) for pair in pairs))
 
     @property
     def pieces(self) -> tuple[Field, ...]:
         """The pieces, the highest first."""
-        return tuple(each.field for each in self._pieces)
+        return tuple(piece.field for piece in self._pieces)
 
     def __format__(self, spec: str = "") -> str:
-        return formatted("this text")
+        return format_symbolic("this text")
 
     if not TYPE_CHECKING:
         __str__ = __repr__ = __format__
@@ -120,12 +120,14 @@ class Bytes32(Split):
         return self.pieces
 
     def __format__(self, spec: str = "") -> str:
-        return formatted("this Bytes32")
+        return format_symbolic("this Bytes32")
 
     if not TYPE_CHECKING:
-        field = property(only_whole)  # code that takes one element must not get half a value
+        field = property(
+            reject_bytes_operation
+        )  # code that takes one element must not get half a value
         __str__ = __repr__ = __format__
-        __bytes__ = __len__ = __iter__ = __getitem__ = __add__ = __radd__ = only_whole
+        __bytes__ = __len__ = __iter__ = __getitem__ = __add__ = __radd__ = reject_bytes_operation
 
 
 def read_argument(type_: Any, name: str, private: Callable[[str], Field]) -> Any:

@@ -1,4 +1,4 @@
-"""The steps of a ceremony: `new` makes a folder, each party calls `contribute`, and all `verify`.
+"""The steps of a ceremony: `create_ceremony` makes a folder, each party calls `contribute`, and all `verify`.
 
 `apps` are always the apps as they were compiled on this machine. Only their circuits are used.
 """
@@ -18,8 +18,16 @@ from typing import TypeVar
 
 from grail import browser
 from grail.contract.ceremony import layout, records
-from grail.contract.ceremony.keys import Key, Keys, contributors_of, joint_hash
-from grail.contract.ceremony.layout import MANIFEST, PTAU, Circuit, Manifest, naming, read, write
+from grail.contract.ceremony.keys import Key, Keys, group_by_contributor, hash_contributions
+from grail.contract.ceremony.layout import (
+    MANIFEST,
+    PTAU,
+    ActionCircuit,
+    Manifest,
+    attribute_errors_to_file,
+    read_file,
+    write_new_file,
+)
 from grail.contract.compiler import CompiledApp
 from grail.display.progress import Step, showing
 from grail.errors import CeremonyInvalid, InvalidInput, Unavailable
@@ -31,33 +39,33 @@ T = TypeVar("T")
 AnyPath = str | os.PathLike[str]
 
 
-def new(
+def create_ceremony(
     folder: AnyPath, ptau: AnyPath, apps: Sequence[CompiledApp], *, progress: bool = False
 ) -> Keys:
-    """Make a folder with the first keys of all actions. It appears whole, or not at all.
+    """Atomically create a folder with the initial keys of all actions.
 
     Raises `CeremonyInvalid` if the powers of tau are unfit, and `InvalidInput` if the folder exists
     and is not empty.
     """
-    folder, circuits, keys = Path(folder), layout.circuits_of(apps), []
+    folder, circuits, keys = Path(folder), layout.list_circuits(apps), []
     with (
-        _drafted(folder) as draft,
+        _stage_folder(folder) as draft,
         showing("first keys", len(circuits) + 1, shown=progress) as step,
     ):
         step("powers of tau")
-        raw = read(Path(ptau))
-        powers = _powers(Path(ptau), raw, circuits)
-        write(draft / PTAU, raw)
+        raw = read_file(Path(ptau))
+        powers = _load_powers_of_tau(Path(ptau), raw, circuits)
+        write_new_file(draft / PTAU, raw)
         for circuit in circuits:
             step(circuit.file("zkey"))
-            zkey = _interruptible(powers.first_key, circuit.r1cs)
-            write(draft / circuit.file("r1cs"), circuit.r1cs)
-            write(draft / circuit.file("zkey"), zkey)
-            keys.append(_key(folder, circuit, zkey, ()))
-            records.note_passed(*_hashes(powers, circuit, keys[-1]))
+            zkey = _run_interruptibly(powers.first_key, circuit.r1cs)
+            write_new_file(draft / circuit.file("r1cs"), circuit.r1cs)
+            write_new_file(draft / circuit.file("zkey"), zkey)
+            keys.append(_describe_key(folder, circuit, zkey, ()))
+            records.mark_verified(*_hash_key_inputs(powers, circuit, keys[-1]))
         actions = {app.name: list(app.circuits) for app in apps}
         manifest = Manifest(secrets.token_hex(16), powers.hash.hex(), actions)
-        write(draft / MANIFEST, manifest.serialize())
+        write_new_file(draft / MANIFEST, manifest.serialize())
     return Keys(folder, powers.hash, hashlib.sha256(raw).digest(), powers.hermez, tuple(keys), ())
 
 
@@ -70,27 +78,29 @@ def contribute(
     are on the disk. Raises `CeremonyInvalid`, `InvalidInput` or `Unavailable`.
     """
     phase2.check_name(name)
-    records.prepare()
-    folder, circuits = Path(folder), layout.circuits_of(apps)
-    manifest, own = layout.manifest_of(folder, circuits), records.kept()
+    records.create_folder()
+    folder, circuits = Path(folder), layout.list_circuits(apps)
+    manifest, own_records = layout.load_manifest(folder, circuits), records.load_records()
     with ExitStack() as stack:
-        stack.enter_context(_locked(folder))
+        stack.enter_context(_lock_folder(folder))
         step = stack.enter_context(showing("ceremony", 2 * len(circuits) + 1, shown=progress))
-        before, keys = _verified(folder, manifest, circuits, step), []
-        for circuit, key in zip(circuits, before.keys, strict=True):
+        previous, keys = _verify_keys(folder, manifest, circuits, step), []
+        for circuit, key in zip(circuits, previous.keys, strict=True):
             step(f"contribute to {circuit.file('zkey')}")
-            zkey = _interruptible(phase2.contribute, key.read(), name)
-            _remove(_beside(key.path))  # a killed contributor may have left it
-            stack.callback(_remove, _beside(key.path))
-            write(_beside(key.path), zkey)
-            keys.append(_key(folder, circuit, zkey, phase2.contributions(zkey)))
+            zkey = _run_interruptibly(phase2.contribute, key.read(), name)
+            _remove_file(_get_staging_path(key.path))  # a killed contributor may have left it
+            stack.callback(_remove_file, _get_staging_path(key.path))
+            write_new_file(_get_staging_path(key.path), zkey)
+            keys.append(_describe_key(folder, circuit, zkey, phase2.contributions(zkey)))
         for key in keys:
-            with _writing(key.path):
-                _beside(key.path).replace(key.path)
-        made = [key.contributions[-1] for key in keys]
-        records.keep(manifest.id, made)
-    found = contributors_of(keys, [*(record.contributions for record in own), made])
-    return replace(before, keys=tuple(keys), contributors=found)
+            with _translate_write_errors(key.path):
+                _get_staging_path(key.path).replace(key.path)
+        contributions = [key.contributions[-1] for key in keys]
+        records.save_contributions(manifest.id, contributions)
+    contributors = group_by_contributor(
+        keys, [*(record.contributions for record in own_records), contributions]
+    )
+    return replace(previous, keys=tuple(keys), contributors=contributors)
 
 
 def verify(folder: AnyPath, apps: Sequence[CompiledApp], *, progress: bool = False) -> Keys:
@@ -99,80 +109,99 @@ def verify(folder: AnyPath, apps: Sequence[CompiledApp], *, progress: bool = Fal
     Raises `CeremonyInvalid`, also if a key has no private contribution, or if the folder lacks the
     last contribution that this user made to it. Raises `InvalidInput` if it is for other apps.
     """
-    folder, circuits = Path(folder), layout.circuits_of(apps)
-    manifest, own = layout.manifest_of(folder, circuits), records.kept()
+    folder, circuits = Path(folder), layout.list_circuits(apps)
+    manifest, own_records = layout.load_manifest(folder, circuits), records.load_records()
     with showing("ceremony", len(circuits) + 1, shown=progress) as step:
-        found = _verified(folder, manifest, circuits, step)
-    contributors = contributors_of(found.keys, [record.contributions for record in own])
-    found = replace(found, contributors=contributors)
-    for record in [each for each in own if each.ceremony == manifest.id][-1:]:
-        _check_kept(found, record)
-    for key in found.keys:
-        if all(each.beacon is not None for each in key.contributions):
+        verified = _verify_keys(folder, manifest, circuits, step)
+    contributors = group_by_contributor(
+        verified.keys, [record.contributions for record in own_records]
+    )
+    verified = replace(verified, contributors=contributors)
+    for record in [entry for entry in own_records if entry.ceremony == manifest.id][-1:]:
+        _check_contribution_included(verified, record)
+    for key in verified.keys:
+        if all(contribution.beacon is not None for contribution in key.contributions):
             raise CeremonyInvalid(
                 "NoContribution",
                 "nobody has contributed a private secret, so anybody can forge proofs",
                 file=str(key.path),
                 hint="each party runs `grail keys contribute` on the folder, in turn",
             )
-    return found
+    return verified
 
 
-def _check_kept(found: Keys, record: records.Record) -> None:
-    own = record.contributions
-    for key in found.keys:
-        if own.isdisjoint(key.contributions):
+def _check_contribution_included(verified: Keys, record: records.ContributionRecord) -> None:
+    contributions = record.contributions
+    for key in verified.keys:
+        if contributions.isdisjoint(key.contributions):
             raise CeremonyInvalid(
                 "Dropped",
-                f"your contribution {joint_hash(own).hex()} was dropped or renamed",
+                f"your contribution {hash_contributions(contributions).hex()} was dropped or renamed",
                 file=str(key.path),
-                contributor=next((each.name for each in own), ""),
+                contributor=next((contribution.name for contribution in contributions), ""),
                 hint="ask for the folder that followed yours, or contribute again to this one",
             )
 
 
-def _verified(folder: Path, manifest: Manifest, circuits: Sequence[Circuit], step: Step) -> Keys:
-    """The folder's keys, which may still lack contributions."""
+def _verify_keys(
+    folder: Path, manifest: Manifest, circuits: Sequence[ActionCircuit], step: Step
+) -> Keys:
+    """Verify and return the folder's keys, which may still lack contributions."""
     for circuit in circuits:  # snarkjs reads these files
-        if read(path := folder / circuit.file("r1cs")) != circuit.r1cs:
-            raise layout.other_circuit(path, "it is not the circuit that was compiled here")
+        if read_file(path := folder / circuit.file("r1cs")) != circuit.r1cs:
+            raise layout.make_circuit_mismatch_error(
+                path, "it is not the circuit that was compiled here"
+            )
     step("powers of tau")
-    raw, keys = read(folder / PTAU), []
-    powers = _powers(folder / PTAU, raw, circuits)
+    raw, keys = read_file(folder / PTAU), []
+    powers = _load_powers_of_tau(folder / PTAU, raw, circuits)
     if powers.hash.hex() != manifest.ptau:
-        text = "it is not the file that the manifest names"
-        raise CeremonyInvalid("PtauChanged", text, file=str(folder / PTAU), hint=layout.AGAIN)
+        message = "it is not the file that the manifest names"
+        raise CeremonyInvalid(
+            "PtauChanged", message, file=str(folder / PTAU), hint=layout.RETRY_HINT
+        )
     for circuit in circuits:
         step(f"verify {circuit.file('zkey')}")
-        zkey = read(path := folder / circuit.file("zkey"))
-        with naming(path):
-            keys.append(_key(folder, circuit, zkey, phase2.contributions(zkey)))
-            if not records.has_passed(*(hashes := _hashes(powers, circuit, keys[-1]))):
-                _interruptible(powers.verify, circuit.r1cs, zkey)
-                records.note_passed(*hashes)
+        zkey = read_file(path := folder / circuit.file("zkey"))
+        with attribute_errors_to_file(path):
+            keys.append(_describe_key(folder, circuit, zkey, phase2.contributions(zkey)))
+            if not records.is_verified(*(hashes := _hash_key_inputs(powers, circuit, keys[-1]))):
+                _run_interruptibly(powers.verify, circuit.r1cs, zkey)
+                records.mark_verified(*hashes)
     return Keys(folder, powers.hash, hashlib.sha256(raw).digest(), powers.hermez, tuple(keys), ())
 
 
-def _powers(path: Path, raw: bytes, circuits: Sequence[Circuit]) -> phase2.Powers:
+def _load_powers_of_tau(path: Path, raw: bytes, circuits: Sequence[ActionCircuit]) -> phase2.Powers:
     power = max(phase2.power_for(circuit.r1cs) for circuit in circuits)
-    with naming(path):
-        powers = _interruptible(phase2.Powers, raw, power)
-        if not powers.hermez and not records.has_passed(powers.hash, bytes([power])):
-            _interruptible(powers.check)
-            records.note_passed(powers.hash, bytes([power]))
+    with attribute_errors_to_file(path):
+        powers = _run_interruptibly(phase2.Powers, raw, power)
+        if not powers.hermez and not records.is_verified(powers.hash, bytes([power])):
+            _run_interruptibly(powers.check)
+            records.mark_verified(powers.hash, bytes([power]))
     return powers
 
 
-def _hashes(powers: phase2.Powers, circuit: Circuit, key: Key) -> tuple[bytes, ...]:
-    """The hashes of all that the verdict on a key depends on."""
+def _hash_key_inputs(powers: phase2.Powers, circuit: ActionCircuit, key: Key) -> tuple[bytes, ...]:
+    """Return the hashes of all inputs of a key's verification."""
     return powers.hash, hashlib.sha256(circuit.r1cs).digest(), key.sha256
 
 
-def _key(folder: Path, of: Circuit, zkey: bytes, listed: tuple[phase2.Contribution, ...]) -> Key:
-    return Key(of.app, of.action, folder / of.file("zkey"), hashlib.sha256(zkey).digest(), listed)
+def _describe_key(
+    folder: Path,
+    circuit: ActionCircuit,
+    zkey: bytes,
+    contributions: tuple[phase2.Contribution, ...],
+) -> Key:
+    return Key(
+        circuit.app,
+        circuit.action,
+        folder / circuit.file("zkey"),
+        hashlib.sha256(zkey).digest(),
+        contributions,
+    )
 
 
-def _interruptible(work: Callable[..., T], *arguments: object) -> T:
+def _run_interruptibly(work: Callable[..., T], *arguments: object) -> T:
     """Wait for work in another thread. Python handles no Ctrl-C during a call of the crate."""
     result: Future[T] = Future()
 
@@ -186,17 +215,17 @@ def _interruptible(work: Callable[..., T], *arguments: object) -> T:
     return result.result()
 
 
-def _beside(path: Path) -> Path:
+def _get_staging_path(path: Path) -> Path:
     return path.with_name(f".{path.name}.next")
 
 
-def _remove(path: Path) -> None:
+def _remove_file(path: Path) -> None:
     with suppress(OSError):
         path.unlink()
 
 
 @contextmanager
-def _writing(path: Path) -> Iterator[None]:
+def _translate_write_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except OSError as exc:
@@ -204,9 +233,9 @@ def _writing(path: Path) -> Iterator[None]:
 
 
 @contextmanager
-def _drafted(folder: Path) -> Iterator[Path]:
+def _stage_folder(folder: Path) -> Iterator[Path]:
     """An empty folder whose files go to `folder` at the end of the `with` block."""
-    with _writing(folder):
+    with _translate_write_errors(folder):
         exists = os.path.lexists(folder)
         if exists and (not folder.is_dir() or any(folder.iterdir())):
             raise InvalidInput(
@@ -218,7 +247,7 @@ def _drafted(folder: Path) -> Iterator[Path]:
         draft.mkdir(parents=True)
     try:
         yield draft
-        with _writing(folder):
+        with _translate_write_errors(folder):
             if not exists:
                 draft.rename(folder)
                 return
@@ -229,10 +258,10 @@ def _drafted(folder: Path) -> Iterator[Path]:
 
 
 @contextmanager
-def _locked(folder: Path) -> Iterator[None]:
+def _lock_folder(folder: Path) -> Iterator[None]:
     """Keep a second contributor out, who would overwrite the first one's keys."""
     file_locks.require_posix()
-    with _writing(folder):
+    with _translate_write_errors(folder):
         handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         try:

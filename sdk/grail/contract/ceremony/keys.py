@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from grail.contract.ceremony.layout import read
+from grail.contract.ceremony.layout import read_file
 from grail.display import Cell, Id, Table
 from grail.errors import CeremonyInvalid, InvalidInput
 from grail.zk.phase2 import Contribution
@@ -27,7 +27,7 @@ class Key:
 
     def read(self) -> bytes:
         """The verified bytes. Raises `CeremonyInvalid` (Changed) if the file has changed since."""
-        raw = read(self.path)
+        raw = read_file(self.path)
         if hashlib.sha256(raw).digest() != self.sha256:
             raise CeremonyInvalid(
                 "Changed",
@@ -43,7 +43,7 @@ class Contributor:
     """One party's contributions to the keys of a folder.
 
     - `name`: any text, which proves nothing. Compare `hash` with the one that the party published.
-    - `hash`: `joint_hash` of its contributions.
+    - `hash`: `hash_contributions` of its contributions.
     - `beacon`: whether one of its secrets is public.
     - `mine`: whether this user made the contributions, on this machine.
     - `keys`: how many keys have a contribution of this party.
@@ -56,35 +56,52 @@ class Contributor:
     keys: int
 
 
-def joint_hash(contributions: Iterable[Contribution]) -> bytes:
+def hash_contributions(contributions: Iterable[Contribution]) -> bytes:
     """SHA-256 of the sorted hashes of one party's contributions."""
-    return hashlib.sha256(b"".join(sorted(each.hash for each in contributions))).digest()
+    return hashlib.sha256(
+        b"".join(sorted(contribution.hash for contribution in contributions))
+    ).digest()
 
 
-def contributors_of(
-    keys: Sequence[Key], own: Sequence[Collection[Contribution]]
+def group_by_contributor(
+    keys: Sequence[Key], own_contributions: Sequence[Collection[Contribution]]
 ) -> tuple[Contributor, ...]:
-    """Group the keys' contributions by party, in their order. `own` are those of this user.
+    """Group the keys' contributions by party, in their order. `own_contributions` are those of this user.
 
     Others are told by their names. Those of one name are counted from the last, so that a party
     who was interrupted and began again has one row for all keys.
     """
-    mine = {each: index for index, made in enumerate(own) for each in made}
+    own_indexes = {
+        contribution: index
+        for index, contributions in enumerate(own_contributions)
+        for contribution in contributions
+    }
     groups: dict[int | tuple[str, int], list[tuple[int, Contribution]]] = {}
     for key in keys:
-        later: Counter[str] = Counter()
-        for place, each in reversed(list(enumerate(key.contributions))):
-            later[each.name] += 1
-            label = mine.get(each, (each.name, later[each.name]))
-            groups.setdefault(label, []).append((place, each))
-    found = []
-    for group in sorted(groups.values(), key=lambda it: (max(p for p, _ in it), len(it))):
-        made = [each for _, each in group]
-        beacon = any(each.beacon is not None for each in made)
-        found.append(
-            Contributor(made[0].name, joint_hash(made), beacon, made[0] in mine, len(made))
+        count_from_end: Counter[str] = Counter()
+        for position, contribution in reversed(list(enumerate(key.contributions))):
+            count_from_end[contribution.name] += 1
+            label = own_indexes.get(
+                contribution, (contribution.name, count_from_end[contribution.name])
+            )
+            groups.setdefault(label, []).append((position, contribution))
+    contributors = []
+    for group in sorted(
+        groups.values(),
+        key=lambda entries: (max(position for position, _ in entries), len(entries)),
+    ):
+        contributions = [contribution for _, contribution in group]
+        beacon = any(contribution.beacon is not None for contribution in contributions)
+        contributors.append(
+            Contributor(
+                contributions[0].name,
+                hash_contributions(contributions),
+                beacon,
+                contributions[0] in own_indexes,
+                len(contributions),
+            )
         )
-    return tuple(found)
+    return tuple(contributors)
 
 
 @dataclass(frozen=True, repr=False)
@@ -105,21 +122,26 @@ class Keys(Table):
     @property
     def mine(self) -> bool:
         """Whether every key has a contribution that this user made on this machine."""
-        return any(each.mine and each.keys == len(self.keys) for each in self.contributors)
+        return any(
+            contributor.mine and contributor.keys == len(self.keys)
+            for contributor in self.contributors
+        )
 
     def of(self, app: str) -> Mapping[str, Key]:
         """The keys of the app of this name, by action. Raises `InvalidInput` if it has none."""
-        found = {key.action: key for key in self.keys if key.app == app}
-        if not found:
-            raise InvalidInput(f"{self.folder}: got the keys of {self._apps()}, not of {app}")
-        return found
+        by_action = {key.action: key for key in self.keys if key.app == app}
+        if not by_action:
+            raise InvalidInput(
+                f"{self.folder}: got the keys of {self._format_app_names()}, not of {app}"
+            )
+        return by_action
 
-    def _apps(self) -> str:
+    def _format_app_names(self) -> str:
         return ", ".join(dict.fromkeys(key.app for key in self.keys))
 
     def _title(self) -> str:
         count = f"{len(self.keys)} key{'s' * (len(self.keys) != 1)}"
-        lines = [f"{self.folder}: {count} of {self._apps()}"]
+        lines = [f"{self.folder}: {count} of {self._format_app_names()}"]
         if self.hermez:
             lines.append("The powers of tau are those of the Hermez ceremony.")
         else:
@@ -139,12 +161,12 @@ class Keys(Table):
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return [
             (
-                "public" if each.beacon else "yours" if each.mine else "private",
-                f"{each.keys} of {len(self.keys)}",
-                Id(each.hash.hex()),
-                each.name,
+                "public" if contributor.beacon else "yours" if contributor.mine else "private",
+                f"{contributor.keys} of {len(self.keys)}",
+                Id(contributor.hash.hex()),
+                contributor.name,
             )
-            for each in self.contributors
+            for contributor in self.contributors
         ]
 
     def as_dict(self) -> dict[str, Any]:
@@ -153,7 +175,10 @@ class Keys(Table):
             "folder": str(self.folder),
             "ptau": {"blake2b": self.ptau_hash.hex(), "hermez": self.hermez},
             "mine": self.mine,
-            "contributors": [{**vars(each), "hash": each.hash.hex()} for each in self.contributors],
+            "contributors": [
+                {**vars(contributor), "hash": contributor.hash.hex()}
+                for contributor in self.contributors
+            ],
             "keys": [
                 {
                     "app": key.app,
@@ -162,11 +187,13 @@ class Keys(Table):
                     "sha256": key.sha256.hex(),
                     "contributions": [
                         {
-                            "name": each.name,
-                            "hash": each.hash.hex(),
-                            "beacon": None if each.beacon is None else each.beacon.hex(),
+                            "name": contribution.name,
+                            "hash": contribution.hash.hex(),
+                            "beacon": None
+                            if contribution.beacon is None
+                            else contribution.beacon.hex(),
                         }
-                        for each in key.contributions
+                        for contribution in key.contributions
                     ],
                 }
                 for key in self.keys

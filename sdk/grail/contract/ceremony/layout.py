@@ -30,12 +30,12 @@ MAX_MANIFEST = 1 << 20
 MAX_FILE = 5 << 30
 """Maximum number of bytes in any other file. Powers of tau for the largest circuit fit."""
 
-AGAIN = "ask the last contributor for the folder as he got it, and go on from that one"
+RETRY_HINT = "ask the last contributor for the folder as he got it, and go on from that one"
 """The hint for a folder that does not verify."""
 
 
 @dataclass(frozen=True)
-class Circuit:
+class ActionCircuit:
     """One action of an app, as it was compiled here."""
 
     app: str
@@ -44,32 +44,36 @@ class Circuit:
 
     def file(self, suffix: str) -> str:
         """The path of one of its files within the folder."""
-        return f"{_plain(self.app)}/{_plain(self.action)}.{suffix}"
+        return f"{_escape_path_part(self.app)}/{_escape_path_part(self.action)}.{suffix}"
 
 
-def _plain(name: str) -> str:
-    """A name as a part of a path. Characters that no Python name has are written as numbers."""
-    return re.sub(r"\W", lambda found: f"-{ord(found[0]):x}-", name)
+def _escape_path_part(name: str) -> str:
+    """Escape a name for use in a path. Non-word characters become hexadecimal codes."""
+    return re.sub(r"\W", lambda match: f"-{ord(match[0]):x}-", name)
 
 
-def circuits_of(apps: Sequence[CompiledApp]) -> list[Circuit]:
+def list_circuits(apps: Sequence[CompiledApp]) -> list[ActionCircuit]:
     """All actions of these apps. Raises `InvalidInput` if two would share a file."""
-    found = [Circuit(a.name, name, each.r1cs) for a in apps for name, each in a.circuits.items()]
-    if not found:
+    circuits = [
+        ActionCircuit(app.name, name, circuit.r1cs)
+        for app in apps
+        for name, circuit in app.circuits.items()
+    ]
+    if not circuits:
         raise InvalidInput("got no app, expected at least one")
-    taken: set[str] = set()
-    for file in (circuit.file("zkey") for circuit in found):
-        if file.casefold() in taken:  # some file systems ignore case
+    used_names: set[str] = set()
+    for file in (circuit.file("zkey") for circuit in circuits):
+        if file.casefold() in used_names:  # some file systems ignore case
             raise InvalidInput(
                 f"got two actions for the file {file}", hint="rename one, or name each app once"
             )
-        taken.add(file.casefold())
-    return found
+        used_names.add(file.casefold())
+    return circuits
 
 
 @dataclass(frozen=True)
 class Manifest:
-    """What a ceremony is about.
+    """The contents of a ceremony's `manifest.json`.
 
     - `id`: random. It tells ceremonies for the same apps apart.
     - `ptau`: BLAKE2b-512 of the powers of tau, in hex.
@@ -91,18 +95,24 @@ class Manifest:
         if isinstance(body, dict):
             TooNew.check(MANIFEST, body.get("format"), FORMAT)
         match body:
-            case {"format": form, "id": str(id_), "ptau": str(ptau), "apps": dict(apps), **more}:
-                texts = all(
-                    isinstance(actions, list) and all(isinstance(each, str) for each in actions)
+            case {
+                "format": version,
+                "id": str(id_),
+                "ptau": str(ptau),
+                "apps": dict(apps),
+                **extra,
+            }:
+                has_string_actions = all(
+                    isinstance(actions, list) and all(isinstance(action, str) for action in actions)
                     for actions in apps.values()
                 )
-                hexes = re.fullmatch("[0-9a-f]{32} [0-9a-f]{128}", f"{id_} {ptau}")
-                if form == FORMAT and texts and hexes and not more:
+                hex_match = re.fullmatch("[0-9a-f]{32} [0-9a-f]{128}", f"{id_} {ptau}")
+                if version == FORMAT and has_string_actions and hex_match and not extra:
                     return cls(id_, ptau, apps)
         raise DecodeError(f"expected the fields format ({FORMAT}), id, ptau and apps")
 
 
-def manifest_of(folder: Path, circuits: Sequence[Circuit]) -> Manifest:
+def load_manifest(folder: Path, circuits: Sequence[ActionCircuit]) -> Manifest:
     """Read the manifest, and check that the folder has keys for exactly these circuits.
 
     Raises `InvalidInput` or `CeremonyInvalid`.
@@ -112,18 +122,22 @@ def manifest_of(folder: Path, circuits: Sequence[Circuit]) -> Manifest:
             f"{folder}: not the folder of a ceremony, since it has no {MANIFEST}",
             hint="give the folder that `grail keys new` made",
         )
-    with naming(folder / MANIFEST):
-        manifest = Manifest.parse(read(folder / MANIFEST, MAX_MANIFEST))
+    with attribute_errors_to_file(folder / MANIFEST):
+        manifest = Manifest.parse(read_file(folder / MANIFEST, MAX_MANIFEST))
     names = sorted({circuit.app for circuit in circuits})
     if sorted(manifest.apps) != names:
-        got = one_line(", ".join(sorted(manifest.apps)))[:200]
+        manifest_apps = one_line(", ".join(sorted(manifest.apps)))[:200]
         raise InvalidInput(
-            f"{folder}: got the keys of {got}, expected those of {', '.join(names)}",
+            f"{folder}: got the keys of {manifest_apps}, expected those of {', '.join(names)}",
             hint="name the same apps as for `grail keys new`: --app FILE:CLASS, or none",
         )
-    listed = sorted((app, action) for app, actions in manifest.apps.items() for action in actions)
-    if listed != sorted((circuit.app, circuit.action) for circuit in circuits):
-        raise other_circuit(folder / MANIFEST, "it lists other actions than the apps have here")
+    manifest_actions = sorted(
+        (app, action) for app, actions in manifest.apps.items() for action in actions
+    )
+    if manifest_actions != sorted((circuit.app, circuit.action) for circuit in circuits):
+        raise make_circuit_mismatch_error(
+            folder / MANIFEST, "it lists other actions than the apps have here"
+        )
     expected = {folder / circuit.file("zkey") for circuit in circuits}
     for path in sorted({*folder.glob("*.zkey"), *folder.glob("*/*.zkey")} - expected):
         if not path.name.startswith("."):  # macOS keeps attributes in ._NAME
@@ -136,14 +150,14 @@ def manifest_of(folder: Path, circuits: Sequence[Circuit]) -> Manifest:
     return manifest
 
 
-def other_circuit(path: Path, why: str) -> CeremonyInvalid:
+def make_circuit_mismatch_error(path: Path, reason: str) -> CeremonyInvalid:
     """The error for a folder whose circuits are not those that were compiled here."""
     hint = "all contributors need the same version of Grail Pro, and the same code of the app"
-    return CeremonyInvalid("Circuit", why, file=str(path), hint=hint)
+    return CeremonyInvalid("Circuit", reason, file=str(path), hint=hint)
 
 
 @contextmanager
-def naming(path: Path) -> Iterator[None]:
+def attribute_errors_to_file(path: Path) -> Iterator[None]:
     """Give the errors of a check the name of the file that is checked."""
     try:
         yield
@@ -154,29 +168,29 @@ def naming(path: Path) -> Iterator[None]:
             file=str(path),
             number=exc.number,
             contributor=exc.contributor,
-            hint=exc.hint or AGAIN,
+            hint=exc.hint or RETRY_HINT,
         ) from None
     except (TooNew, TooLarge):
         raise
     except DecodeError as exc:
-        raise CeremonyInvalid("Format", str(exc), file=str(path), hint=AGAIN) from exc
+        raise CeremonyInvalid("Format", str(exc), file=str(path), hint=RETRY_HINT) from exc
 
 
-def read(path: Path, most: int = MAX_FILE) -> bytes:
-    """Read an ordinary file of at most `most` bytes. Raises `InvalidInput`."""
+def read_file(path: Path, max_bytes: int = MAX_FILE) -> bytes:
+    """Read a regular file of at most `max_bytes` bytes. Raises `InvalidInput`."""
     try:
-        found = path.stat()
-        if not stat.S_ISREG(found.st_mode):  # a pipe would never end
+        info = path.stat()
+        if not stat.S_ISREG(info.st_mode):  # a pipe would never end
             raise InvalidInput(f"{path}: expected an ordinary file")
-        if found.st_size > most:
-            raise TooLarge(f"{path}: got {found.st_size:,} bytes, expected at most {most:,}")
+        if info.st_size > max_bytes:
+            raise TooLarge(f"{path}: got {info.st_size:,} bytes, expected at most {max_bytes:,}")
         return path.read_bytes()
     except OSError as exc:
         raise unreadable(path, exc) from exc
 
 
-def write(path: Path, raw: bytes) -> None:
-    """Write a new file through to the disk. Raises `Unavailable`."""
+def write_new_file(path: Path, raw: bytes) -> None:
+    """Create a file, and sync it to the disk. Raises `Unavailable`."""
     try:
         path.parent.mkdir(exist_ok=True)
         with path.open("xb") as file:

@@ -1,4 +1,4 @@
-"""What the user's state folder remembers of ceremonies: contributions, and files that passed.
+"""Stores the user's ceremony contributions, and the verified files, in the state folder.
 
 A record has only public hashes. It lets `verify` find the user's own contribution.
 """
@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from grail.contract.ceremony.keys import joint_hash
+from grail.contract.ceremony.keys import hash_contributions
 from grail.contract.compiler import compiler_digest
 from grail.errors import DecodeError, GrailError
 from grail.storage.private_files import private_folder, read_private, state_root, write_private
@@ -20,7 +20,7 @@ from grail.zk.phase2 import Contribution
 
 
 @dataclass(frozen=True)
-class Record:
+class ContributionRecord:
     """The user's contributions to all keys of the ceremony with this id. `serial` rises."""
 
     ceremony: str
@@ -28,56 +28,62 @@ class Record:
     contributions: frozenset[Contribution]
 
 
-def _folder() -> Path:
+def _get_records_folder() -> Path:
     return state_root() / "ceremonies"
 
 
-def prepare() -> None:
+def create_folder() -> None:
     """Create the folder of records. Raises `InvalidInput` or `Unavailable` if it is unfit."""
-    private_folder(_folder())
+    private_folder(_get_records_folder())
 
 
-def keep(ceremony: str, made: Sequence[Contribution]) -> None:
+def save_contributions(ceremony: str, contributions: Sequence[Contribution]) -> None:
     """Record the user's contribution to each key. Raises `Unavailable`."""
     body = {
         "ceremony": ceremony,
-        "serial": max((record.serial for record in kept()), default=0) + 1,
-        "name": made[0].name,
-        "hashes": [each.hash.hex() for each in made],
+        "serial": max((record.serial for record in load_records()), default=0) + 1,
+        "name": contributions[0].name,
+        "hashes": [contribution.hash.hex() for contribution in contributions],
     }
-    path = private_folder(_folder()) / f"{joint_hash(made).hex()}.json"
+    path = private_folder(_get_records_folder()) / f"{hash_contributions(contributions).hex()}.json"
     write_private(path, json.dumps(body, indent=2).encode(), lasting=True)
 
 
-def kept() -> list[Record]:
+def load_records() -> list[ContributionRecord]:
     """All of the user's records, the oldest first. Raises `InvalidInput` if one cannot be read."""
-    found = []
-    for path in sorted(_folder().glob("*.json")):
+    records = []
+    for path in sorted(_get_records_folder().glob("*.json")):
         try:
             body = json.loads(read_private(path) or b"")
-            made = (Contribution(body["name"], bytes.fromhex(it), None) for it in body["hashes"])
-            found.append(Record(body["ceremony"], int(body.get("serial", 0)), frozenset(made)))
+            contributions = (
+                Contribution(body["name"], bytes.fromhex(digest), None) for digest in body["hashes"]
+            )
+            records.append(
+                ContributionRecord(
+                    body["ceremony"], int(body.get("serial", 0)), frozenset(contributions)
+                )
+            )
         except (ValueError, KeyError, TypeError, AttributeError) as exc:
             raise DecodeError(
                 f"{path}: the record of a contribution cannot be read",
                 hint="delete it, and look for the hash in its name among the contributors",
             ) from exc
-    return sorted(found, key=lambda record: record.serial)
+    return sorted(records, key=lambda record: record.serial)
 
 
-def has_passed(*hashes: bytes) -> bool:
-    """Whether the files with these hashes have passed their check here, by this very code."""
+def is_verified(*hashes: bytes) -> bool:
+    """Whether this version of the code has verified the files with these hashes here."""
     with suppress(GrailError, OSError):  # without a state folder, they are checked each time
-        return _mark(hashes).exists()
+        return _get_marker_path(hashes).exists()
     return False
 
 
-def note_passed(*hashes: bytes) -> None:
+def mark_verified(*hashes: bytes) -> None:
     """Remember that the files with these hashes have passed their check."""
     with suppress(GrailError):
-        write_private(_mark(hashes), b"")
+        write_private(_get_marker_path(hashes), b"")
 
 
-def _mark(hashes: Sequence[bytes]) -> Path:
+def _get_marker_path(hashes: Sequence[bytes]) -> Path:
     name = hashlib.sha256(b"".join([compiler_digest(), *hashes])).hexdigest()
-    return private_folder(private_folder(_folder()) / "passed") / name
+    return private_folder(private_folder(_get_records_folder()) / "passed") / name

@@ -1,1 +1,1 @@
-"""Checks of a whole class: its limits, its pitfalls, and that its circuits mean its Python."""
+"""Checks of a whole app class: its limits, its pitfalls, and that circuits and Python agree."""

@@ -22,29 +22,29 @@ from grail.contract.held import (
     actions_of,
     attributes_of,
     classes_in,
-    code_of,
+    collect_app_code,
+    find_reserved_names,
     given_defaults,
-    parameter_names,
-    parameter_type,
+    list_parameter_names,
     questions_of,
-    taken_names,
+    resolve_parameter_type,
 )
-from grail.contract.list_fields import Several, annotations_of
+from grail.contract.list_fields import Several, get_own_annotations
 from grail.contract.reflection import class_lines
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
 from grail.zk import location
 
 MAX_SHOWN = 50
 """Maximum number of mistakes in one message."""
 
-Trace = Callable[[type[Pooled], Collection[str]], object]
-"""Traces a class without some of its methods. It raises inside `of_method`."""
+TraceClass = Callable[[type[Pooled], Collection[str]], object]
+"""Traces a class without some of its methods. It raises inside `attribute_errors_to_method`."""
 
 
 @contextmanager
-def of_method(app: type[Pooled], name: str) -> Iterator[None]:
-    """Mark an error of this block as one of this method."""
+def attribute_errors_to_method(app: type[Pooled], name: str) -> Iterator[None]:
+    """Record on each `InvalidInput` raised in this block which method it belongs to."""
     try:
         yield
     except InvalidInput as error:
@@ -52,45 +52,48 @@ def of_method(app: type[Pooled], name: str) -> Iterator[None]:
         raise
 
 
-def complete(first: InvalidInput, app: type[Pooled], trace: Trace) -> None:
+def append_other_mistakes(first_error: InvalidInput, app: type[Pooled], trace: TraceClass) -> None:
     """Add the other mistakes of a class to an error's message, each with its hint."""
-    search = _Search(first, app)
+    search = _MistakeCollector(first_error, app)
     try:
         # Broken code may raise anything. That error comes by itself once the first is mended.
         with warnings.catch_warnings(action="ignore"), suppress(Exception):
             search.run(trace)
     finally:
-        search.report()
+        search.extend_first_error()
 
 
-class _Search:
-    def __init__(self, first: InvalidInput, app: type[Pooled]) -> None:
-        self._first, self._app = first, app
-        self._errors = {str(first): first}
+class _MistakeCollector:
+    def __init__(self, first_error: InvalidInput, app: type[Pooled]) -> None:
+        self._first_error, self._app = first_error, app
+        self._errors = {str(first_error): first_error}
         self._fields: set[str] = set()  # these and the next are wrongly declared
-        self._members: set[str] = set()
-        self._functions: set[FunctionType] = set()  # these have wrong syntax
+        self._invalid_members: set[str] = set()
+        self._invalid_functions: set[FunctionType] = set()  # these have wrong syntax
 
-    def run(self, trace: Trace) -> None:
+    def run(self, trace: TraceClass) -> None:
         self._check_classes()
         self._check_parameters(self._app)
-        for error in ignored_code.mistakes(code_of(self._app)):
-            self._add(error)
-        for function, error in syntax.mistakes(code_of(self._app)):
-            self._functions.add(function)
-            self._add(error)
+        for error in ignored_code.find_mistakes(collect_app_code(self._app)):
+            self._add_error(error)
+        for function, error in syntax.find_errors(collect_app_code(self._app)):
+            self._invalid_functions.add(function)
+            self._add_error(error)
         self._trace_methods(trace)
 
-    def report(self) -> None:
+    def extend_first_error(self) -> None:
         first, *others = self._errors.values()
         if others:
-            shown = (first, *others)[:MAX_SHOWN]
-            lines = [f"{each}\n  hint: {each.hint}" if each.hint else str(each) for each in shown]
-            count = f"{self._app.__name__} has {len(self._errors)} mistakes"
-            first.args = ("\n".join([*lines, count]), *first.args[1:])
-            first.__notes__ = [each for each in first.__notes__ if not each.startswith("hint: ")]
+            reported_errors = (first, *others)[:MAX_SHOWN]
+            lines = [
+                f"{error}\n  hint: {error.hint}" if error.hint else str(error)
+                for error in reported_errors
+            ]
+            count_line = f"{self._app.__name__} has {len(self._errors)} mistakes"
+            first.args = ("\n".join([*lines, count_line]), *first.args[1:])
+            first.__notes__ = [note for note in first.__notes__ if not note.startswith("hint: ")]
 
-    def _add(self, error: InvalidInput, line: class_lines.Line | None = None) -> None:
+    def _add_error(self, error: InvalidInput, line: class_lines.SourceLine | None = None) -> None:
         text = str(error)
         error = self._errors.setdefault(text, error)
         if line is not None:
@@ -98,96 +101,113 @@ class _Search:
 
     def _check_classes(self) -> None:
         app = self._app
-        for held in (app, *classes_in(app, Held)):
-            if held is not app and issubclass(held, Pooled):
+        for utxo_class in (app, *classes_in(app, Held)):
+            if utxo_class is not app and issubclass(utxo_class, Pooled):
                 continue
-            for base, name, error in (*_wrong_fields(held), *taken_names(held)):
-                self._add(error, class_lines.line_of(base, name))
-                if held is app:
-                    (self._fields if name in annotations_of(base) else self._members).add(name)
+            for base, name, error in (
+                *_find_field_errors(utxo_class),
+                *find_reserved_names(utxo_class),
+            ):
+                self._add_error(error, class_lines.find_member_line(base, name))
+                if utxo_class is app:
+                    (
+                        self._fields if name in get_own_annotations(base) else self._invalid_members
+                    ).add(name)
                 else:
-                    self._members |= {n for n, value in attributes_of(app).items() if value is held}
+                    self._invalid_members |= {
+                        attribute
+                        for attribute, value in attributes_of(app).items()
+                        if value is utxo_class
+                    }
 
     def _check_parameters(self, app: type[Pooled]) -> None:
-        for name, method in _methods(app).items():
-            for error in _wrong_parameters(method, app):
-                self._members.add(name)
-                self._add(error)
+        for name, method in _collect_methods(app).items():
+            for error in _find_parameter_errors(method, app):
+                self._invalid_members.add(name)
+                self._add_error(error)
 
-    def _trace_methods(self, trace: Trace) -> None:
-        code, wrong = code_of(self._app), self._fields | self._members
+    def _trace_methods(self, trace: TraceClass) -> None:
+        code, invalid_names = collect_app_code(self._app), self._fields | self._invalid_members
 
-        def is_sound(*methods: str) -> bool:
-            called = code.called_by(*methods)
-            used = {*methods}.union(*(summary(each.__code__).attributes for each in called))
-            return self._functions.isdisjoint(called) and wrong.isdisjoint(used)
+        def can_trace(*methods: str) -> bool:
+            callees = code.find_called_functions(*methods)
+            used_names = {*methods}.union(
+                *(summarize_bytecode(callee.__code__).attributes for callee in callees)
+            )
+            return self._invalid_functions.isdisjoint(callees) and invalid_names.isdisjoint(
+                used_names
+            )
 
-        app = self._stand_in() if wrong else self._app
+        app = self._build_valid_subclass() if invalid_names else self._app
         names = {*actions_of(app), *questions_of(app)}
-        waiting = {name for name in names if is_sound(name, "before")}
-        waiting |= {DEPLOY} if app.start in code.named and is_sound("start") else set()
-        waiting.discard(self._method_of(self._first))
-        while waiting:
+        pending = {name for name in names if can_trace(name, "before")}
+        pending |= {DEPLOY} if app.start in code.named and can_trace("start") else set()
+        pending.discard(self._get_failed_method(self._first_error))
+        while pending:
             try:
-                trace(app, {*names, DEPLOY, STATE} - waiting)
+                trace(app, {*names, DEPLOY, STATE} - pending)
             except InvalidInput as error:
-                if self._method_of(error) not in waiting:
+                if self._get_failed_method(error) not in pending:
                     return
-                self._add(error)
-                waiting.remove(self._method_of(error))
+                self._add_error(error)
+                pending.remove(self._get_failed_method(error))
             else:
                 return
 
-    def _method_of(self, error: InvalidInput) -> str:
-        app, name = vars(error).get("_method", ("", ""))
-        return str(name) if app == self._app.__name__ else ""
+    def _get_failed_method(self, error: InvalidInput) -> str:
+        app_name, name = vars(error).get("_method", ("", ""))
+        return str(name) if app_name == self._app.__name__ else ""
 
-    def _stand_in(self) -> Any:
-        """Return a subclass without the wrong members, in which each wrong field is a number."""
+    def _build_valid_subclass(self) -> Any:
+        """Return a subclass without the invalid members, in which invalid fields are `int`."""
         members: dict[str, object] = dict.fromkeys(self._fields, 0)
         members |= {"__annotations__": dict.fromkeys(self._fields, int)}
-        app: Any = type(self._app.__name__, (self._app,), members | dict.fromkeys(self._members))
-        app.__module__, app.start = self._app.__module__, app.start or _no_start
-        for name, method in _methods(app).items():  # it may take a coin that is gone now
-            if any(_wrong_parameters(method, app)):
-                setattr(app, name, _no_start if name == "start" else None)
+        app: Any = type(
+            self._app.__name__, (self._app,), members | dict.fromkeys(self._invalid_members)
+        )
+        app.__module__, app.start = self._app.__module__, app.start or _empty_start
+        for name, method in _collect_methods(app).items():  # it may take a coin that is gone now
+            if any(_find_parameter_errors(method, app)):
+                setattr(app, name, _empty_start if name == "start" else None)
         return app
 
 
-def _no_start(_pool: object, _tx: object) -> None:
-    """Stands for a `start` whose parameters are wrong."""
+def _empty_start(_pool: object, _tx: object) -> None:
+    """Do nothing, in place of a `start` whose parameters are invalid."""
 
 
-def _methods(app: type[Pooled]) -> dict[str, Callable[..., object]]:
+def _collect_methods(app: type[Pooled]) -> dict[str, Callable[..., object]]:
     methods = {"start": app.start, **actions_of(app), **questions_of(app)}
     return {name: method for name, method in methods.items() if callable(method)}
 
 
-def _wrong_fields(held: type[Held]) -> Iterator[tuple[type, str, InvalidInput]]:
-    """Yield the class, the name and the error of each wrong field, tried in a class of its own."""
-    bases = [b for b in reversed(held.__mro__) if not source.is_foreign(b.__module__, "")]
-    declared = {name: base for base in bases for name in annotations_of(base)}
+def _find_field_errors(utxo_class: type[Held]) -> Iterator[tuple[type, str, InvalidInput]]:
+    """Check each field in isolation, and yield the class, name and error of each invalid one."""
+    bases = [b for b in reversed(utxo_class.__mro__) if not source.is_foreign(b.__module__, "")]
+    declaring_classes = {name: base for base in bases for name in get_own_annotations(base)}
     values = {name: value for base in bases for name, value in vars(base).items()}
-    for name, base in declared.items():
-        hint = annotations_of(base)[name]
-        members = {n: v for n, v in values.items() if n not in declared and n in str(hint)}
+    for name, base in declaring_classes.items():
+        hint = get_own_annotations(base)[name]
+        members = {n: v for n, v in values.items() if n not in declaring_classes and n in str(hint)}
         if name in values:
             value = values[name]
             members[name] = [*value.start[:1]] if isinstance(value, Several) else value
         members |= {"__annotations__": {name: hint}, "__module__": base.__module__}
         try:
-            kind = Pooled if issubclass(held, Pooled) else Guarded
-            limits.check_fields(type(held.__name__, (kind,), members))
+            sdk_base = Pooled if issubclass(utxo_class, Pooled) else Guarded
+            limits.check_fields(type(utxo_class.__name__, (sdk_base,), members))
         except InvalidInput as error:
             yield base, name, error
 
 
-def _wrong_parameters(method: Callable[..., object], app: type[Pooled]) -> Iterator[InvalidInput]:
+def _find_parameter_errors(
+    method: Callable[..., object], app: type[Pooled]
+) -> Iterator[InvalidInput]:
     try:
-        names, types = parameter_names(method, app), {}
+        names, types = list_parameter_names(method, app), {}
         for name in names:
             try:
-                types[name] = parameter_type(method, app, name)
+                types[name] = resolve_parameter_type(method, app, name)
             except InvalidInput as error:
                 yield error
         if len(types) == len(names):

@@ -1,4 +1,4 @@
-"""Finds a `where` that is written like an `if`, and suggests one whose other side cannot refuse.
+"""Finds a `where` whose unselected side can reject the call, and suggests a safe rewrite.
 
 An `if` computes one side, and `where` computes both.
 """
@@ -9,62 +9,68 @@ import ast
 from collections.abc import Iterator
 
 
-def chosen(test: ast.expr, yes: ast.expr, no: ast.expr) -> str:
-    """Return `yes if test else no` as a call of `where`, in which the other side cannot refuse."""
-    condition = _condition(test)
-    match test, yes, no:
+def format_safe_where(test: ast.expr, if_true: ast.expr, if_false: ast.expr) -> str:
+    """Format `if_true if test else if_false` as a `where` whose unselected side cannot fail."""
+    condition = _format_condition(test)
+    match test, if_true, if_false:
         case ast.Compare(left, [ast.Gt() | ast.GtE()], [right]), _, ast.Constant(0):
-            if ast.dump(yes) == ast.dump(ast.BinOp(left, ast.Sub(), right)):
+            if ast.dump(if_true) == ast.dump(ast.BinOp(left, ast.Sub(), right)):
                 larger = f"where({condition}, {ast.unparse(left)}, {ast.unparse(right)})"
-                return ast.unparse(ast.BinOp(_parsed(larger), ast.Sub(), right))
-    one = _guarded(yes, condition, used_if=True)
-    other = _guarded(no, condition, used_if=False)
-    return f"where({condition}, {one}, {other})"
+                return ast.unparse(ast.BinOp(_parse_expression(larger), ast.Sub(), right))
+    true_side = _format_guarded_expression(if_true, condition, used_if=True)
+    false_side = _format_guarded_expression(if_false, condition, used_if=False)
+    return f"where({condition}, {true_side}, {false_side})"
 
 
-def _condition(test: ast.expr) -> str:
+def _format_condition(test: ast.expr) -> str:
     """Return a condition with `&`, `|` and `~` in place of `and`, `or` and `not`."""
     match test:
         case ast.UnaryOp(ast.Not(), operand):
-            return f"~({_condition(operand)})"
+            return f"~({_format_condition(operand)})"
         case ast.BoolOp(op, [first, *rest]):
-            sign = "&" if isinstance(op, ast.And) else "|"
-            found = f"({_condition(first)})"
-            for each in rest:  # Python skips a part if the parts before it decide
-                part = _guarded(_parsed(_condition(each)), found, used_if=sign == "&")
-                found += f" {sign} ({part})"
-            return found
+            symbol = "&" if isinstance(op, ast.And) else "|"
+            text = f"({_format_condition(first)})"
+            for next_operand in rest:  # Python skips a part if the parts before it decide
+                part = _format_guarded_expression(
+                    _parse_expression(_format_condition(next_operand)), text, used_if=symbol == "&"
+                )
+                text += f" {symbol} ({part})"
+            return text
     return ast.unparse(test)
 
 
-def _guarded(node: ast.expr, condition: str, *, used_if: bool) -> str:
+def _format_guarded_expression(node: ast.expr, condition: str, *, used_if: bool) -> str:
     """Return an expression that subtracts 0 and divides by 1 unless `condition` is `used_if`."""
 
-    def guarded(operand: ast.expr, harmless: int) -> ast.expr:
-        sides = [ast.unparse(operand), str(harmless)]
-        return _parsed(f"where({condition}, {', '.join(sides if used_if else sides[::-1])})")
+    def guard_operand(operand: ast.expr, neutral_value: int) -> ast.expr:
+        sides = [ast.unparse(operand), str(neutral_value)]
+        return _parse_expression(
+            f"where({condition}, {', '.join(sides if used_if else sides[::-1])})"
+        )
 
     class Guard(ast.NodeTransformer):
         def visit_BinOp(self, node: ast.BinOp) -> ast.BinOp:
             self.generic_visit(node)
             if isinstance(node.op, ast.Sub):
-                node.right = guarded(node.right, 0)
-            elif isinstance(node.op, _DIVIDES) and not isinstance(node.right, ast.Constant):
-                node.right = guarded(node.right, 1)
+                node.right = guard_operand(node.right, 0)
+            elif isinstance(node.op, _DIVISION_OPERATORS) and not isinstance(
+                node.right, ast.Constant
+            ):
+                node.right = guard_operand(node.right, 1)
             return node
 
-    return ast.unparse(Guard().visit(_parsed(ast.unparse(node))))
+    return ast.unparse(Guard().visit(_parse_expression(ast.unparse(node))))
 
 
-_DIVIDES = ast.FloorDiv | ast.Mod
+_DIVISION_OPERATORS = ast.FloorDiv | ast.Mod
 
 
-def _parsed(text: str) -> ast.expr:
+def _parse_expression(text: str) -> ast.expr:
     return ast.parse(text, mode="eval").body
 
 
-def unguarded(tree: ast.AST) -> Iterator[tuple[int, str]]:
-    """Yield each `where` whose condition tests the very case in which one of its sides refuses.
+def find_unguarded_wheres(tree: ast.AST) -> Iterator[tuple[int, str]]:
+    """Yield each `where` whose condition is meant to guard a side that can reject the call.
 
     Each result has the line, and a text that says what to write.
     """
@@ -72,37 +78,41 @@ def unguarded(tree: ast.AST) -> Iterator[tuple[int, str]]:
         match node:
             case ast.Call(
                 ast.Name("where") | ast.Attribute(attr="where"),
-                [ast.Compare(left, [op], [right]) as test, yes, no],
+                [ast.Compare(left, [op], [right]) as test, if_true, if_false],
             ):
-                for side, holds in ((yes, True), (no, False)):
-                    if part := _refusing(side, left, op, right, holds=holds):
+                for side, holds in ((if_true, True), (if_false, False)):
+                    if part := _find_failing_subexpression(side, left, op, right, holds=holds):
                         text = (
                             f"`where` computes both sides, so `{part}` refuses the call even if "
-                            f"the other side is chosen. Write `{chosen(test, yes, no)}`"
+                            f"the other side is chosen. Write `{format_safe_where(test, if_true, if_false)}`"
                         )
                         yield node.lineno, text
 
 
-def _refusing(side: ast.expr, a: ast.expr, op: ast.cmpop, b: ast.expr, *, holds: bool) -> str:
-    """Return a part of `side` that refuses unless `a op b` has the result `holds`, or ""."""
+def _find_failing_subexpression(
+    side: ast.expr, a: ast.expr, op: ast.cmpop, b: ast.expr, *, holds: bool
+) -> str:
+    """Return a part of `side` that fails unless `a op b` equals `holds`, or an empty string."""
     if isinstance(op, ast.Lt | ast.LtE):
         a, b = b, a
-    equality = isinstance(op, ast.Eq | ast.NotEq)
-    if holds == isinstance(op, ast.Eq) and equality:
+    is_equality = isinstance(op, ast.Eq | ast.NotEq)
+    if holds == isinstance(op, ast.Eq) and is_equality:
         return ""
-    if not equality and not holds:
+    if not is_equality and not holds:
         a, b = b, a
     larger, smaller = ast.unparse(a), ast.unparse(b)  # where this side is chosen
     for part in ast.walk(side):
         if isinstance(part, ast.BinOp):
             left, right = ast.unparse(part.left), ast.unparse(part.right)
-            from_zero = smaller == "0" and larger == (
+            is_zero_tested = smaller == "0" and larger == (
                 left if isinstance(part.op, ast.Sub) else right
             )
             if isinstance(part.op, ast.Sub):
-                refuses = from_zero or (not equality and (left, right) == (larger, smaller))
+                can_fail = is_zero_tested or (
+                    not is_equality and (left, right) == (larger, smaller)
+                )
             else:
-                refuses = from_zero and isinstance(part.op, _DIVIDES)
-            if refuses:
+                can_fail = is_zero_tested and isinstance(part.op, _DIVISION_OPERATORS)
+            if can_fail:
                 return ast.unparse(part)
     return ""

@@ -1,4 +1,4 @@
-"""Finds `max(a - b, 0)` and `a - b < 0` on unsigned numbers, which refuse just when they matter."""
+"""Finds unsigned `max(a - b, 0)` and `a - b < 0`, which underflow instead of going negative."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from grail.errors import RefusalKind
 from grail.zk.circuit import Circuit
 from grail.zk.refusal_kinds import kind_of
 
-_unsigned: WeakKeyDictionary[type, set[tuple[str, int]]] = WeakKeyDictionary()
+_subtraction_lines: WeakKeyDictionary[type, set[tuple[str, int]]] = WeakKeyDictionary()
 """For each class, the lines at which its last trace has subtracted unsigned numbers."""
 
 
-def note(app: type, circuits: Iterable[Circuit]) -> None:
-    """Remember the result of a trace."""
-    _unsigned[app] = {
+def record_subtractions(app: type, circuits: Iterable[Circuit]) -> None:
+    """Record the lines at which an app's traced circuits subtract unsigned numbers."""
+    _subtraction_lines[app] = {
         (rule.file, rule.line)
         for circuit in circuits
         for rule in circuit.statements
@@ -28,25 +28,32 @@ def note(app: type, circuits: Iterable[Circuit]) -> None:
     }
 
 
-def expected_below_zero(code: AppCode) -> Iterator[Doubt]:
-    """Yield a doubt for each unsigned difference whose use expects a negative result."""
-    lines = _unsigned.get(code.app, set())
+def find_underflowing_sign_tests(code: AppCode) -> Iterator[Doubt]:
+    """Yield a warning for each unsigned difference whose use expects a negative result."""
+    lines = _subtraction_lines.get(code.app, set())
     for function in code.functions if lines else ():
-        tree = source.tree_of(function)
+        tree = source.parse_function(function)
         for node in ast.walk(tree) if tree else ():
-            match _tested(node):
+            match _get_sign_test_operand(node):
                 case ast.BinOp(left, ast.Sub(), right) as difference:
-                    at, text = (function.__code__.co_filename, difference.lineno), ast.unparse(node)
-                    if at in lines and "I64(" not in text:
-                        old = ast.unparse(difference)
-                        new = ast.BinOp(
+                    source_line, text = (
+                        (function.__code__.co_filename, difference.lineno),
+                        ast.unparse(node),
+                    )
+                    if source_line in lines and "I64(" not in text:
+                        difference_text = ast.unparse(difference)
+                        signed_difference = ast.BinOp(
                             ast.Call(ast.Name(Signed.__name__), [left], []), ast.Sub(), right
                         )
-                        what = f"`{old}` is unsigned, so it refuses the call if it is below zero"
-                        yield Doubt(at, what, f"write `{text.replace(old, ast.unparse(new), 1)}`")
+                        problem = f"`{difference_text}` is unsigned, so it refuses the call if it is below zero"
+                        yield Doubt(
+                            source_line,
+                            problem,
+                            f"write `{text.replace(difference_text, ast.unparse(signed_difference), 1)}`",
+                        )
 
 
-def _tested(node: ast.AST) -> ast.expr | None:
+def _get_sign_test_operand(node: ast.AST) -> ast.expr | None:
     """Return the expression whose sign this node tests."""
     match node:
         case (

@@ -20,162 +20,204 @@ from grail.contract.held import attributes_of, is_action, is_invariant, place
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
 from grail.contract.maps import removing
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
 from grail.zk import location
 
-_MARKS = {"action": is_action, "invariant": is_invariant}
-_RULES = frozenset({"require", "require_signed", "pay_in", "pay_out", "mint", "burn"})
+_DECORATOR_PREDICATES = {"action": is_action, "invariant": is_invariant}
+_RULE_METHODS = frozenset({"require", "require_signed", "pay_in", "pay_out", "mint", "burn"})
 
 
-def mistakes(code: AppCode) -> Iterator[InvalidInput]:
+def find_mistakes(code: AppCode) -> Iterator[InvalidInput]:
     """Yield an error for each hook that Python would never call, and each abstract method."""
     if not Correction.WHOLE_CLASS.applies:
         return
-    for name in source.OWN:
-        for base, hook, by in _hidden(code, name):
-            if source.is_foreign(by.__module__, ""):
+    for name in source.APP_HOOKS:
+        for base, hook, shadowing_class in _find_shadowed_methods(code, name):
+            if source.is_foreign(shadowing_class.__module__, ""):
                 yield InvalidInput(
                     f"{place(hook)}: {base.__name__}.{name} would never run, because the empty "
                     f"`{name}` of PooledApp comes before it",
                     hint=f"name the mixin first: ({base.__name__}, PooledApp)",
                 )
-    for held in code.classes:
-        for name in sorted(getattr(held, "__abstractmethods__", ())) if held is code.app else ():
-            if method := source.function_in(source.vars_of(held, name)):
-                what = f"{place(method)}: {name} is abstract"
-                yield InvalidInput(what, hint=f"write it in {held.__name__}")
-        hook = getattr(held, "__post_init__", None)
-        if _acts(hook) and not code.uses("__post_init__") and not _calls_post_init(held):
+    for utxo_class in code.classes:
+        for name in (
+            sorted(getattr(utxo_class, "__abstractmethods__", ())) if utxo_class is code.app else ()
+        ):
+            if method := source.unwrap_function(source.get_static_attribute(utxo_class, name)):
+                problem = f"{place(method)}: {name} is abstract"
+                yield InvalidInput(problem, hint=f"write it in {utxo_class.__name__}")
+        hook = getattr(utxo_class, "__post_init__", None)
+        if (
+            _is_nonempty_user_function(hook)
+            and not code.uses("__post_init__")
+            and not _calls_post_init(utxo_class)
+        ):
             yield InvalidInput(
-                f"{place(hook)}: {held.__name__}.__post_init__ would never run",
+                f"{place(hook)}: {utxo_class.__name__}.__post_init__ would never run",
                 hint="set and check an app's first values in `def start(self, tx)`, and a coin's "
                 "in the action that opens it",
             )
 
 
-def check(code: AppCode) -> None:
-    """Raise the first of the `mistakes`."""
-    for error in mistakes(code):
+def raise_first_mistake(code: AppCode) -> None:
+    """Raise the first error of `find_mistakes`."""
+    for error in find_mistakes(code):
         raise error
 
 
-def warn(code: AppCode) -> None:
+def warn_about_suspect_code(code: AppCode) -> None:
     """Issue a `UserWarning` at each line that probably does not do what its author means."""
     checks = (
-        find_lost_marks,
-        _lost_hooks,
-        _in_coins,
-        _empty_args,
-        _handlers,
-        removing.kept_keys,
-        differences.expected_below_zero,
+        find_lost_decorators,
+        _find_shadowed_hooks,
+        _find_ignored_coin_methods,
+        _find_decorators_ignoring_kwargs,
+        _find_unchecked_handlers,
+        removing.find_soft_deletes,
+        differences.find_underflowing_sign_tests,
     )
-    for (file, line), what, instead in dict.fromkeys(d for each in checks for d in each(code)):
-        text = f"{location.place(file, line)}: {what}. Hint: {instead}"
+    for (file, line), problem, hint in dict.fromkeys(
+        finding for find in checks for finding in find(code)
+    ):
+        text = f"{location.place(file, line)}: {problem}. Hint: {hint}"
         warnings.warn_explicit(text, UserWarning, file, line)
 
 
-def _line(function: FunctionType) -> tuple[str, int]:
+def _get_definition_line(function: FunctionType) -> tuple[str, int]:
     code = inspect.unwrap(function).__code__
     return code.co_filename, code.co_firstlineno
 
 
-def _acts(member: object) -> TypeGuard[FunctionType]:
+def _is_nonempty_user_function(member: object) -> TypeGuard[FunctionType]:
     """Return whether this is a function of the author's whose body is not empty."""
     if not isinstance(member, FunctionType) or not source.is_outside_sdk(member):
         return False
-    used = summary(member.__code__)
-    return bool(used.paths) and not source.is_generated(member)
+    code_summary = summarize_bytecode(member.__code__)
+    return bool(code_summary.paths) and not source.is_generated(member)
 
 
-def _calls_post_init(held: type) -> bool:
-    inits = (source.function_in(vars(base).get("__init__")) for base in held.__mro__)
-    return any(each and "__post_init__" in summary(each.__code__).names for each in inits)
+def _calls_post_init(utxo_class: type) -> bool:
+    inits = (source.unwrap_function(vars(base).get("__init__")) for base in utxo_class.__mro__)
+    return any(
+        init and "__post_init__" in summarize_bytecode(init.__code__).names for init in inits
+    )
 
 
-def _hidden(code: AppCode, name: str) -> Iterator[tuple[type, Any, type]]:
+def _find_shadowed_methods(code: AppCode, name: str) -> Iterator[tuple[type, Any, type]]:
     """Yield each base whose method never runs, that method, and the sibling that hides it."""
     owners = [base for base in code.app.__mro__ if name in vars(base)]
-    for at, last in enumerate(owners):
-        method = source.function_in(vars(last)[name])
-        if method is None or not source.is_outside_sdk(method) or not _calls_on(method, name):
-            for base in owners[at + 1 :]:
-                hook = next(iter(_decorated(vars(base)[name])), None)
-                if _acts(hook) and hook not in code.functions and base not in last.__mro__:
-                    yield base, hook, last
+    for index, owner in enumerate(owners):
+        method = source.unwrap_function(vars(owner)[name])
+        if method is None or not source.is_outside_sdk(method) or not _calls_super(method, name):
+            for base in owners[index + 1 :]:
+                hook = next(iter(_unwrap_functions(vars(base)[name])), None)
+                if (
+                    _is_nonempty_user_function(hook)
+                    and hook not in code.functions
+                    and base not in owner.__mro__
+                ):
+                    yield base, hook, owner
             return
 
 
-def _calls_on(method: FunctionType, name: str) -> bool:
-    used = summary(inspect.unwrap(method).__code__)
-    return "super" in used.globals and name in used.attributes
+def _calls_super(method: FunctionType, name: str) -> bool:
+    code_summary = summarize_bytecode(inspect.unwrap(method).__code__)
+    return "super" in code_summary.globals and name in code_summary.attributes
 
 
-def _lost_hooks(code: AppCode) -> Iterator[Doubt]:
-    for name in (*source.OWN, "__init__", "__setattr__", "__getattr__"):
-        for base, hook, by in _hidden(code, name):
-            what = f"{base.__name__}.{name} never runs, because {by.__name__}.{name} hides it"
-            if not source.is_foreign(by.__module__, ""):
-                yield Doubt(_line(hook), what, f"call super().{name}(..) in {by.__name__}")
-            elif name not in source.OWN:
-                yield Doubt(_line(hook), what, f"name {base.__name__} before PooledApp")
+def _find_shadowed_hooks(code: AppCode) -> Iterator[Doubt]:
+    for name in (*source.APP_HOOKS, "__init__", "__setattr__", "__getattr__"):
+        for base, hook, shadowing_class in _find_shadowed_methods(code, name):
+            problem = f"{base.__name__}.{name} never runs, because {shadowing_class.__name__}.{name} hides it"
+            if not source.is_foreign(shadowing_class.__module__, ""):
+                yield Doubt(
+                    _get_definition_line(hook),
+                    problem,
+                    f"call super().{name}(..) in {shadowing_class.__name__}",
+                )
+            elif name not in source.APP_HOOKS:
+                yield Doubt(
+                    _get_definition_line(hook), problem, f"name {base.__name__} before PooledApp"
+                )
 
 
-def find_lost_marks(code: AppCode, marks: Collection[str] = tuple(_MARKS)) -> Iterator[Doubt]:
+def find_lost_decorators(
+    code: AppCode, decorators: Collection[str] = tuple(_DECORATOR_PREDICATES)
+) -> Iterator[Doubt]:
     """Find the actions and invariants that a decorator or an override has made ordinary methods."""
     app: Any = code.app
     for name, member in attributes_of(app).items():
-        for mark in marks:
-            has = _MARKS[mark]
-            if name.startswith("__") or has(getattr(app, name, None)):
+        for decorator in decorators:
+            is_marked = _DECORATOR_PREDICATES[decorator]
+            if name.startswith("__") or is_marked(getattr(app, name, None)):
                 continue
-            what = f"{app.__name__}.{name} is no {mark}"
-            inner = [each for each in _decorated(member) if has(each) or has(member)]
-            inner = [each for each in inner if each.__name__ == name]
-            bases = [base for base in app.__mro__[1:] if has(vars(base).get(name))]
-            if inner:
-                instead = "write an ordinary method, and use functools.wraps in its decorators"
-                yield Doubt(_line(inner[0]), f"{what}: its decorator hides @{mark}", instead)
-            elif bases and (override := source.function_in(member)):
-                what += f", though it overrides one of {bases[0].__name__}"
-                instead = f"write @{mark} above it; to remove the {mark}, write `{name} = None`"
-                yield Doubt(_line(override), what, instead)
+            problem = f"{app.__name__}.{name} is no {decorator}"
+            marked_functions = [
+                function
+                for function in _unwrap_functions(member)
+                if is_marked(function) or is_marked(member)
+            ]
+            marked_functions = [
+                function for function in marked_functions if function.__name__ == name
+            ]
+            bases = [base for base in app.__mro__[1:] if is_marked(vars(base).get(name))]
+            if marked_functions:
+                hint = "write an ordinary method, and use functools.wraps in its decorators"
+                yield Doubt(
+                    _get_definition_line(marked_functions[0]),
+                    f"{problem}: its decorator hides @{decorator}",
+                    hint,
+                )
+            elif bases and (override := source.unwrap_function(member)):
+                problem += f", though it overrides one of {bases[0].__name__}"
+                hint = (
+                    f"write @{decorator} above it; to remove the {decorator}, write `{name} = None`"
+                )
+                yield Doubt(_get_definition_line(override), problem, hint)
 
 
-def _decorated(member: object) -> list[FunctionType]:
-    """Return the function of a member, and those that its decorators keep."""
-    kept = getattr(member, "__dict__", {}).values() if not isinstance(member, type) else ()
-    waiting, functions = [member, *kept], list[FunctionType]()
-    for value in waiting:
-        if (function := source.function_in(value)) and function not in functions:
+def _unwrap_functions(member: object) -> list[FunctionType]:
+    """Return a member's function, and the functions that its decorators wrap."""
+    attributes = getattr(member, "__dict__", {}).values() if not isinstance(member, type) else ()
+    pending, functions = [member, *attributes], list[FunctionType]()
+    for value in pending:
+        if (function := source.unwrap_function(value)) and function not in functions:
             functions.append(function)
-            waiting += [source.value_of(function, n) for n in function.__code__.co_freevars]
+            pending += [source.resolve_name(function, n) for n in function.__code__.co_freevars]
     return functions
 
 
-def _in_coins(code: AppCode) -> Iterator[Doubt]:
+def _find_ignored_coin_methods(code: AppCode) -> Iterator[Doubt]:
     coins: Any = code.classes[1:]
     for coin in coins:
         for name, member in attributes_of(coin).items():
-            is_marked = is_action(member) or is_invariant(member) or name in source.OWN
-            if is_marked and _acts(member) and not code.uses(name):
-                what = (
+            is_marked = is_action(member) or is_invariant(member) or name in source.APP_HOOKS
+            if is_marked and _is_nonempty_user_function(member) and not code.uses(name):
+                problem = (
                     f"{coin.__name__}.{name} never runs: a coin has no actions, invariants or hooks"
                 )
-                yield Doubt(_line(member), what, f"move it into {code.app.__name__}")
+                yield Doubt(
+                    _get_definition_line(member), problem, f"move it into {code.app.__name__}"
+                )
 
 
-def _empty_args(code: AppCode) -> Iterator[Doubt]:
+def _find_decorators_ignoring_kwargs(code: AppCode) -> Iterator[Doubt]:
     """Find a decorator that looks for an action's arguments only in its `*args`."""
     for function in (f for f in code.named if is_action(f) and hasattr(f, "__wrapped__")):
-        tree = source.tree_of(function)
+        tree = source.parse_function(function)
         if tree is None or not (tree.args.vararg and tree.args.kwarg):
             continue
-        wrapped, passed = vars(function)["__wrapped__"], printing.skipped_in(function, tree)
+        wrapped, ignored_nodes = (
+            vars(function)["__wrapped__"],
+            printing.find_skipped_nodes(function, tree),
+        )
         for call in (node for node in ast.walk(tree) if isinstance(node, ast.Call)):
-            if source.value_of(function, getattr(call.func, "id", "")) is wrapped:
-                passed |= {getattr(each, "value", each) for each in (*call.args, *call.keywords)}
+            if source.resolve_name(function, getattr(call.func, "id", "")) is wrapped:
+                ignored_nodes |= {
+                    getattr(argument, "value", argument)
+                    for argument in (*call.args, *call.keywords)
+                }
         for node in ast.walk(tree):
             match node:  # `self` and `tx` do come by position
                 case ast.Subscript(
@@ -183,26 +225,30 @@ def _empty_args(code: AppCode) -> Iterator[Doubt]:
                 ) | ast.Assign([ast.Tuple([ast.Name(), ast.Name()])], value) if not tree.args.args[
                     1:
                 ]:
-                    passed.add(value)
-        read = {n.id: n for n in ast.walk(tree) if isinstance(n, ast.Name) and n not in passed}
+                    ignored_nodes.add(value)
+        name_nodes = {
+            n.id: n for n in ast.walk(tree) if isinstance(n, ast.Name) and n not in ignored_nodes
+        }
         args, kwargs = tree.args.vararg.arg, tree.args.kwarg.arg
-        if args in read and kwargs not in read:
-            what = f"`{args}` lacks the caller's arguments, because an action gets them by name"
-            at = function.__code__.co_filename, read[args].lineno
-            yield Doubt(at, what, f"read {kwargs}.values() too")
+        if args in name_nodes and kwargs not in name_nodes:
+            problem = f"`{args}` lacks the caller's arguments, because an action gets them by name"
+            source_line = function.__code__.co_filename, name_nodes[args].lineno
+            yield Doubt(source_line, problem, f"read {kwargs}.values() too")
 
 
-def _handlers(code: AppCode) -> Iterator[Doubt]:
-    """Find a `try` or a `with` beside a rule, where the check of the syntax does not see it."""
+def _find_unchecked_handlers(code: AppCode) -> Iterator[Doubt]:
+    """Find each `try` or `with` near a rule that the syntax check does not cover."""
     for function in code.functions:
-        own, used = function.__code__, summary(function.__code__)
-        if not used.has_handler:
+        code_object, code_summary = function.__code__, summarize_bytecode(function.__code__)
+        if not code_summary.has_handler:
             continue
         if function in code.named:
-            is_unchecked = source.tree_of(function) is None
+            is_unchecked = source.parse_function(function) is None
         else:
-            is_unchecked = ("tx",) in used.paths or not _RULES.isdisjoint(used.attributes)
+            is_unchecked = ("tx",) in code_summary.paths or not _RULE_METHODS.isdisjoint(
+                code_summary.attributes
+            )
         if is_unchecked:
-            what = f"{own.co_name} has a `try` or a `with`, which catches no refusal on a chain"
-            at = own.co_filename, own.co_firstlineno
-            yield Doubt(at, what, "test the case first: if amount > 0: ..")
+            problem = f"{code_object.co_name} has a `try` or a `with`, which catches no refusal on a chain"
+            source_line = code_object.co_filename, code_object.co_firstlineno
+            yield Doubt(source_line, problem, "test the case first: if amount > 0: ..")

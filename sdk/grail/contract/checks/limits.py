@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from grail.contract.action_spec import ActionSpec
-from grail.contract.any_token.refusals import with_escrows
-from grail.contract.bytes32.halves import high_fields
+from grail.contract.any_token.refusals import make_escrow_error
+from grail.contract.bytes32.halves import list_high_field_names
 from grail.contract.held import (
     Held,
     Layout,
@@ -17,12 +17,12 @@ from grail.contract.held import (
     coins_in,
     defaults_of,
     fields_of,
+    get_stored_types,
     place,
     several_of,
-    stored_types,
 )
 from grail.contract.traced.call import TracedCall
-from grail.contract.traced.other_apps import Compiled
+from grail.contract.traced.other_apps import CompiledClass
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.bundle import (
     MAX_ACTIONS,
@@ -45,45 +45,49 @@ def check_classes(app: type[Pooled]) -> None:
             f"{app.__name__} has {len(coins)} classes of coins, expected at most {MAX_KINDS - 1}",
             hint="join similar classes, with a field that tells their coins apart",
         )
-    for held in (app, *coins):
-        check_fields(held)
+    for utxo_class in (app, *coins):
+        check_fields(utxo_class)
 
 
-def check_fields(held: type[Held]) -> None:
+def check_fields(utxo_class: type[Held]) -> None:
     """As `check_classes`, for the fields of one class."""
-    lists = {name: len(several.start) for name, several in several_of(held).items()}
-    longest = max(lists.values(), default=0)
+    list_lengths = {
+        name: len(list_field.start) for name, list_field in several_of(utxo_class).items()
+    }
+    longest = max(list_lengths.values(), default=0)
     # a list of millions of items is refused before each item gets a name
-    count = len(stored_types(held)) if longest <= MAX_FIELDS else None
+    count = len(get_stored_types(utxo_class)) if longest <= MAX_FIELDS else None
     if count is None or count > MAX_FIELDS:
-        got = "too many" if count is None else f"{count}"
-        own = 3 if issubclass(held, Pooled) else 1
-        parts = [f"{name} takes {length:,}" for name, length in lists.items()]
+        count_text = "too many" if count is None else f"{count}"
+        sdk_field_count = 3 if issubclass(utxo_class, Pooled) else 1
+        parts = [f"{name} takes {length:,}" for name, length in list_lengths.items()]
         raise InvalidInput(
-            f"{held.__name__} has {got} fields, expected at most {MAX_FIELDS}: "
-            + ", ".join([*parts, f"the SDK takes {own}"]),
+            f"{utxo_class.__name__} has {count_text} fields, expected at most {MAX_FIELDS}: "
+            + ", ".join([*parts, f"the SDK takes {sdk_field_count}"]),
             hint="each item of a list is a field, a Bytes32 two, as are 32 bytes of a long "
             "text; keep more data in guarded coins",
         )
-    fields = fields_of(held)
+    fields = fields_of(utxo_class)
     for name, type_ in fields.items():
-        most = MAX_NAME - max(map(len, high_fields("", getattr(type_, "COUNT", 1))), default=0)
-        if len(name) > most:
+        max_length = MAX_NAME - max(
+            map(len, list_high_field_names("", getattr(type_, "COUNT", 1))), default=0
+        )
+        if len(name) > max_length:
             raise InvalidInput(
-                f"{held.__name__}.{name} has {len(name)} characters, expected at most {most}",
+                f"{utxo_class.__name__}.{name} has {len(name)} characters, expected at most {max_length}",
                 hint="choose a shorter name",
             )
-    for name, value in defaults_of(held).items() if issubclass(held, Pooled) else ():
+    for name, value in defaults_of(utxo_class).items() if issubclass(utxo_class, Pooled) else ():
         try:
             fields[name].assigned(value)
         except (InvalidInput, Unsatisfied) as exc:
             hint = exc.hint or "choose a default that fits the type, or a type such as U128"
-            what = location.without_place(exc)
-            raise InvalidInput(f"{held.__name__}.{name}: {what}", hint=hint) from None
+            problem = location.without_place(exc)
+            raise InvalidInput(f"{utxo_class.__name__}.{name}: {problem}", hint=hint) from None
 
 
-def check_room(layout: Layout) -> None:
-    """Raise `InvalidInput` if the pool has no room for its own address and token."""
+def check_identity_capacity(layout: Layout) -> None:
+    """Raise `InvalidInput` if the app's address and token exceed the main UTXO's field limit."""
     count = len(layout.kinds[0].fields) - len(layout.journal.fields if layout.journal else ())
     if layout.identity and count > MAX_FIELDS:
         raise InvalidInput(
@@ -93,7 +97,7 @@ def check_room(layout: Layout) -> None:
         )
 
 
-def check_runs(
+def check_execution_paths(
     app: type[Pooled],
     actions: Mapping[str, Callable[..., object]],
     runs: Mapping[str, Sequence[TracedCall]],
@@ -102,38 +106,43 @@ def check_runs(
     for name, calls in runs.items():
         for call in calls:
             if call.answered and (call.tokens.named or call.tokens.gained):
-                raise with_escrows(f"{place(actions[name])}: {name}")
-            for what, count, most in (
+                raise make_escrow_error(f"{place(actions[name])}: {name}")
+            for subject, count, limit in (
                 ("payments to others", len(call.paid), MAX_PAYS),
                 ("coins as parameters", call.taken.total() - 1, MAX_PORTS - 1),
                 ("open coins at its end", len(call.live) - 1, MAX_PORTS - 1),
             ):
-                if count > most:
+                if count > limit:
                     raise InvalidInput(
-                        f"{place(actions[name])}: {name} has {count} {what}, "
-                        f"expected at most {most}",
+                        f"{place(actions[name])}: {name} has {count} {subject}, "
+                        f"expected at most {limit}",
                         hint="do the work in several calls",
                     )
-    paths = sum(map(len, runs.values()))
-    if paths > MAX_ACTIONS:
-        most_paths = max(runs, key=lambda name: len(runs[name]))
+    path_count = sum(map(len, runs.values()))
+    if path_count > MAX_ACTIONS:
+        largest_action = max(runs, key=lambda name: len(runs[name]))
         raise InvalidInput(
-            f"{app.__name__} has {paths} execution paths in its actions, expected at most "
-            f"{MAX_ACTIONS}: {most_paths} has {len(runs[most_paths])}",
+            f"{app.__name__} has {path_count} execution paths in its actions, expected at most "
+            f"{MAX_ACTIONS}: {largest_action} has {len(runs[largest_action])}",
             hint="split the app in two, or allow fewer lengths of lists. An `if` adds a path only "
             "for what forks, such as tx.open (docs/limits.md)",
         )
 
 
-def check_reads(
+def check_read_permissions(
     actions: Mapping[str, Callable[..., object]],
     runs: Mapping[str, Sequence[TracedCall]],
-    others: Mapping[str, Compiled],
+    other_apps: Mapping[str, CompiledClass],
 ) -> None:
-    """Raise `InvalidInput` if an action only reads an app whose pool a stranger may not spend."""
+    """Raise `InvalidInput` if an action only reads an app that does not allow such reads."""
     for name, calls in runs.items():
-        for field in (each for call in calls if call.others for each in call.others.only_read()):
-            other = others[field].description
+        for field in (
+            field_name
+            for call in calls
+            if call.others
+            for field_name in call.others.list_read_only_fields()
+        ):
+            other = other_apps[field].description
             if not other.compiled.bundle.may_be_read:
                 raise InvalidInput(
                     f"{place(actions[name])}: {name} reads {field}, but {other.name} does not let "
@@ -145,16 +154,16 @@ def check_reads(
 
 def check_action(method: Callable[..., object], spec: ActionSpec) -> None:
     """Raise `InvalidInput` if one execution path reads too many values, or has too long a name."""
-    name, values = method.__name__, sum(width(fact, spec) for fact in spec.facts)
-    if values > MAX_FACTS:
+    name, value_count = method.__name__, sum(width(fact, spec) for fact in spec.facts)
+    if value_count > MAX_FACTS:
         raise InvalidInput(
-            f"{place(method)}: {name} reads and writes {values} values, "
+            f"{place(method)}: {name} reads and writes {value_count} values, "
             f"expected at most {MAX_FACTS}",
             hint="take fewer coins in one call, or give the coins fewer fields and tokens",
         )
     if len(spec.name) > MAX_NAME:
-        most = MAX_NAME - len(spec.name) + len(name)
+        max_length = MAX_NAME - len(spec.name) + len(name)
         raise InvalidInput(
-            f"{place(method)}: {name} has {len(name)} characters, expected at most {most}",
+            f"{place(method)}: {name} has {len(name)} characters, expected at most {max_length}",
             hint="choose a shorter name",
         )

@@ -1,4 +1,4 @@
-"""Warns of code that compiles to what Python says, but hardly to what its author means."""
+"""Warns about code that compiles correctly, but probably does not do what its author intends."""
 
 from __future__ import annotations
 
@@ -10,58 +10,69 @@ from typing import Any
 from grail.calls.user_warnings import PrivacyWarning
 from grail.contract import source
 from grail.contract.checks import branch_advice, revealing_rules
-from grail.contract.held import Pooled, code_of, parameters
-from grail.contract.interfaces.signatures import annotated_shape, offered_by
+from grail.contract.held import Pooled, collect_app_code, parameters
+from grail.contract.interfaces.signatures import get_interface_actions, get_result_tuple_class
 from grail.contract.language.doubts import Doubt
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.traced.call import TracedCall
-from grail.contract.traced.payments import cancelled
+from grail.contract.traced.payments import find_refunded_payments
 from grail.protocol.charms.fact_list import Name
 from grail.zk import location
 
 Finding = tuple[tuple[str, int], str]
 
 
-def warn(
+def warn_about_pitfalls(
     app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]], doubts: Sequence[Doubt] = ()
 ) -> None:
     """Issue one `UserWarning` for each pitfall, at its line. `runs` has all actions' paths."""
-    open_ = [
-        (d.line, f"{d.what}. No check found a wrong rule. To be sure: {d.instead}") for d in doubts
+    unresolved_findings = [
+        (doubt.line, f"{doubt.what}. No check found a wrong rule. To be sure: {doubt.hint}")
+        for doubt in doubts
     ]
-    report([*_where(app), *_payments(runs), *_payees(runs), *swapped_names(app), *open_])
-    report(find_swapped_results(app, runs))
-    report(revealing_rules.findings(app, runs), PrivacyWarning)
+    issue_warnings(
+        [
+            *_find_unguarded_wheres(app),
+            *_find_cancelled_payments(runs),
+            *_find_payees_used_as_senders(runs),
+            *find_swapped_parameters(app),
+            *unresolved_findings,
+        ]
+    )
+    issue_warnings(find_swapped_results(app, runs))
+    issue_warnings(revealing_rules.find_revealing_rules(app, runs), PrivacyWarning)
 
 
-def report(findings: Iterable[Finding], category: type[Warning] = UserWarning) -> None:
+def issue_warnings(findings: Iterable[Finding], category: type[Warning] = UserWarning) -> None:
     """Issue one warning for each finding, at its line."""
     for (file, line), text in dict.fromkeys(findings):
         warnings.warn_explicit(f"{location.place(file, line)}: {text}", category, file, line)
 
 
-def _where(app: type[Pooled]) -> Iterator[Finding]:
-    for function in code_of(app).functions:
-        if "where" in summary(function.__code__).names:
-            tree = source.tree_of(function)
-            for line, text in branch_advice.unguarded(tree) if tree else ():
+def _find_unguarded_wheres(app: type[Pooled]) -> Iterator[Finding]:
+    for function in collect_app_code(app).functions:
+        if "where" in summarize_bytecode(function.__code__).names:
+            tree = source.parse_function(function)
+            for line, text in branch_advice.find_unguarded_wheres(tree) if tree else ():
                 yield (function.__code__.co_filename, line), text
 
 
-def _payments(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
+def _find_cancelled_payments(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
     for name, calls in runs.items():
-        for paid, back in (pair for call in calls for pair in cancelled(call.moves)):
+        for payment, refund in (
+            pair for call in calls for pair in find_refunded_payments(call.moves)
+        ):
             text = (
-                f"{name} gives this payment back at {location.place(*back.line)}. Only the sum is "
+                f"{name} gives this payment back at {location.place(*refund.line)}. Only the sum is "
                 "paid, so a sender who holds none of it can call the action. To require a holding, "
                 "lock it in a guarded coin with tx.open(..), and return it in another action"
             )
-            yield paid.line, text
+            yield payment.line, text
 
 
-def _payees(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
+def _find_payees_used_as_senders(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
     for call in (call for calls in runs.values() for call in calls):
-        sender: Any = call.sender if call.payees and Name.SIGNER in call.known else None
+        sender: Any = call.sender if call.payees and Name.SIGNER in call.read_fact_names else None
         for owner, line in call.payees:
             if sender is None or owner.terms != sender.field.terms:
                 text = (
@@ -71,19 +82,21 @@ def _payees(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
                 yield line, text
 
 
-def swapped_names(app: type[Pooled]) -> Iterator[Finding]:
-    """Yield the actions that have a parameter of their interface in another place."""
-    for name, signature in offered_by(app).items():
-        method, declared = getattr(app, name), [*signature.parameters]
-        own = [parameter for parameter, _ in parameters(method, app)]
+def find_swapped_parameters(app: type[Pooled]) -> Iterator[Finding]:
+    """Yield the actions whose parameters are in a different order than in their interface."""
+    for name, signature in get_interface_actions(app).items():
+        method, interface_names = getattr(app, name), [*signature.parameters]
+        action_names = [parameter for parameter, _ in parameters(method, app)]
         if swapped := [
-            (a, b) for a, b in zip(own, declared, strict=True) if a != b and a in declared
+            (a, b)
+            for a, b in zip(action_names, interface_names, strict=True)
+            if a != b and a in interface_names
         ]:
-            code, (gets, sent) = inspect.unwrap(method).__code__, swapped[0]
+            code, (received_name, sent_name) = inspect.unwrap(method).__code__, swapped[0]
             text = (
-                f"{app.__name__}.{name} takes ({', '.join(own)}), but its interface declares "
-                f"({', '.join(declared)}). Other apps pass arguments by position, so their {sent} "
-                f"arrives as {gets}. List the parameters in the interface's order"
+                f"{app.__name__}.{name} takes ({', '.join(action_names)}), but its interface declares "
+                f"({', '.join(interface_names)}). Other apps pass arguments by position, so their {sent_name} "
+                f"arrives as {received_name}. List the parameters in the interface's order"
             )
             yield (code.co_filename, code.co_firstlineno), text
 
@@ -91,13 +104,13 @@ def swapped_names(app: type[Pooled]) -> Iterator[Finding]:
 def find_swapped_results(
     app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]]
 ) -> Iterator[Finding]:
-    """Yield the actions that have a named result of their interface in another place.
+    """Yield the actions whose named results are in a different order than in their interface.
 
     An action without `runs` is judged by its annotation.
     """
-    for name, signature in offered_by(app).items():
+    for name, signature in get_interface_actions(app).items():
         code = inspect.unwrap(getattr(app, name)).__code__
-        returned = [call.returned_type for call in runs.get(name, ())]
-        for shape in (annotated_shape(app, name), *returned):
+        return_types = [call.returned_type for call in runs.get(name, ())]
+        for shape in (get_result_tuple_class(app, name), *return_types):
             if text := signature.explain_swapped_results(app, shape):
                 yield (code.co_filename, code.co_firstlineno), text

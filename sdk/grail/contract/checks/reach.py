@@ -1,4 +1,4 @@
-"""What the sample calls of a method should reach, and what they have reached."""
+"""Tracks which branches, rules and execution paths of a method its sample calls cover."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from collections.abc import Collection, Iterator, Sequence
 from operator import itemgetter
 from typing import NamedTuple
 
-from grail.contract.checks.draws import Hint
-from grail.contract.checks.sample_runs import REFUSED, CircuitRun
+from grail.contract.checks.draws import ComparisonHint
+from grail.contract.checks.sample_runs import REJECTED, CircuitRun
 from grail.contract.description import Claim, ExecutionPath, Method, Outcome, Terms
-from grail.contract.language.running import BRANCH
+from grail.contract.language.running import BRANCH_MESSAGE
 from grail.contract.merging.flow import Log
 from grail.errors import RefusalKind
 from grail.zk import location
@@ -19,129 +19,172 @@ from grail.zk import location
 _ACCEPTED = "an accepted call"
 
 
-class Goal(NamedTuple):
-    """A side of a branch or of a rule, or an execution path. `which` tells equal ones apart."""
+class CoverageGoal(NamedTuple):
+    """A side of a branch or rule, or an execution path. `variant` tells equal goals apart."""
 
     what: str
     line: tuple[str, int] = ("", 0)
-    which: object = None
+    variant: object = None
 
 
-class _Point(NamedTuple):
+class _DecisionPoint(NamedTuple):
     """A branch or a rule of a path. `sides` has the bits of its goals: if it holds, and if not."""
 
     claim: Claim
     sides: tuple[int, int]
-    compared: Claim
+    comparison: Claim
     guard: Terms = ((0, 1),)
 
 
-class Reach:
-    """The goals of a method. A set of goals is a number with a bit for each."""
+class SampleCoverage:
+    """The coverage goals of a method. A set of goals is a bit mask."""
 
-    def __init__(self, method: Method, logs: Sequence[Log], texts: Collection[str]) -> None:
-        """`logs` has what each path's trace has met, and `texts` are those of the app's code."""
-        self._texts, self._implicit = {*texts, "does not hold"}, 0
-        self._parts = tuple(each for each in texts if " " in each and each.strip())
+    def __init__(self, method: Method, logs: Sequence[Log], strings: Collection[str]) -> None:
+        """`logs` has each path's merge log, and `strings` the string literals of the app."""
+        self._user_messages, self._sdk_goals = {*strings, "does not hold"}, 0
+        self._message_fragments = tuple(
+            string for string in strings if " " in string and string.strip()
+        )
         self.depths: dict[tuple[str, int], int] = {}
         """For each line, how many constraints precede it."""
-        self._bits: dict[Goal, int] = {}
-        self._partners: dict[int, int] = {}
-        self.reached = self.sides = 0
-        """`sides` has the goals that only a circuit shows: branches and paths."""
-        self.merges = False
-        paths = (way for way in method.ways if isinstance(way, ExecutionPath))
+        self._bits: dict[CoverageGoal, int] = {}
+        self._paired_goals: dict[int, int] = {}
+        self.reached = self.branch_goals = 0
+        """`branch_goals` has the goals that only a circuit shows: branches and paths."""
+        self.has_merged_branches = False
+        paths = (path for path in method.ways if isinstance(path, ExecutionPath))
         self._points = {
-            way.answers: [*self._points_of(way, log)] for way, log in zip(paths, logs, strict=True)
+            path.answers: [*self._find_decision_points(path, log)]
+            for path, log in zip(paths, logs, strict=True)
         }
 
-    def _bit(self, goal: Goal) -> int:
+    def _register_goal(self, goal: CoverageGoal) -> int:
         return self._bits.setdefault(goal, 1 << len(self._bits))
 
-    def _points_of(self, way: ExecutionPath, log: Log) -> Iterator[_Point]:
-        self.sides |= self._bit(Goal(_ACCEPTED, which=way.answers))
-        seen, marks = Counter[object](), {each.first for each in way.links.requests}
-        for before, claim in zip((*way.claims[:1], *way.claims), way.claims, strict=False):
-            line, at = (claim.file, claim.line), claim.first
-            self.depths.setdefault(line, at)
-            if not claim.file or any(a <= at < b for a, b in way.links.spans) or at in marks:
+    def _find_decision_points(self, path: ExecutionPath, log: Log) -> Iterator[_DecisionPoint]:
+        self.branch_goals |= self._register_goal(CoverageGoal(_ACCEPTED, variant=path.answers))
+        branch_counts, request_starts = (
+            Counter[object](),
+            {request.first for request in path.links.requests},
+        )
+        for previous_claim, claim in zip(
+            (*path.claims[:1], *path.claims), path.claims, strict=False
+        ):
+            line, constraint = (claim.file, claim.line), claim.first
+            self.depths.setdefault(line, constraint)
+            if (
+                not claim.file
+                or any(start <= constraint < end for start, end in path.links.spans)
+                or constraint in request_starts
+            ):
                 continue  # a callee has its own comparison
-            if claim.message == BRANCH or at in way.questions:
-                seen[line] += 1
-                yes, no = (
-                    self._bit(Goal(f"the side {n}", line, seen[line])) for n in (True, False)
+            if claim.message == BRANCH_MESSAGE or constraint in path.questions:
+                branch_counts[line] += 1
+                true_bit, false_bit = (
+                    self._register_goal(CoverageGoal(f"the side {n}", line, branch_counts[line]))
+                    for n in (True, False)
                 )
-                self.sides, self.merges = (
-                    self.sides | yes | no,
-                    self.merges or claim.message == BRANCH,
+                self.branch_goals, self.has_merged_branches = (
+                    self.branch_goals | true_bit | false_bit,
+                    self.has_merged_branches or claim.message == BRANCH_MESSAGE,
                 )
-                is_swapped = at in way.questions and not way.answers[way.questions.index(at)]
-                yield _Point(claim, (no, yes) if is_swapped else (yes, no), before)
+                is_swapped = (
+                    constraint in path.questions
+                    and not path.answers[path.questions.index(constraint)]
+                )
+                yield _DecisionPoint(
+                    claim,
+                    (false_bit, true_bit) if is_swapped else (true_bit, false_bit),
+                    previous_claim,
+                )
             elif _is_rule(claim):
-                no = self._bit(Goal(f"the refusal {claim.message!r}", line))
+                false_bit = self._register_goal(
+                    CoverageGoal(f"the refusal {claim.message!r}", line)
+                )
                 ends_a_side = (line, claim.message) in log.dead_ends
-                yes = (
+                true_bit = (
                     0
                     if ends_a_side
-                    else self._bit(Goal(f"a call that passes {claim.message!r}", line))
+                    else self._register_goal(
+                        CoverageGoal(f"a call that passes {claim.message!r}", line)
+                    )
                 )
-                self._implicit |= 0 if self._is_authors(claim.message) else yes | no
-                point = _Point(claim, (yes, no), claim if len(claim.sides) == 2 else before)
-                _, guard = log.entered[bisect_right(log.entered, at, key=itemgetter(0)) - 1]
+                self._sdk_goals |= (
+                    0 if self._is_user_message(claim.message) else true_bit | false_bit
+                )
+                point = _DecisionPoint(
+                    claim, (true_bit, false_bit), claim if len(claim.sides) == 2 else previous_claim
+                )
+                _, guard = log.entered[bisect_right(log.entered, constraint, key=itemgetter(0)) - 1]
                 yield point._replace(guard=(*guard.field.terms.items(),)) if guard else point
 
-    def _is_authors(self, message: str) -> bool:
-        """The SDK's own rules count where a sample reaches them, but most can never refuse."""
-        parts = self._parts  # of f-strings
-        return message in self._texts or message.startswith(parts) or message.endswith(parts)
+    def _is_user_message(self, message: str) -> bool:
+        """Return whether the app's author wrote this rule. Most SDK rules can never fail."""
+        fragments = self._message_fragments  # of f-strings
+        return (
+            message in self._user_messages
+            or message.startswith(fragments)
+            or message.endswith(fragments)
+        )
 
     @property
     def open(self) -> int:
         """The goals that no sample has reached."""
-        return (1 << len(self._bits)) - 1 & ~self.reached & ~self._implicit
+        return (1 << len(self._bits)) - 1 & ~self.reached & ~self._sdk_goals
 
-    def note(self, run: CircuitRun, *, pairs: bool) -> tuple[bool, list[tuple[int, Hint]]]:
+    def note(
+        self, run: CircuitRun, *, count_pairs: bool
+    ) -> tuple[bool, list[tuple[int, ComparisonHint]]]:
         """Return whether a run has a new goal or pair, and a hint for each side that it missed."""
         if (outcome := run.outcome) is None:
             return False, []
-        way, hints = outcome.way, []
-        goals = [] if REFUSED in run.ending else [self._bits[Goal(_ACCEPTED, which=way.answers)]]
-        for claim, sides, compared, guard in self._points[way.answers]:
-            if run.failed is not None and claim.first > run.failed:
+        path, hints = outcome.way, []
+        goals = (
+            []
+            if REJECTED in run.result
+            else [self._bits[CoverageGoal(_ACCEPTED, variant=path.answers)]]
+        )
+        for claim, sides, comparison, guard in self._points[path.answers]:
+            if run.failed_constraint is not None and claim.first > run.failed_constraint:
                 break
-            if claim.message == BRANCH:
-                yes, fails = (outcome.value(terms) for _, _, terms in claim.sides)
-                if not yes and not fails:
+            if claim.message == BRANCH_MESSAGE:
+                holds, fails = (outcome.value(terms) for _, _, terms in claim.sides)
+                if not holds and not fails:
                     continue
             elif not outcome.value(guard):
                 continue
             else:
-                fails = run.failed is not None and way.claim_at(run.failed) is claim
+                fails = (
+                    run.failed_constraint is not None
+                    and path.claim_at(run.failed_constraint) is claim
+                )
             goals.append(sides[fails])
-            if self.merges or not sides[not fails] & self.reached:
-                hints.append((sides[not fails], _hint(compared, outcome)))
-        together = sum({*goals})
-        is_new = bool(together & ~self.reached)
-        self.reached |= together
-        for each in goals if self.merges else ():
-            known = self._partners.get(each, 0)
-            self._partners[each], is_new = (
-                known | together,
-                is_new or (pairs and bool(together & ~known)),
+            if self.has_merged_branches or not sides[not fails] & self.reached:
+                hints.append((sides[not fails], _evaluate_comparison_sides(comparison, outcome)))
+        goal_mask = sum({*goals})
+        is_new = bool(goal_mask & ~self.reached)
+        self.reached |= goal_mask
+        for goal in goals if self.has_merged_branches else ():
+            paired_goals = self._paired_goals.get(goal, 0)
+            self._paired_goals[goal], is_new = (
+                paired_goals | goal_mask,
+                is_new or (count_pairs and bool(goal_mask & ~paired_goals)),
             )
         return is_new, hints
 
-    def missed(self) -> Sequence[str]:
+    def describe_unreached_goals(self) -> Sequence[str]:
         """Describe the goals that no sample has reached."""
-        total = Counter(goal[:2] for goal in self._bits)
-        left = Counter(goal[:2] for goal, bit in self._bits.items() if bit & self.open)
-        texts = []
-        for (what, line), count in left.items():
-            at = f" at {location.place(*line)}" if line[0] else ""
-            of = "paths" if what == _ACCEPTED else "branches there"
-            share = f" ({count} of {total[what, line]} {of})" * (count < total[what, line])
-            texts.append(what + at + share)
-        return texts
+        total_counts = Counter(goal[:2] for goal in self._bits)
+        missed_counts = Counter(goal[:2] for goal, bit in self._bits.items() if bit & self.open)
+        descriptions = []
+        for (label, line), count in missed_counts.items():
+            location_text = f" at {location.place(*line)}" if line[0] else ""
+            unit = "paths" if label == _ACCEPTED else "branches there"
+            count_text = f" ({count} of {total_counts[label, line]} {unit})" * (
+                count < total_counts[label, line]
+            )
+            descriptions.append(label + location_text + count_text)
+        return descriptions
 
 
 def _is_rule(claim: Claim) -> bool:
@@ -150,8 +193,8 @@ def _is_rule(claim: Claim) -> bool:
     return claim.kind is RefusalKind.UNDERFLOW or (is_condition and claim.kind is RefusalKind.RULE)
 
 
-def _hint(claim: Claim, outcome: Outcome) -> Hint:
-    """Return the sides of a comparison. That of `==` has only their difference."""
+def _evaluate_comparison_sides(claim: Claim, outcome: Outcome) -> ComparisonHint:
+    """Return the values of a comparison's two sides. An `==` records only their difference."""
     sides = [terms for _, _, terms in claim.sides[:2]] or [()]
     if len(sides) == 1:
         sides = [sides[0][:1], tuple((wire, -factor) for wire, factor in sides[0][1:])]

@@ -11,7 +11,7 @@ from typing import TypeGuard
 from grail.contract import source
 from grail.contract.held import Layout
 from grail.contract.language.doubts import Doubt
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 
 _CONSTRUCTORS = frozenset({"__new__", "__init__", "__post_init__", "__setattr__"})
 _BYPASSES = frozenset({"__setattr__", "__dict__"})
@@ -26,13 +26,13 @@ def check_methods(layout: Layout) -> None:
     """Raise `InvalidInput` for such a write that stands directly in a method or its helper."""
     for function in layout.code.named:
         code = function.__code__
-        if _BYPASSES.isdisjoint(summary(code).names) or code.co_name in _CONSTRUCTORS:
+        if _BYPASSES.isdisjoint(summarize_bytecode(code).names) or code.co_name in _CONSTRUCTORS:
             continue
-        tree = source.tree_of(function)
+        tree = source.parse_function(function)
         if tree and _list_dataclasses(layout):
             for node in filter(_bypasses_assignment, ast.walk(tree)):
                 problem = _PROBLEM.format(ast.unparse(node))
-                raise Doubt((code.co_filename, node.lineno), problem, _HINT).refusal()
+                raise Doubt((code.co_filename, node.lineno), problem, _HINT).make_error()
 
 
 def find_lost_writes(layout: Layout) -> Iterator[tuple[tuple[str, int], str]]:
@@ -43,18 +43,22 @@ def find_lost_writes(layout: Layout) -> Iterator[tuple[tuple[str, int], str]]:
     records = _list_dataclasses(layout)
     for function in layout.code.functions if records else ():
         code = function.__code__
-        tree = source.tree_of(function)
+        tree = source.parse_function(function)
         if tree is not None:
             for node in _find_writes(function, tree, records):
                 problem = _PROBLEM.format(ast.unparse(node))
                 yield (code.co_filename, node.lineno), f"{problem}. Hint: {_HINT}"
-        elif "__setattr__" in summary(code).names and code.co_name not in _CONSTRUCTORS:
+        elif "__setattr__" in summarize_bytecode(code).names and code.co_name not in _CONSTRUCTORS:
             problem = _PROBLEM.format("__setattr__")
             yield (code.co_filename, code.co_firstlineno), f"{problem}. Hint: {_HINT}"
 
 
 def _list_dataclasses(layout: Layout) -> list[type]:
-    return [each.RECORD for each in layout.forms if is_dataclass(getattr(each, "RECORD", None))]
+    return [
+        stored_type.RECORD
+        for stored_type in layout.forms
+        if is_dataclass(getattr(stored_type, "RECORD", None))
+    ]
 
 
 def _bypasses_assignment(node: ast.AST) -> TypeGuard[ast.expr]:
@@ -69,37 +73,41 @@ def _bypasses_assignment(node: ast.AST) -> TypeGuard[ast.expr]:
 
 
 def _find_writes(
-    function: FunctionType, tree: source.Function, records: list[type]
+    function: FunctionType, tree: source.FunctionNode, records: list[type]
 ) -> Iterator[ast.expr]:
     """Yield the writes of one function, except those to an object that cannot be stored yet."""
-    assigned = {
+    assignments = {
         target.id: node.value
         for node in ast.walk(tree)
         if isinstance(node, ast.Assign)
         for target in node.targets
         if isinstance(target, ast.Name)
     }
-    unstored = {name for name, value in assigned.items() if _is_copy(value)}
+    unstored_names = {name for name, value in assignments.items() if _is_copy(value)}
     owner = function.__qualname__.rpartition(".")[0]
-    is_of_record = any(base.__qualname__ == owner for each in records for base in each.__mro__)
-    if function.__name__ in _CONSTRUCTORS or (owner and not is_of_record):
-        unstored.add("self")
+    is_record_method = any(
+        base.__qualname__ == owner for record in records for base in record.__mro__
+    )
+    if function.__name__ in _CONSTRUCTORS or (owner and not is_record_method):
+        unstored_names.add("self")
 
-    def resolve(node: ast.expr) -> ast.expr:
-        return assigned.get(node.id, node) if isinstance(node, ast.Name) else node
+    def resolve_alias(node: ast.expr) -> ast.expr:
+        return assignments.get(node.id, node) if isinstance(node, ast.Name) else node
 
     for node in ast.walk(tree):
         match node:
-            case ast.Call(ast.Attribute(written, method)) if method in _DICT_WRITES:
-                target = _find_dict_owner(resolve(written))
-            case ast.Subscript(written, ctx=ast.Store()) | ast.AugAssign(written, ast.BitOr()):
-                target = _find_dict_owner(resolve(written))
-            case ast.Call(written, [first, *_]):
-                target = _find_setattr_target(function, resolve(written), first)
+            case ast.Call(ast.Attribute(write_node, method)) if method in _DICT_WRITES:
+                target = _find_dict_owner(resolve_alias(write_node))
+            case ast.Subscript(write_node, ctx=ast.Store()) | ast.AugAssign(
+                write_node, ast.BitOr()
+            ):
+                target = _find_dict_owner(resolve_alias(write_node))
+            case ast.Call(write_node, [first_argument, *_]):
+                target = _find_setattr_target(function, resolve_alias(write_node), first_argument)
             case _:
                 continue
-        if target is not None and ast.unparse(target) not in unstored:
-            yield written
+        if target is not None and ast.unparse(target) not in unstored_names:
+            yield write_node
 
 
 def _is_copy(node: ast.expr) -> bool:
@@ -117,15 +125,15 @@ def _find_dict_owner(node: ast.expr) -> ast.expr | None:
 
 
 def _find_setattr_target(
-    function: FunctionType, called: ast.expr, first_argument: ast.expr
+    function: FunctionType, callee: ast.expr, first_argument: ast.expr
 ) -> ast.expr | None:
-    match called:
+    match callee:
         case ast.Attribute(ast.Call(ast.Name("super")), "__setattr__"):
             return ast.Name("self")
         case ast.Attribute(ast.Name("self"), "__setattr__"):
             return None  # the same as an assignment
         case ast.Attribute(attr="__setattr__"):
             return first_argument
-        case ast.Name(name) if source.value_of(function, name) is object.__setattr__:
+        case ast.Name(name) if source.resolve_name(function, name) is object.__setattr__:
             return first_argument
     return None

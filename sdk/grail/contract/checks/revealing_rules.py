@@ -17,61 +17,70 @@ from grail.contract.traced.call import TracedCall
 Line = tuple[str, int]
 
 
-def findings(
+def find_revealing_rules(
     app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]]
 ) -> Iterator[tuple[Line, str]]:
     """Yield the line and the warning of each such rule. `runs` has the paths that accept calls."""
     for name, method in actions_of(app).items():
-        if not (forks := _forks(runs.get(name, ()))):
+        if not (fork_lines := _find_fork_lines(runs.get(name, ()))):
             continue
         types, function = dict(parameters(method, app)), inspect.unwrap(method)
-        notes = {each for each, type_ in types.items() if type_ is Note}
-        if not notes or (tree := source.tree_of(function)) is None:
+        notes = {parameter for parameter, type_ in types.items() if type_ is Note}
+        if not notes or (tree := source.parse_function(function)) is None:
             continue
-        file, hidden = function.__code__.co_filename, _hidden(tree, notes) & types.keys()
-        for rule in filter(None, map(_condition, ast.walk(tree))):
-            lines = {(file, at) for at in range(rule.lineno, (rule.end_lineno or 0) + 1)}
-            for shown in sorted(hidden & _names(rule)) if lines & forks else ():
+        file, hidden_parameters = (
+            function.__code__.co_filename,
+            _find_hidden_names(tree, notes) & types.keys(),
+        )
+        for rule in filter(None, map(_get_rule_condition, ast.walk(tree))):
+            lines = {(file, line) for line in range(rule.lineno, (rule.end_lineno or 0) + 1)}
+            for revealed_name in (
+                sorted(hidden_parameters & _collect_exposed_names(rule))
+                if lines & fork_lines
+                else ()
+            ):
                 text = (
-                    f"{name} hides {shown} in a hash, but this rule has several circuits, and the "
+                    f"{name} hides {revealed_name} in a hash, but this rule has several circuits, and the "
                     "chain shows which one a call uses. Write the rule without `in` and `or`, as "
-                    f"in `{shown} < 6` or `({shown} == 1) | ({shown} == 5)`"
+                    f"in `{revealed_name} < 6` or `({revealed_name} == 1) | ({revealed_name} == 5)`"
                 )
                 yield (file, rule.lineno), text
 
 
-def _forks(calls: Sequence[TracedCall]) -> set[Line]:
+def _find_fork_lines(calls: Sequence[TracedCall]) -> set[Line]:
     """Return the lines of the branches whose sides both accept calls."""
     sides = {
-        (tuple(call.went[:at]), call.went[at]): line
+        (tuple(call.went[:index]), call.went[index]): line
         for call in calls
-        for at, line in enumerate(call.asked, len(call.went) - len(call.asked))
+        for index, line in enumerate(call.asked, len(call.went) - len(call.asked))
     }
-    return {line for (before, side), line in sides.items() if (before, not side) in sides}
+    return {line for (prefix, side), line in sides.items() if (prefix, not side) in sides}
 
 
-def _hidden(tree: ast.AST, notes: Collection[str]) -> set[str]:
+def _find_hidden_names(tree: ast.AST, notes: Collection[str]) -> set[str]:
     """Return the names that are hashed with a note, and otherwise only checked by rules."""
-    hashes = (_names(*_hashed(node)) for node in ast.walk(tree))
-    hashed = {name for names in hashes if names.intersection(notes) for name in names}
-    return hashed - _names(tree) - {*notes}
+    hashes = (_collect_exposed_names(*_get_hash_arguments(node)) for node in ast.walk(tree))
+    hashed_names = {name for names in hashes if names.intersection(notes) for name in names}
+    return hashed_names - _collect_exposed_names(tree) - {*notes}
 
 
-def _names(*nodes: ast.AST) -> set[str]:
+def _collect_exposed_names(*nodes: ast.AST) -> set[str]:
     """Return the names that these nodes use outside hashes and rules."""
     names = {node.id for node in nodes if isinstance(node, ast.Name)}
-    others = (node for node in nodes if not _hashed(node) and not _condition(node))
-    return names.union(*(_names(*ast.iter_child_nodes(node)) for node in others))
+    others = (
+        node for node in nodes if not _get_hash_arguments(node) and not _get_rule_condition(node)
+    )
+    return names.union(*(_collect_exposed_names(*ast.iter_child_nodes(node)) for node in others))
 
 
-def _hashed(node: ast.AST) -> Sequence[ast.expr]:
+def _get_hash_arguments(node: ast.AST) -> Sequence[ast.expr]:
     match node:
         case ast.Call(ast.Attribute(attr="hash") | ast.Name("hash"), arguments):
             return arguments
     return ()
 
 
-def _condition(node: ast.AST) -> ast.expr | None:
+def _get_rule_condition(node: ast.AST) -> ast.expr | None:
     match node:
         case ast.Assert(test) | ast.Call(ast.Attribute(attr="require"), [test, *_]):
             return test

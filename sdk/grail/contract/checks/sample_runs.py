@@ -7,338 +7,407 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple, cast
 
-from grail.contract.abi.results import Results, leaves, result_type
+from grail.contract.abi.results import Results, iter_leaves, parse_result_type
 from grail.contract.abi.scalars import I64
 from grail.contract.any_token import refusals
-from grail.contract.bytes32.halves import parameter_of, stored_fields
+from grail.contract.bytes32.halves import split_field_values, strip_piece_suffix
 from grail.contract.call import DEPLOY
-from grail.contract.checks.draws import Hint, NoSample
-from grail.contract.checks.samples import Route, Sample, SampledApp, Strangers
+from grail.contract.checks.draws import ComparisonHint, NoSample
+from grail.contract.checks.samples import MockAppResolver, Route, Sample, SampledApp
 from grail.contract.debug import of_python
-from grail.contract.debug.of_circuit import CircuitCall
+from grail.contract.debug.of_circuit import CircuitCallRecorder
 from grail.contract.debug.recorded import Effects
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.description import ExecutionPath, FactKey, Method, Outcome
-from grail.contract.held import CARRIER, coin_field, own_tokens_of
+from grail.contract.held import CARRIER, find_app_field_for_coin, get_own_tokens
 from grail.contract.maps.tree import Tree
-from grail.contract.maps.witness import OfOther
+from grail.contract.maps.witness import OtherAppAccesses
 from grail.contract.other_apps.links import Child, Invoke, Request, Use
 from grail.contract.own_tokens import identity
 from grail.contract.plain.app import PlainApp
-from grail.contract.plain.around import Found
+from grail.contract.plain.around import ResolvedApp
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.coins import ESCROW, Coin
-from grail.contract.plain.refusal import TOO_MUCH, Refusal
+from grail.contract.plain.refusal import AMOUNT_OVERFLOW, Refusal
 from grail.contract.values import BIAS
 from grail.errors import AmountTooLarge
 from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, Name, pool_facts
 from grail.zk.r1cs import MODULUS
 from grail.zk.refusal_kinds import is_reentry
 
-Ending = dict[str, Any]
-"""What a call comes to, by subject. A refusal has only the subject `REFUSED`."""
+SampleResult = dict[str, Any]
+"""What a call comes to, by subject. A refusal has only the subject `REJECTED`."""
 
-REFUSED = "the call is refused"
+REJECTED = "the call is refused"
 
-_BY_OUTPUTS = TOO_MUCH, refusals.NO_SUCH, refusals.OWN_SHARES
+_OUTPUT_REJECTIONS = AMOUNT_OVERFLOW, refusals.NO_SUCH_TOKEN, refusals.OWN_SHARES
 """The refusals that only an app's own outputs show, and so not the circuit of its caller."""
 
-_fact = lru_cache(4096)(Fact)
+_make_fact = lru_cache(4096)(Fact)
 
 
 class PythonRun(NamedTuple):
-    """A call as Python. `shape` is the way in which it ends: the refusing rule, or what changes."""
+    """A call run as Python. `shape` classifies its result: the failed rule, or what changes."""
 
-    ending: Ending
+    result: SampleResult
     shape: object
     lines: Sequence[tuple[str, int]] = ()
     """For a refusal, its line and those of the calls that led there."""
-    hint: Hint | None = None
+    hint: ComparisonHint | None = None
 
 
 class CircuitRun(NamedTuple):
-    """A call on circuits: the last run, and the constraint of the rule or fork that refuses."""
+    """A call run on circuits: the last run, and the constraint of the rule or fork that failed."""
 
-    ending: Ending
+    result: SampleResult
     outcome: Outcome | None
-    failed: int | None = None
+    failed_constraint: int | None = None
     message: str = ""
 
 
-def by_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
+def run_as_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
     """Run a sample. Raises `NoSample` if no circuit decides it, and any error of the method."""
-    plain, (pool, arguments, maps, height, sender, around) = app.plain, sample
-    given = [arguments[each] for each in plain.methods[method.name].types]
+    plain, (pool, arguments, maps, height, sender, context) = app.plain, sample
+    values = [arguments[name] for name in plain.methods[method.name].types]
     try:
-        tx = plain.run(method.name, pool, given, maps, height=height, sender=sender, around=around)
-    except Refusal as refusal:
-        if is_reentry(refusal.message) or (refusal.callers and refusal.message in _BY_OUTPUTS):
-            raise NoSample(refusal.message) from None
-        return _refused(refusal)
-    effects = of_python.accepted(tx).effects
+        tx = plain.run(
+            method.name, pool, values, maps, height=height, sender=sender, around=context
+        )
+    except Refusal as rejection:
+        if is_reentry(rejection.message) or (
+            rejection.callers and rejection.message in _OUTPUT_REJECTIONS
+        ):
+            raise NoSample(rejection.message) from None
+        return _summarize_rejection(rejection)
+    effects = of_python.record_acceptance(tx).effects
     assert effects is not None
-    _, fields, holds = effects.after[0]
-    pairs = zip((*fields, *holds), (*pool.fields, *pool.holds), strict=False)
+    _, fields, holdings = effects.after[0]
+    pairs = zip((*fields, *holdings), (*pool.fields, *pool.holds), strict=False)
     parts = effects.after, effects.paid, effects.events, effects.escrows, tx.called, *effects.writes
     is_true = effects.answer is not None and bool(effects.answer[1])
     shape = *(new != old for new, old in pairs), *map(len, parts), is_true
-    return PythonRun(_ending(plain, method, effects) | _calls_in_python(app, sample, tx), shape)
-
-
-def _refused(refusal: Refusal) -> PythonRun:
-    steps, place = refusal.steps, refusal.place
-    lines = [place, *((step.tb_frame.f_code.co_filename, step.tb_lineno) for step in steps)]
-    sides = [*map(int, refusal.compared[::2] if refusal.compared else refusal.values.values())]
-    shape = (
-        place,
-        refusal.message[-12:],
-        *(step.tb_lasti for step in steps),
-    )  # it may begin with an id
     return PythonRun(
-        {REFUSED: True}, shape, lines, (sides[0], sides[1]) if len(sides) == 2 else None
+        _summarize_effects(plain, method, effects) | _summarize_python_calls(app, sample, tx), shape
     )
 
 
-def by_circuit(app: SampledApp, method: Method, sample: Sample) -> CircuitRun:
-    """Run a sample that has run as Python, with the answers that unknown callees gave there."""
-    inputs, ways = _Inputs(app, method, sample), method.ways
-    outcome = failed = None
-    while way := next((each for each in ways if isinstance(each, ExecutionPath)), None):
-        outcome, failed = way.run(inputs.facts, inputs.private, inputs.trees[()], inputs)
-        if failed is None or failed >= way.own:
-            return CircuitRun(inputs.ending(outcome), outcome)
-        if failed not in way.questions:
-            return CircuitRun({REFUSED: True}, outcome, failed, way.claim_at(failed).message)
-        at = way.questions.index(failed)
-        answers = *way.answers[:at], not way.answers[at]
-        ways = tuple(each for each in ways if each.answers[: at + 1] == answers)
-    message = next((each.message for each in ways if not isinstance(each, ExecutionPath)), "")
-    return CircuitRun({REFUSED: True}, outcome, failed, message)
+def _summarize_rejection(rejection: Refusal) -> PythonRun:
+    steps, place = rejection.steps, rejection.place
+    lines = [place, *((step.tb_frame.f_code.co_filename, step.tb_lineno) for step in steps)]
+    sides = [
+        *map(int, rejection.compared[::2] if rejection.compared else rejection.values.values())
+    ]
+    shape = (
+        place,
+        rejection.message[-12:],
+        *(step.tb_lasti for step in steps),
+    )  # it may begin with an id
+    return PythonRun(
+        {REJECTED: True}, shape, lines, (sides[0], sides[1]) if len(sides) == 2 else None
+    )
 
 
-class _Inputs:
-    """A sample as the inputs of trials. It is also their `description.Others`."""
+def run_on_circuits(app: SampledApp, method: Method, sample: Sample) -> CircuitRun:
+    """Run a sample on the circuits, reusing the callees' results from its Python run."""
+    inputs, paths = _CircuitInputs(app, method, sample), method.ways
+    outcome = failed_constraint = None
+    while path := next(
+        (candidate for candidate in paths if isinstance(candidate, ExecutionPath)), None
+    ):
+        outcome, failed_constraint = path.run(
+            inputs.facts, inputs.private, inputs.trees[()], inputs
+        )
+        if failed_constraint is None or failed_constraint >= path.own:
+            return CircuitRun(inputs.summarize_outcome(outcome), outcome)
+        if failed_constraint not in path.questions:
+            return CircuitRun(
+                {REJECTED: True},
+                outcome,
+                failed_constraint,
+                path.claim_at(failed_constraint).message,
+            )
+        index = path.questions.index(failed_constraint)
+        answers = *path.answers[:index], not path.answers[index]
+        paths = tuple(candidate for candidate in paths if candidate.answers[: index + 1] == answers)
+    message = next(
+        (candidate.message for candidate in paths if not isinstance(candidate, ExecutionPath)), ""
+    )
+    return CircuitRun({REJECTED: True}, outcome, failed_constraint, message)
+
+
+class _CircuitInputs:
+    """A sample converted to the inputs of trial circuits. Also supplies those of other apps."""
 
     def __init__(self, app: SampledApp, method: Method, sample: Sample) -> None:
         self._app, self._method, self._sample = app, method, sample
-        self._strangers = cast(Strangers, sample.around.beyond)
-        self._apps = {each.route: each for each in app.all()}
-        self._found: dict[Route, Found] = {
-            (): Found(app.plain, sample.pool, sample.maps, (0, 0), sample.around)
+        self._mock_resolver = cast(MockAppResolver, sample.context.resolver)
+        self._apps = {sampled_app.route: sampled_app for sampled_app in app.all()}
+        self._resolved_apps: dict[Route, ResolvedApp] = {
+            (): ResolvedApp(app.plain, sample.pool, sample.maps, (0, 0), sample.context)
         }
-        for each in self._apps.values():
-            below = self._found[each.route].around.apps
-            self._found |= {other.route: below[name] for name, other in each.apps.items()}
-        self.trees = {route: self._trees(route) for route in ((), *method.routes)}
+        for sampled_app in self._apps.values():
+            callees = self._resolved_apps[sampled_app.route].around.apps
+            self._resolved_apps |= {
+                other.route: callees[name] for name, other in sampled_app.apps.items()
+            }
+        self.trees = {route: self._build_trees(route) for route in ((), *method.routes)}
         self.private: dict[str, int] = {}
-        self._of_others: dict[tuple[bool, ...], tuple[dict[FactKey, int], list[OfOther]]] = {}
-        coins = [coin for pair in sample.arguments.items() for coin in self._argument(*pair)]
-        self.facts = self._facts((), [each for each in coins if each.kind != ESCROW])
-        if orders := [each for each in coins if each.kind == ESCROW]:
+        self._other_app_inputs: dict[
+            tuple[bool, ...], tuple[dict[FactKey, int], list[OtherAppAccesses]]
+        ] = {}
+        coins = [coin for pair in sample.arguments.items() for coin in self._add_argument(*pair)]
+        self.facts = self._build_facts((), [coin for coin in coins if coin.kind != ESCROW])
+        if orders := [coin for coin in coins if coin.kind == ESCROW]:
             row = [len(orders)]
             for _, terms, (_, *units, sats) in orders:
-                row += 1, CARRIER + sats, 0, *(n for each in units for n in (each, 0)), *terms
-            rows = Fact(Name.ROWS, app.described.tokens)
-            self.facts |= {(rows, at): number for at, number in enumerate(row)}
+                row += 1, CARRIER + sats, 0, *(n for amount in units for n in (amount, 0)), *terms
+            rows_fact = Fact(Name.ROWS, app.description.tokens)
+            self.facts |= {(rows_fact, index): number for index, number in enumerate(row)}
 
-    def _argument(self, name: str, given: Any) -> Sequence[Coin]:
+    def _add_argument(self, name: str, value: Any) -> Sequence[Coin]:
         """Add an argument's private inputs, or return its coins."""
         app = self._app
         if isinstance(hint := app.plain.methods[self._method.name].types.get(name), ListType):
-            self.private |= hint.inputs(name, given)
-        elif isinstance(given, int):
-            self.private[name] = given
-        elif isinstance(given, dict):
-            self.private |= {f"{name}.{part}": number for part, number in given.items()}
-        elif of := app.apps and coin_field(app.plain.layout.app, hint):
-            kind = app.apps[of].described.coins[given.kind]
-            pairs = zip(kind.fields, stored_fields(kind.means, given.fields), strict=True)
+            self.private |= hint.inputs(name, value)
+        elif isinstance(value, int):
+            self.private[name] = value
+        elif isinstance(value, dict):
+            self.private |= {f"{name}.{part}": number for part, number in value.items()}
+        elif app_field := app.apps and find_app_field_for_coin(app.plain.layout.app, hint):
+            kind = app.apps[app_field].description.coins[value.kind]
+            pairs = zip(kind.fields, split_field_values(kind.means, value.fields), strict=True)
             self.private |= {f"{name}.{field}": number for (field, _), number in pairs}
         else:
-            return [given] if isinstance(given, Coin) else [*given]
+            return [value] if isinstance(value, Coin) else [*value]
         return []
 
-    def _trees(self, route: Route) -> list[Tree]:
-        trees = [*map(Tree, self._apps[route].described.maps)]
-        for tree, entries in zip(trees, self._found[route].maps, strict=True):
+    def _build_trees(self, route: Route) -> list[Tree]:
+        trees = [*map(Tree, self._apps[route].description.maps)]
+        for tree, entries in zip(trees, self._resolved_apps[route].maps, strict=True):
             for key, value in entries.items():
                 tree.put(key, value)
         return trees
 
-    def _facts(self, route: Route, coins: Sequence[Coin]) -> dict[FactKey, int]:
-        app, found, sample = self._apps[route], self._found[route], self._sample
-        plain, described, refs = app.plain, app.described, (OWN, *app.described.tokens)
+    def _build_facts(self, route: Route, coins: Sequence[Coin]) -> dict[FactKey, int]:
+        app, resolved_app, sample = self._apps[route], self._resolved_apps[route], self._sample
+        plain, description, refs = app.plain, app.description, (OWN, *app.description.tokens)
         side = OUT if self._method.name == DEPLOY and not route else IN  # a deploy takes no pool
         facts: dict[FactKey, int] = {
-            _fact(Name.SELF, ()): 0,
-            _fact(Name.NET, ()): 0,
-            _fact(Name.FRESH, ()): 1,
-            _fact(Name.HEIGHT, ()): sample.height,
-            _fact(Name.SIGNER, (0,)): self._apps[route[:-1]].owner if route else sample.sender,
+            _make_fact(Name.SELF, ()): 0,
+            _make_fact(Name.NET, ()): 0,
+            _make_fact(Name.FRESH, ()): 1,
+            _make_fact(Name.HEIGHT, ()): sample.height,
+            _make_fact(Name.SIGNER, (0,)): self._apps[route[:-1]].owner if route else sample.sender,
         }
-        pool = dict(zip(plain.kinds[0].names, found.pool.fields, strict=True))
-        is_proven = any(getattr(way, "action", "") for way in self._method.ways)
+        main_fields = dict(zip(plain.kinds[0].names, resolved_app.pool.fields, strict=True))
+        is_proven = any(getattr(path, "action", "") for path in self._method.ways)
         for tree in self.trees[route]:  # hashing a root takes longer than a trial
-            pool |= {tree.shape.root_field: tree.root if is_proven else 1}
-            pool |= {tree.shape.size_field: len(tree.entries)}
-        seen = Counter[int]()
-        for coin in (found.pool._replace(fields=tuple(pool.values())), *coins):
+            main_fields |= {tree.shape.root_field: tree.root if is_proven else 1}
+            main_fields |= {tree.shape.size_field: len(tree.entries)}
+        kind_counts = Counter[int]()
+        for coin in (resolved_app.pool._replace(fields=tuple(main_fields.values())), *coins):
             kind, fields, (*units, sats) = coin
-            at, held = (side, kind, seen[kind]), plain.amounts.others(coin)
-            seen[kind] += 1
-            stored = enumerate(stored_fields(described.coins[kind].means, fields))
-            facts |= {_fact(Name.STATE, (*at, i)): number for i, number in stored}
-            facts |= {_fact(Name.UNITS, (*at, r)): n for r, n in zip(refs, units, strict=False)}
-            tokens = app.token, *(found.pool.fields[i] for i in plain.token_fields)
-            held |= zip(tokens, units, strict=False)
-            facts |= {f: held.get(t, 0) for f, t in plain.amounts.facts(*at[1:], fields).items()}
-            facts[_fact(Name.SATS, at)] = CARRIER + sats
-        own = {identity.ADDRESS: app.owner, identity.TOKEN: app.token}
-        facts |= {_fact(Name.STATE, (side, 0, 0, i)): own[n] for n, i in described.identity.items()}
-        waiting = zip([(), *zip(refs, strict=True)], found.around.waiting.values(), strict=False)
-        return facts | {_fact(Name.RECEIVED, ref): sum(units) for ref, units in waiting}
+            position, balances = (side, kind, kind_counts[kind]), plain.amounts.others(coin)
+            kind_counts[kind] += 1
+            stored_values = enumerate(split_field_values(description.coins[kind].means, fields))
+            facts |= {_make_fact(Name.STATE, (*position, i)): number for i, number in stored_values}
+            facts |= {
+                _make_fact(Name.UNITS, (*position, r)): n for r, n in zip(refs, units, strict=False)
+            }
+            tokens = app.token, *(resolved_app.pool.fields[i] for i in plain.token_fields)
+            balances |= zip(tokens, units, strict=False)
+            facts |= {
+                f: balances.get(t, 0) for f, t in plain.amounts.facts(*position[1:], fields).items()
+            }
+            facts[_make_fact(Name.SATS, position)] = CARRIER + sats
+        own_ids = {identity.ADDRESS: app.owner, identity.TOKEN: app.token}
+        facts |= {
+            _make_fact(Name.STATE, (side, 0, 0, i)): own_ids[n]
+            for n, i in description.identity.items()
+        }
+        pending_payments = zip(
+            [(), *zip(refs, strict=True)], resolved_app.around.waiting.values(), strict=False
+        )
+        return facts | {
+            _make_fact(Name.RECEIVED, ref): sum(units) for ref, units in pending_payments
+        }
 
-    def __call__(self, way: ExecutionPath, /) -> tuple[Mapping[FactKey, int], Sequence[OfOther]]:
+    def __call__(
+        self, path: ExecutionPath, /
+    ) -> tuple[Mapping[FactKey, int], Sequence[OtherAppAccesses]]:
         """Return the facts and the maps of the other apps of a trial."""
-        if way.answers not in self._of_others:
-            uses, children = way.links.uses, (n for n in way.links.requests if isinstance(n, Child))
-            maps = [OfOther(use.prefix, use.accesses, self.trees[use.route]) for use in uses]
-            for each in children:
-                trees = [Tree(of.shape) for of in self._child(each).app.maps]
-                maps.append(OfOther(each.prefix, each.accesses, trees))
-            facts = {key: n for use in uses for key, n in self._facts_of(use).items()}
-            self._of_others[way.answers] = facts, maps
-        return self._of_others[way.answers]
+        if path.answers not in self._other_app_inputs:
+            uses, children = (
+                path.links.uses,
+                (n for n in path.links.requests if isinstance(n, Child)),
+            )
+            maps = [
+                OtherAppAccesses(use.prefix, use.accesses, self.trees[use.route]) for use in uses
+            ]
+            for child in children:
+                trees = [Tree(child_map.shape) for child_map in self._resolve_child(child).app.maps]
+                maps.append(OtherAppAccesses(child.prefix, child.accesses, trees))
+            facts = {key: n for use in uses for key, n in self._build_other_app_facts(use).items()}
+            self._other_app_inputs[path.answers] = facts, maps
+        return self._other_app_inputs[path.answers]
 
-    def _facts_of(self, use: Use) -> dict[FactKey, int]:
-        facts = self._facts(use.route, [self._sample.arguments[name] for name in use.coins])
+    def _build_other_app_facts(self, use: Use) -> dict[FactKey, int]:
+        facts = self._build_facts(use.route, [self._sample.arguments[name] for name in use.coins])
         if use.method:
-            return {(_below(use.route, fact), 0): number for fact, number in facts.items()}
-        bundle = self._apps[use.route].described.compiled.bundle
-        read = pool_facts(bundle.kinds[0])
-        link = _below(use.route[:-1], Fact(Name.READ, (use.route[-1], bundle.class_id, len(read))))
-        return {(link, at): facts.get(fact, 0) for at, fact in enumerate(read)}
+            return {
+                (_qualify_callee_fact(use.route, fact), 0): number for fact, number in facts.items()
+            }
+        bundle = self._apps[use.route].description.compiled.bundle
+        read_facts = pool_facts(bundle.kinds[0])
+        link = _qualify_callee_fact(
+            use.route[:-1], Fact(Name.READ, (use.route[-1], bundle.class_id, len(read_facts)))
+        )
+        return {(link, index): facts.get(fact, 0) for index, fact in enumerate(read_facts)}
 
-    def _child(self, request: Child) -> Found:
+    def _resolve_child(self, request: Child) -> ResolvedApp:
         factory = self._apps[request.route]
-        name, _ = factory.described.children[request.child]
-        rules = (each for of, each in factory.plain.children.items() if of.__name__ == name)
-        return self._strangers.children.get(name) or self._strangers.child(next(rules))
+        name, _ = factory.description.children[request.child]
+        candidates = (
+            plain_app
+            for child_class, plain_app in factory.plain.children.items()
+            if child_class.__name__ == name
+        )
+        return self._mock_resolver.children.get(name) or self._mock_resolver.child(next(candidates))
 
     def answer(self, request: Invoke | Child, outcome: Outcome, /) -> Mapping[str, int]:
         """Return the private inputs that answer a request as it was answered in Python."""
         if isinstance(request, Child):
-            inputs = dict(zip(("token", "owner"), self._child(request).around[:2], strict=True))
-        elif (number := _invokes(outcome.way).index(request)) < len(self._strangers.calls):
-            results, gets = self._strangers.calls[number][-1]
+            inputs = dict(
+                zip(("token", "owner"), self._resolve_child(request).around[:2], strict=True)
+            )
+        elif (number := _list_interface_calls(outcome.way).index(request)) < len(
+            self._mock_resolver.calls
+        ):
+            results, received_amounts = self._mock_resolver.calls[number][-1]
             tokens = enumerate(map(outcome.value, request.tokens))
-            inputs = {"sats": gets.get(None, 0), **{f"units{i}": gets.get(t, 0) for i, t in tokens}}
-            inputs |= {f"result{at}": number for at, number in enumerate(results)}
+            inputs = {
+                "sats": received_amounts.get(None, 0),
+                **{f"units{i}": received_amounts.get(t, 0) for i, t in tokens},
+            }
+            inputs |= {f"result{index}": number for index, number in enumerate(results)}
         else:
             inputs = {}
         return {request.prefix + name: number % MODULUS for name, number in inputs.items()}
 
-    def ending(self, outcome: Outcome) -> Ending:
-        """Return the ending of a call that has passed all rules."""
+    def summarize_outcome(self, outcome: Outcome) -> SampleResult:
+        """Return the comparable result of a call that has passed all rules."""
         app, method, trees = self._app, self._method, self.trees[()]
         try:
-            call = CircuitCall(app.described, method, self.facts, self.private, trees, app=None)
-            effects = call.accepted(outcome).effects
+            call = CircuitCallRecorder(
+                app.description, method, self.facts, self.private, trees, app=None
+            )
+            effects = call.record_acceptance(outcome).effects
         except AmountTooLarge:
-            return {REFUSED: True}
-        if outcome.uncounted(0 if app.described.holds_own else app.token):
-            return {REFUSED: True}
+            return {REJECTED: True}
+        if outcome.explain_unholdable_token(0 if app.description.holds_own else app.token):
+            return {REJECTED: True}
         assert effects is not None
-        ending = _ending(app.plain, method, effects)
+        result = _summarize_effects(app.plain, method, effects)
         for name, other in app.apps.items():
-            for use in (each for each in outcome.way.calls if each.route == other.route):
-                ending |= _call(app, name, use.method, _passed(outcome, use))
-        for each in outcome.way.links.requests:
-            if isinstance(each, Child) and not each.route:
-                ending[f"the new {app.described.children[each.child][0]}"] = _passed(outcome, each)
-        invoked = _invokes(outcome.way)
-        calls = [(outcome.value(each.app), *_passed(outcome, each).values()) for each in invoked]
-        return ending | {"the calls through interfaces": calls}
+            for use in (
+                candidate for candidate in outcome.way.calls if candidate.route == other.route
+            ):
+                result |= _summarize_app_call(
+                    app, name, use.method, _evaluate_arguments(outcome, use)
+                )
+        for request in outcome.way.links.requests:
+            if isinstance(request, Child) and not request.route:
+                result[f"the new {app.description.children[request.child][0]}"] = (
+                    _evaluate_arguments(outcome, request)
+                )
+        interface_calls = _list_interface_calls(outcome.way)
+        calls = [
+            (outcome.value(request.app), *_evaluate_arguments(outcome, request).values())
+            for request in interface_calls
+        ]
+        return result | {"the calls through interfaces": calls}
 
 
 @lru_cache(4096)
-def _below(route: Route, fact: Fact) -> Fact:
+def _qualify_callee_fact(route: Route, fact: Fact) -> Fact:
     """Return the name that a trial gives a fact of the callee at the end of a route."""
-    for at in reversed(route):
-        fact = Fact(Name.CALL, (at, str(fact)))
+    for field_index in reversed(route):
+        fact = Fact(Name.CALL, (field_index, str(fact)))
     return fact
 
 
-def _invokes(way: ExecutionPath) -> list[Invoke]:
-    return [each for each in way.links.requests if isinstance(each, Invoke)]
+def _list_interface_calls(path: ExecutionPath) -> list[Invoke]:
+    return [request for request in path.links.requests if isinstance(request, Invoke)]
 
 
-def _passed(outcome: Outcome, use: Use | Request) -> dict[str, int]:
-    return _whole((name, outcome.value(terms)) for name, terms in use.arguments)
+def _evaluate_arguments(outcome: Outcome, use: Use | Request) -> dict[str, int]:
+    return _join_limbs((name, outcome.value(terms)) for name, terms in use.arguments)
 
 
-def _whole(inputs: Iterable[tuple[str, int]]) -> dict[str, int]:
-    """Join the pieces of long values, of which the highest comes first."""
-    whole: dict[str, int] = {}
-    for piece, number in inputs:
-        name = parameter_of(piece)
-        whole[name] = (whole.get(name, 0) << 128) + number
-    return whole
+def _join_limbs(inputs: Iterable[tuple[str, int]]) -> dict[str, int]:
+    """Join the 128-bit limbs of long values. The most significant limb comes first."""
+    values: dict[str, int] = {}
+    for limb_name, number in inputs:
+        name = strip_piece_suffix(limb_name)
+        values[name] = (values.get(name, 0) << 128) + number
+    return values
 
 
-def _call(app: SampledApp, field: str, action: str, inputs: Mapping[str, int]) -> Ending:
-    """Only a circuit calls a minter whose supply stays. The supply is a field, and so compared."""
-    is_minter = field in own_tokens_of(app.plain.layout.app)
+def _summarize_app_call(
+    app: SampledApp, field: str, action: str, inputs: Mapping[str, int]
+) -> SampleResult:
+    """Describe a call of another app. For a minter, only the supply field is compared."""
+    is_minter = field in get_own_tokens(app.plain.layout.app)
     return {} if is_minter else {f"the call of {field}": (action, inputs)}
 
 
-def _calls_in_python(app: SampledApp, sample: Sample, tx: PlainCall) -> Ending:
-    ending: Ending = {}
+def _summarize_python_calls(app: SampledApp, sample: Sample, tx: PlainCall) -> SampleResult:
+    result: SampleResult = {}
     for field, _, run in tx.called:
-        plain, action, pool, given = run.inputs
+        plain, action, main_utxo, arguments = run.inputs
         inputs: dict[str, int] = {}
-        for (name, hint), value in zip(plain.methods[action].types.items(), given, strict=True):
+        for (name, hint), value in zip(plain.methods[action].types.items(), arguments, strict=True):
             if isinstance(hint, ListType):
-                inputs |= _whole(hint.inputs(name, value).items())
+                inputs |= _join_limbs(hint.inputs(name, value).items())
             elif isinstance(value, Mapping):
                 inputs |= {f"{name}.{part}": number for part, number in value.items()}
             elif isinstance(value, int):
                 inputs[name] = value
         if field:
-            ending |= _call(app, field, action, inputs)
+            result |= _summarize_app_call(app, field, action, inputs)
         else:
-            fields = zip(plain.kinds[0].names, pool.fields, strict=True)
+            fields = zip(plain.kinds[0].names, main_utxo.fields, strict=True)
             inputs |= {name: n for name, n in fields if name not in plain.kinds[0].defaults}
-            ending[f"the new {plain.layout.app.__name__}"] = inputs
-    calls = cast(Strangers, sample.around.beyond).calls
-    return ending | {"the calls through interfaces": [(n, *r.arguments) for n, r, _ in calls]}
+            result[f"the new {plain.layout.app.__name__}"] = inputs
+    calls = cast(MockAppResolver, sample.context.resolver).calls
+    return result | {"the calls through interfaces": [(n, *r.arguments) for n, r, _ in calls]}
 
 
-def _ending(plain: PlainApp, method: Method, effects: Effects) -> Ending:
-    ending: Ending = {"the result": effects.answer and _result(*effects.answer)}
+def _summarize_effects(plain: PlainApp, method: Method, effects: Effects) -> SampleResult:
+    result: SampleResult = {"the result": effects.answer and _decode_result(*effects.answer)}
     if not method.is_action:
-        return ending
-    of_trees = {name for each in plain.maps for name in each.of.fields}
-    for at, (kind, fields, holds) in enumerate(effects.after):
-        of, names = f" of coin {at}" * bool(at), plain.kinds[kind].names
+        return result
+    map_fields = {name for map_field in plain.maps for name in map_field.of.fields}
+    for index, (kind, fields, holdings) in enumerate(effects.after):
+        suffix, names = f" of coin {index}" * bool(index), plain.kinds[kind].names
         pairs = zip(names, fields, strict=False)  # the circuit's pool also has the journal
-        ending |= {f"the field {name}{of}": n for name, n in pairs if name not in of_trees}
-        ending[f"the holdings{of}"] = tuple(holds)
-    for each, writes in zip(plain.maps, effects.writes, strict=True):
-        ending[f"the writes to {each.name}"] = dict(writes)
-    ending["the payouts"] = [tuple(left[2]) for _, left in effects.escrows]
+        result |= {f"the field {name}{suffix}": n for name, n in pairs if name not in map_fields}
+        result[f"the holdings{suffix}"] = tuple(holdings)
+    for map_field, writes in zip(plain.maps, effects.writes, strict=True):
+        result[f"the writes to {map_field.name}"] = dict(writes)
+    result["the payouts"] = [tuple(payout[2]) for _, payout in effects.escrows]
     events = [(shape.name, tuple(row)) for shape, row in effects.events]
-    return ending | {
+    return result | {
         "the payments": [*effects.paid],
         "the supply": effects.minted,
         "events": events,
     }
 
 
-def _result(text: str, number: int) -> object:
+def _decode_result(type_name: str, number: int) -> object:
     """Return the values of a result. One that is signed on any merged side is an `I64` on all."""
-    type_ = result_type(text)
+    type_ = parse_result_type(type_name)
     pairs: Iterable[tuple[object, int]] = [(type_, number)]
     if isinstance(type_, Results):
-        pairs = zip(leaves(type_.parts), type_.numbers(number), strict=True)
-    return [(n - BIAS * (each is I64)) % MODULUS for each, n in pairs]
+        pairs = zip(iter_leaves(type_.parts), type_.numbers(number), strict=True)
+    return [(n - BIAS * (leaf_type is I64)) % MODULUS for leaf_type, n in pairs]

@@ -1,4 +1,4 @@
-"""Sample calls of an app's methods: any state and any arguments, among made-up other apps."""
+"""Generates sample calls of an app's methods: random state, arguments and mock apps."""
 
 from __future__ import annotations
 
@@ -10,352 +10,440 @@ from typing import Any, NamedTuple
 
 from grail.contract import values
 from grail.contract.call import DEPLOY
-from grail.contract.checks.draws import FIRST_ID, FIRST_TOKEN, Draws, Genes, NoSample
+from grail.contract.checks.draws import FIRST_ID, FIRST_TOKEN, Genes, NoSample, ValueGenerator
 from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.list_parameters import Items, ListType
 from grail.contract.description import ExecutionPath, Method
 from grail.contract.escrow import escrows_of
 from grail.contract.forms.enums import Choice, Flags
 from grail.contract.forms.packed import Packed
-from grail.contract.held import FIELD_CLASSES, coin_field, coins_of, own_tokens_of
+from grail.contract.held import FIELD_CLASSES, coins_of, find_app_field_for_coin, get_own_tokens
 from grail.contract.language.edition import Correction
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import NOTE_PART, Hash, Note
 from grail.contract.maps.journal import ID_BITS, Numbers
-from grail.contract.own_tokens.fields import supply_field
+from grail.contract.own_tokens.fields import make_supply_field_name
 from grail.contract.plain.app import PlainApp
-from grail.contract.plain.around import Around, Found, Replier, Reply, Request
+from grail.contract.plain.around import (
+    CallContext,
+    CalleeStub,
+    InterfaceReply,
+    InterfaceRequest,
+    ResolvedApp,
+)
 from grail.contract.plain.brought import PlainPrice
-from grail.contract.plain.coins import ESCROW, Coin, Kind, mark_of
+from grail.contract.plain.coins import ESCROW, Coin, Kind, compute_escrow_mark
 from grail.contract.plain.messages import PlainSigned
 from grail.contract.price import Price
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.secret import SEALED, Secret
-from grail.contract.signed.keys import PublicKey, key_number, storable_key
+from grail.contract.signed.keys import PublicKey, derive_storable_key, hash_public_key
 from grail.contract.signed.parameter import MessageType
-from grail.contract.traced.other_apps import Compiled
+from grail.contract.traced.other_apps import CompiledClass
 from grail.crypto.babyjub import SigningKey
 from grail.crypto.poseidon import poseidon
 from grail.protocol.charms.fact_list import Name
 
-_SMALL_MAP = 7
-_MOST_ORDERS = 8
+_SMALL_MAP_CAPACITY = 7
+_MAX_ORDERS = 8
 _MANY_OWNERS = range(FIRST_ID - 7, FIRST_ID + 1)
 
 Route = tuple[int, ...]
 
 
 @cache
-def _key(number: int) -> SigningKey:
-    return storable_key(number.to_bytes(32))
+def _derive_signing_key(seed: int) -> SigningKey:
+    return derive_storable_key(seed.to_bytes(32))
 
 
 @cache
-def _key_numbers() -> Numbers:
-    return tuple(key_number(_key(each).public) for each in (0, 0, 0, 1))
+def _list_encoded_public_keys() -> Numbers:
+    return tuple(hash_public_key(_derive_signing_key(seed).public) for seed in (0, 0, 0, 1))
 
 
 @lru_cache(256)
-def _secret(number: int) -> tuple[dict[str, int], int]:
+def _make_sealed_secret(number: int) -> tuple[dict[str, int], int]:
     """Return the inputs of a secret, and its seal."""
     inputs = ({"number": number, "salt": salt} for salt in count())
-    sealed = ((each, poseidon([SEALED, *each.values()])) for each in inputs)
-    return next(each for each in sealed if not each[1] >> ID_BITS)
+    candidates = ((parts, poseidon([SEALED, *parts.values()])) for parts in inputs)
+    return next(candidate for candidate in candidates if not candidate[1] >> ID_BITS)
 
 
 class _Price(PlainPrice):
-    """The trial of an action verifies no signature. So its samples have none: their `s` is 0."""
+    """A sample price, unsigned if `s` is 0. An action's trial circuit verifies no signature."""
 
     def check_signature(self, key: int, token: int) -> None:
         if self.parts["s"]:
             super().check_signature(key, token)
 
 
-class _Message(PlainSigned):
+class _SampleMessage(PlainSigned):
     __slots__ = ()
 
-    def _verify(self, key: int) -> None:
+    def _verify_signature(self, key: int) -> None:
         if self._inputs[self._shape.inputs[-1]]:
-            super()._verify(key)
+            super()._verify_signature(key)
 
 
 class SampledApp:
     """The app that is checked, or one that its fields lead to, with a made-up token and address."""
 
     def __init__(
-        self, of: Compiled, route: Route = (), numbers: Iterator[int] | None = None
+        self, compiled: CompiledClass, route: Route = (), app_counter: Iterator[int] | None = None
     ) -> None:
-        self.plain = PlainApp(of.layout.app, prices=_Price, messages=_Message)
-        self.described = described = of.description
-        self.any_token = of.layout.any_token
-        self.plain.divisions.described = described
-        self.route, numbers = route, numbers or count(1)
-        self.owner = FIRST_ID + (number := next(numbers))
+        self.plain = PlainApp(compiled.layout.app, prices=_Price, messages=_SampleMessage)
+        self.description = description = compiled.description
+        self.any_token = compiled.layout.any_token
+        self.plain.divisions.described = description
+        self.route, app_counter = route, app_counter or count(1)
+        self.owner = FIRST_ID + (number := next(app_counter))
         self.token = FIRST_TOKEN + (number << 16)
         self.apps: dict[str, SampledApp] = {}
-        for name, other in of.others.items():
-            below = *route, self.plain.kinds[0].names.index(name)
-            self.apps[name] = SampledApp(other, below, numbers)
-        ways = (way for each in described.methods.values() for way in each.ways)
-        self.collects = any(Name.RECEIVED in getattr(way, "reads", ()) for way in ways)
+        for name, other in compiled.others.items():
+            callee_route = *route, self.plain.kinds[0].names.index(name)
+            self.apps[name] = SampledApp(other, callee_route, app_counter)
+        paths = (path for method in description.methods.values() for path in method.ways)
+        self.collects_payments = any(Name.RECEIVED in getattr(path, "reads", ()) for path in paths)
 
     def all(self) -> Iterator[SampledApp]:
         """Yield this app, and the apps of its fields at all depths."""
         yield self
-        for each in self.apps.values():
-            yield from each.all()
+        for app in self.apps.values():
+            yield from app.all()
 
 
 @dataclass
-class Strangers:
+class MockAppResolver:
     """Stands in for children, and for the apps that a sample calls through an interface."""
 
-    reply: Callable[[int, Request], Reply] = field(repr=False)
-    calls: list[tuple[int, Request, Reply]] = field(default_factory=list, repr=False)
-    children: dict[str, Found] = field(default_factory=dict, repr=False)
+    reply: Callable[[int, InterfaceRequest], InterfaceReply] = field(repr=False)
+    calls: list[tuple[int, InterfaceRequest, InterfaceReply]] = field(
+        default_factory=list, repr=False
+    )
+    children: dict[str, ResolvedApp] = field(default_factory=dict, repr=False)
 
-    def find(self, token: int, /) -> Replier:
-        """Return a callee. No circuit knows which apps exist, so every one does."""
+    def find(self, token: int, /) -> CalleeStub:
+        """Return a mock callee for any token, because a circuit cannot know which apps exist."""
 
-        def answer(request: Request) -> Reply:
+        def answer_request(request: InterfaceRequest) -> InterfaceReply:
             self.calls.append((token, request, self.reply(len(self.calls), request)))
             return self.calls[-1][-1]
 
-        return answer
+        return answer_request
 
-    def child(self, app: PlainApp, /) -> Found:
+    def child(self, app: PlainApp, /) -> ResolvedApp:
         """Return a new app."""
         number = 16 + len(self.children)
-        around = Around(FIRST_TOKEN - number, FIRST_ID - number, {}, {}, self)
-        new = Found(app, None, [{} for _ in app.maps], (0, 0), around)
-        return self.children.setdefault(app.layout.app.__name__, new)
+        context = CallContext(FIRST_TOKEN - number, FIRST_ID - number, {}, {}, self)
+        child_app = ResolvedApp(app, None, [{} for _ in app.maps], (0, 0), context)
+        return self.children.setdefault(app.layout.app.__name__, child_app)
 
 
 class Sample(NamedTuple):
-    """The inputs of `PlainApp.run`. `arguments` of a deployment also has the pool's open fields."""
+    """The inputs of `PlainApp.run`. For a deploy, `arguments` includes fields without defaults."""
 
     pool: Coin
     arguments: Mapping[str, Any]
     maps: Sequence[Mapping[Numbers, Numbers]]
     height: int
     sender: int
-    around: Around
+    context: CallContext
 
 
-class _Names(NamedTuple):
+class _IdChoices(NamedTuple):
     """The tokens and the owners among which the values of one app are drawn."""
 
     app: SampledApp
-    of_pool: Sequence[int]
+    main_utxo_tokens: Sequence[int]
     tokens: Sequence[int]
     owners: Sequence[int]
 
 
-class Samples:
-    """Makes up the calls of one method."""
+class SampleGenerator:
+    """Generates the sample calls of one method."""
 
     def __init__(self, app: SampledApp, method: Method) -> None:
-        self._app, self._method, self._deploys = app, method, method.name == DEPLOY
-        functions = (function for each in app.all() for function in each.plain.code.functions)
-        written = [n for each in functions for n in summary(each.__code__).constants]
+        self._app, self._method, self._is_deploy = app, method, method.name == DEPLOY
+        functions = (
+            function for sampled_app in app.all() for function in sampled_app.plain.code.functions
+        )
+        constants = [
+            n for function in functions for n in summarize_bytecode(function.__code__).constants
+        ]
         if Correction.CAUGHT_ERRORS.applies:  # an earlier edition must still compile its callees
-            enums = (enum for each in app.all() for enum in each.plain.layout.code.enums)
-            written += [member._value_ for enum in enums for member in enum.__members__.values()]
-        self.draws = Draws([*written, *app.plain.rules.constants.values()])
-        self._names: dict[Route, _Names] = {}
-        self._unused: dict[Route, Found] = {}
+            enums = (
+                enum for sampled_app in app.all() for enum in sampled_app.plain.layout.code.enums
+            )
+            constants += [member._value_ for enum in enums for member in enum.__members__.values()]
+        self.draws = ValueGenerator([*constants, *app.plain.rules.constants.values()])
+        self._names: dict[Route, _IdChoices] = {}
+        self._unused_apps: dict[Route, ResolvedApp] = {}
         self._height = 0
 
-    def call(self, kept: Genes | None = None) -> Sample:
-        """Return a sample that has the `kept` values. Raises `NoSample`."""
+    def call(self, fixed_genes: Genes | None = None) -> Sample:
+        """Return a sample that has the values in `fixed_genes`. Raises `NoSample`."""
         app, plain, draws = self._app, self._app.plain, self.draws
-        draws.begin(kept or {})
-        height = self._height = draws.among("height", (2, 1_000, 2 * 10**6))
-        _, pool, maps, _, around, _ = self._found(app, None, Strangers(self._reply))
+        draws.begin(fixed_genes or {})
+        height = self._height = draws.draw_choice("height", (2, 1_000, 2 * 10**6))
+        _, main_utxo, maps, _, context, _ = self._draw_app_state(
+            app, None, MockAppResolver(self._draw_reply)
+        )
         types = plain.methods[self._method.name].types
-        arguments = {name: self._argument(name, hint) for name, hint in types.items()}
-        if self._deploys:
-            fields = zip(plain.kinds[0].names, pool.fields, strict=True)
+        arguments = {name: self._draw_argument(name, hint) for name, hint in types.items()}
+        if self._is_deploy:
+            fields = zip(plain.kinds[0].names, main_utxo.fields, strict=True)
             arguments |= {name: n for name, n in fields if name not in plain.kinds[0].defaults}
-            pool = plain.first_pool(arguments, height)
-            maps = [m if of.of.is_given else {} for m, of in zip(maps, plain.maps, strict=True)]
-        sender = draws.among("sender", self._names[()].owners)
-        return Sample(pool, arguments, maps, height, sender, around)
+            main_utxo = plain.build_initial_utxo(arguments, height)
+            maps = [
+                entries if map_field.of.is_given else {}
+                for entries, map_field in zip(maps, plain.maps, strict=True)
+            ]
+        sender = draws.draw_choice("sender", self._names[()].owners)
+        return Sample(main_utxo, arguments, maps, height, sender, context)
 
     # ---- apps
 
-    def _found(self, app: SampledApp, caller: _Names | None, beyond: Strangers) -> Found:
-        if app.route in self._unused:
-            return self._unused[app.route]
-        plain, names = app.plain, self._names_of(app, caller)
-        self._names[app.route] = names
-        pool, apps = self._coin(app.route, plain.kinds[0], names), {}
-        maps = [self._entries((app.route, each.name), each.of, names) for each in plain.maps]
+    def _draw_app_state(
+        self, app: SampledApp, caller: _IdChoices | None, resolver: MockAppResolver
+    ) -> ResolvedApp:
+        if app.route in self._unused_apps:
+            return self._unused_apps[app.route]
+        plain, choices = app.plain, self._draw_id_choices(app, caller)
+        self._names[app.route] = choices
+        main_utxo, apps = self._draw_coin(app.route, plain.kinds[0], choices), {}
+        maps = [
+            self._draw_map_entries((app.route, map_field.name), map_field.of, choices)
+            for map_field in plain.maps
+        ]
         for name, other in app.apps.items():
-            if name in own_tokens_of(plain.layout.app):
-                supply = pool.fields[plain.kinds[0].names.index(supply_field(name))]
-                apps[name] = _minter(other, {"owner": app.owner, "shares": supply})
+            if name in get_own_tokens(plain.layout.app):
+                supply = main_utxo.fields[plain.kinds[0].names.index(make_supply_field_name(name))]
+                apps[name] = _build_minter_state(other, {"owner": app.owner, "shares": supply})
             else:
-                apps[name] = self._found(other, names, beyond)
-        tokens = (0, app.token, *names.of_pool) if app.collects and not self._deploys else ()
-        amounts = self._row((app.route, "@waiting"), [values.Number] * len(tokens), names)
-        waiting = {token: [n] for token, n in zip(tokens, amounts, strict=True)}
-        found = Found(
-            plain, pool, maps, (0, 0), Around(app.token, app.owner, waiting, apps, beyond)
+                apps[name] = self._draw_app_state(other, choices, resolver)
+        tokens = (
+            (0, app.token, *choices.main_utxo_tokens)
+            if app.collects_payments and not self._is_deploy
+            else ()
+        )
+        amounts = self._draw_row((app.route, "@waiting"), [values.Number] * len(tokens), choices)
+        pending_payments = {token: [n] for token, n in zip(tokens, amounts, strict=True)}
+        resolved_app = ResolvedApp(
+            plain,
+            main_utxo,
+            maps,
+            (0, 0),
+            CallContext(app.token, app.owner, pending_payments, apps, resolver),
         )
         if app.route and app.route not in self._method.routes:
-            self._unused[app.route] = found
-        return found
+            self._unused_apps[app.route] = resolved_app
+        return resolved_app
 
-    def _names_of(self, app: SampledApp, caller: _Names | None) -> _Names:
-        """A pool's tokens differ. Those of a callee are mostly its caller's."""
-        kind, of_pool = app.plain.kinds[0], list[int]()
-        for at in app.plain.token_fields:
-            if other := app.apps.get(kind.names[at]):
-                of_pool.append(other.token)
+    def _draw_id_choices(self, app: SampledApp, caller: _IdChoices | None) -> _IdChoices:
+        """Draw distinct tokens for an app, mostly from its caller's, and list its owners."""
+        kind, main_utxo_tokens = app.plain.kinds[0], list[int]()
+        for index in app.plain.token_fields:
+            if other := app.apps.get(kind.names[index]):
+                main_utxo_tokens.append(other.token)
                 continue
-            free = sorted({*caller.tokens} - {app.token, *of_pool}, key=_by_use) if caller else []
-            free.append(app.token + 1 + at)
-            of_pool.append(self.draws.among((app.route, "@token", at), free[:1] * 6 + free))
-        tokens = [*of_pool, *[app.token] * app.described.holds_own]
+            candidates = (
+                sorted({*caller.tokens} - {app.token, *main_utxo_tokens}, key=_rank_token)
+                if caller
+                else []
+            )
+            candidates.append(app.token + 1 + index)
+            main_utxo_tokens.append(
+                self.draws.draw_choice(
+                    (app.route, "@token", index), candidates[:1] * 6 + candidates
+                )
+            )
+        tokens = [*main_utxo_tokens, *[app.token] * app.description.holds_own]
         tokens += [FIRST_TOKEN - 1, FIRST_TOKEN - 2] * app.any_token
         first, second = (caller.app.owner, FIRST_ID) if caller else (FIRST_ID, app.owner)
-        return _Names(
+        return _IdChoices(
             app,
-            of_pool,
+            main_utxo_tokens,
             tokens * 3 + [FIRST_TOKEN - 1],
             (first, first, first, first, second, FIRST_ID - 1),
         )
 
-    def _reply(self, number: int, request: Request) -> Reply:
-        """A callee mostly keeps its bounds."""
-        gets = {
-            token: least + self.draws.among(("@gets", number, at), (0, 0, 0, 1, 100, -1))
-            for at, (token, least) in enumerate(request.least.items())
+    def _draw_reply(self, call_index: int, request: InterfaceRequest) -> InterfaceReply:
+        """Draw a mock callee's reply, which usually respects the caller's bounds."""
+        received_amounts = {
+            token: minimum
+            + self.draws.draw_choice(("@gets", call_index, index), (0, 0, 0, 1, 100, -1))
+            for index, (token, minimum) in enumerate(request.least.items())
         }
-        name = "@reply", number, request.signature.text
-        return Reply(self._row(name, request.signature.results, self._names[()]), gets)
+        name = "@reply", call_index, request.signature.text
+        return InterfaceReply(
+            self._draw_row(name, request.signature.results, self._names[()]), received_amounts
+        )
 
-    def _entries(self, name: Hashable, of: Declared, names: _Names) -> dict[Numbers, Numbers]:
+    def _draw_map_entries(
+        self, name: Hashable, declaration: Declared, choices: _IdChoices
+    ) -> dict[Numbers, Numbers]:
         """Return up to three entries. The smallest maps are sometimes full."""
-        entries, room = dict[Numbers, Numbers](), of.shape.capacity
-        for at in range(self.draws.among(name, (1, 3, 3, 3 * room if room <= _SMALL_MAP else 3))):
-            if len(entries) < room:
-                many = names._replace(owners=[FIRST_ID - 99 - at]) if at >= 3 else names
-                key = self._row((name, at, "key"), of.keys, many)
-                entries[key] = self._row((name, at), of.values, names)
+        entries, capacity = dict[Numbers, Numbers](), declaration.shape.capacity
+        for index in range(
+            self.draws.draw_choice(
+                name, (1, 3, 3, 3 * capacity if capacity <= _SMALL_MAP_CAPACITY else 3)
+            )
+        ):
+            if len(entries) < capacity:
+                key_choices = (
+                    choices._replace(owners=[FIRST_ID - 99 - index]) if index >= 3 else choices
+                )
+                key = self._draw_row((name, index, "key"), declaration.keys, key_choices)
+                entries[key] = self._draw_row((name, index), declaration.values, choices)
         return entries
 
-    def _coin(self, name: Hashable, kind: Kind, names: _Names) -> Coin:
-        plain, described = names.app.plain, names.app.described
+    def _draw_coin(self, name: Hashable, kind: Kind, choices: _IdChoices) -> Coin:
+        plain, description = choices.app.plain, choices.app.description
         classes = kind.classes.values()
         fields = [
-            0 if each is values.Token and not kind.number else self._value((name, at), each, names)
-            for at, each in enumerate(classes)
+            0
+            if class_ is values.Token and not kind.number
+            else self._draw_value((name, index), class_, choices)
+            for index, class_ in enumerate(classes)
         ]
         if kind.number == 0:  # its last call is not in the future
-            for at, token in zip(plain.token_fields, names.of_pool, strict=True):
-                fields[at] = token
-            at = kind.names.index("last_block")
-            fields[at] = min(fields[at], self._height)
-        shares, *holds = self._row((name, "@holds"), [values.Number] * plain.amounts.width, names)
+            for index, token in zip(plain.token_fields, choices.main_utxo_tokens, strict=True):
+                fields[index] = token
+            index = kind.names.index("last_block")
+            fields[index] = min(fields[index], self._height)
+        shares, *holdings = self._draw_row(
+            (name, "@holds"), [values.Number] * plain.amounts.width, choices
+        )
         if kind.number == ESCROW:
-            mark = mark_of(self.draws.among((name, "@owner"), names.owners))
-            return Coin(ESCROW, (mark, *fields[1:]), (0, *holds))
-        coin = Coin(kind.number, tuple(fields), (shares * described.holds_own, *holds))
-        others = {
-            token: self.draws.value((name, "@other", at), values.Number)
-            for at, token in enumerate(plain.amounts.named(*coin[:2]) * described.any_token)
-            if token not in (0, names.app.token, *names.of_pool)
+            mark = compute_escrow_mark(self.draws.draw_choice((name, "@owner"), choices.owners))
+            return Coin(ESCROW, (mark, *fields[1:]), (0, *holdings))
+        coin = Coin(kind.number, tuple(fields), (shares * description.holds_own, *holdings))
+        other_balances = {
+            token: self.draws.value((name, "@other", index), values.Number)
+            for index, token in enumerate(plain.amounts.named(*coin[:2]) * description.any_token)
+            if token not in (0, choices.app.token, *choices.main_utxo_tokens)
         }
-        return coin._replace(holds=plain.amounts.holding(coin, others)) if others else coin
+        return (
+            coin._replace(holds=plain.amounts.holding(coin, other_balances))
+            if other_balances
+            else coin
+        )
 
     # ---- arguments
 
-    def _argument(self, name: str, hint: Any) -> Any:
-        names, among, key = self._names[()], self.draws.among, ("@argument", name)
+    def _draw_argument(self, name: str, hint: Any) -> Any:
+        choices, draw_choice, key = self._names[()], self.draws.draw_choice, ("@argument", name)
         if hint in FIELD_CLASSES:
-            return self._value(key, FIELD_CLASSES[hint], names)
+            return self._draw_value(key, FIELD_CLASSES[hint], choices)
         if isinstance(hint, ListType):
-            rows = range(among(key, hint.lengths))
-            return Items(tuple(self._row((key, at), hint.parts, names) for at in rows))
+            rows = range(draw_choice(key, hint.lengths))
+            return Items(tuple(self._draw_row((key, index), hint.parts, choices) for index in rows))
         if isinstance(hint, MessageType):
-            return self._message(hint, self._row(key, hint.parts, names))
-        if (left := escrows_of(hint)) and (kind := self._app.plain.escrow):
-            most = max(len(w.payouts) for w in self._method.ways if isinstance(w, ExecutionPath))
-            counts = [n for n in (1, 1, 2, 2, *range(1, 1 + _MOST_ORDERS)) if n <= most]
-            orders = [self._coin((key, at), kind, names) for at in range(among(key, counts))]
-            return orders[0] if hint is left[0] else orders
-        if several := coins_of(hint):
-            if of := self._app.apps and coin_field(self._app.plain.layout.app, hint):
-                names = self._names[self._app.apps[of].route]
-            kinds = (names.app.plain.kinds[names.app.plain.layout.number(n)] for n in several)
-            coins = [self._coin((key, at), kind, names) for at, kind in enumerate(kinds)]
-            return coins[0] if hint in several else coins
-        return self._brought(key, hint)
+            return self._build_message_inputs(hint, self._draw_row(key, hint.parts, choices))
+        if (escrow_classes := escrows_of(hint)) and (kind := self._app.plain.escrow):
+            max_payouts = max(
+                len(path.payouts) for path in self._method.ways if isinstance(path, ExecutionPath)
+            )
+            counts = [n for n in (1, 1, 2, 2, *range(1, 1 + _MAX_ORDERS)) if n <= max_payouts]
+            orders = [
+                self._draw_coin((key, index), kind, choices)
+                for index in range(draw_choice(key, counts))
+            ]
+            return orders[0] if hint is escrow_classes[0] else orders
+        if coin_classes := coins_of(hint):
+            if app_field := self._app.apps and find_app_field_for_coin(
+                self._app.plain.layout.app, hint
+            ):
+                choices = self._names[self._app.apps[app_field].route]
+            kinds = (
+                choices.app.plain.kinds[choices.app.plain.layout.number(n)] for n in coin_classes
+            )
+            coins = [
+                self._draw_coin((key, index), kind, choices) for index, kind in enumerate(kinds)
+            ]
+            return coins[0] if hint in coin_classes else coins
+        return self._draw_composite_argument(key, hint)
 
-    def _brought(self, name: Hashable, hint: type) -> dict[str, int]:
-        among, number = self.draws.among, values.Number
+    def _draw_composite_argument(self, name: Hashable, hint: type) -> dict[str, int]:
+        draw_choice, number_class = self.draws.draw_choice, values.Number
         if issubclass(hint, Price):
-            value = self.draws.value(name, number)
+            value = self.draws.value(name, number_class)
             parts = {
                 **dict.fromkeys(("value", "one"), value),
-                "other": value + among((name, "apart"), (0, 0, 0, 0, 1, -1)) * bool(value),
-                "at": max(self._height - among((name, "age"), (0, 0, 0, 0, 1, 10**6, -1)), 0),
+                "other": value + draw_choice((name, "apart"), (0, 0, 0, 0, 1, -1)) * bool(value),
+                "at": max(self._height - draw_choice((name, "age"), (0, 0, 0, 0, 1, 10**6, -1)), 0),
                 "s": int(not self._method.is_action),
             }
             return {part: parts.get(part, 0) for part in hint.PARTS}
         if issubclass(hint, Secret):
-            return _secret(self._sealed())[0]
+            return _make_sealed_secret(self._draw_secret_number())[0]
         if issubclass(hint, Note):
-            return {NOTE_PART: among(name, (1, 2))}
+            return {NOTE_PART: draw_choice(name, (1, 2))}
         raise NoSample(f"no sample of a {hint.__name__} can be made up")
 
-    def _sealed(self) -> int:
-        """Return the number of all secrets of the sample."""
-        known = self.draws.genes.get("secret")
-        return known[1] if known else self.draws.value("secret", values.Number)
+    def _draw_secret_number(self) -> int:
+        """Return the number that all secrets of the sample share."""
+        gene = self.draws.genes.get("secret")
+        return gene[1] if gene else self.draws.value("secret", values.Number)
 
-    def _message(self, of: MessageType, fields: Numbers) -> dict[str, int]:
+    def _build_message_inputs(self, message_type: MessageType, fields: Numbers) -> dict[str, int]:
         signature = 0, 0, 0, 0, 0
         if not self._method.is_action:  # signed for the app 0 on the network 0
-            public, signed = _key(0).public, _key(0).sign(of.shape.digest((0, 0), fields))
-            signature = public.x, public.y, signed.r8.x, signed.r8.y, signed.s
-        return dict(zip(of.shape.inputs, (*fields, *signature), strict=True))
+            public_key, eddsa = (
+                _derive_signing_key(0).public,
+                _derive_signing_key(0).sign(message_type.shape.digest((0, 0), fields)),
+            )
+            signature = public_key.x, public_key.y, eddsa.r8.x, eddsa.r8.y, eddsa.s
+        return dict(zip(message_type.shape.inputs, (*fields, *signature), strict=True))
 
-    def _row(self, name: Hashable, classes: Iterable[Any], names: _Names) -> Numbers:
-        return tuple([self._value((name, at), each, names) for at, each in enumerate(classes)])
+    def _draw_row(self, name: Hashable, classes: Iterable[Any], choices: _IdChoices) -> Numbers:
+        return tuple(
+            [
+                self._draw_value((name, index), class_, choices)
+                for index, class_ in enumerate(classes)
+            ]
+        )
 
-    def _value(self, name: Hashable, class_: Any, names: _Names) -> int:
+    def _draw_value(self, name: Hashable, class_: Any, choices: _IdChoices) -> int:
         draws = self.draws
         if class_ is values.Number:
             return draws.value(name, class_)
         if class_ is values.Token:
-            return draws.among(name, names.tokens)
+            return draws.draw_choice(name, choices.tokens)
         if issubclass(class_, Flags):
-            return sum(draws.among((name, n.name), (0, n.value, n.value)) for n in class_.ENUM)
+            return sum(
+                draws.draw_choice((name, n.name), (0, n.value, n.value)) for n in class_.ENUM
+            )
         if issubclass(class_, Choice):
-            return draws.among(name, class_.stored_numbers())
+            return draws.draw_choice(name, class_.stored_numbers())
         if issubclass(class_, Packed):
-            parts = self._row(name, class_.PARTS.values(), names)
+            parts = self._draw_row(name, class_.PARTS.values(), choices)
             return int(class_.ABI.joined(parts)) if class_.RECORD or parts[0] else 0
         may_be_empty = class_ is Hash or issubclass(class_, AppId)
-        if may_be_empty and not self._deploys and draws.among((name, "empty"), (0,) * 7 + (1,)):
+        if (
+            may_be_empty
+            and not self._is_deploy
+            and draws.draw_choice((name, "empty"), (0,) * 7 + (1,))
+        ):
             return 0
         if class_ is values.Owner:
-            return draws.among(name, _MANY_OWNERS if self._deploys else (*names.owners, 0))
+            return draws.draw_choice(
+                name, _MANY_OWNERS if self._is_deploy else (*choices.owners, 0)
+            )
         if class_ is PublicKey:
-            return draws.among(name, _key_numbers())
+            return draws.draw_choice(name, _list_encoded_public_keys())
         if class_ is values.Seal:
-            return _secret(self._sealed() + draws.among(name, (0, 0, 0, 1)))[1]
+            return _make_sealed_secret(
+                self._draw_secret_number() + draws.draw_choice(name, (0, 0, 0, 1))
+            )[1]
         return draws.value(name, class_)
 
 
-def _by_use(token: int) -> tuple[bool, bool, int]:
-    """Sort the plain tokens of pools before those that no pool names, and the apps' own ones."""
+def _rank_token(token: int) -> tuple[bool, bool, int]:
+    """Return a sort key: tokens in fields first, then those in no field, then apps' own."""
     return token % (1 << 16) == 0, token < FIRST_TOKEN, token
 
 
-def _minter(app: SampledApp, fields: Mapping[str, int]) -> Found:
-    pool = Coin(0, tuple(fields.get(name, 0) for name in app.plain.kinds[0].names), (0, 0))
-    return Found(app.plain, pool, (), (0, 0), Around(app.token, app.owner, {}, {}))
+def _build_minter_state(app: SampledApp, fields: Mapping[str, int]) -> ResolvedApp:
+    main_utxo = Coin(0, tuple(fields.get(name, 0) for name in app.plain.kinds[0].names), (0, 0))
+    return ResolvedApp(app.plain, main_utxo, (), (0, 0), CallContext(app.token, app.owner, {}, {}))

@@ -1,1 +1,1 @@
-"""The bytes of a circuit, and the work of running it."""
+"""Serializes circuits, and limits the memory and the work of running them."""

@@ -23,7 +23,7 @@ if sys.version_info >= (3, 14):
 else:
     from backports import zstd
 
-_TAG = hashlib.sha256(b"grail/circuit").digest() * 2
+_DIGEST_TAG = hashlib.sha256(b"grail/circuit").digest() * 2
 """The start of a tagged hash, as in BIP 340."""
 
 
@@ -37,19 +37,19 @@ class CircuitBytes(Immutable):
         self.r1cs, self.program, self._sizes = r1cs, program, (len(r1cs), len(program))
 
     @cached_property
-    def short(self) -> compact.Short:
-        """The form in which the description of an app with a journal has the circuit."""
-        return compact.shorten(self.r1cs, self.program)
+    def short(self) -> compact.ShortCircuit:
+        """The compact encoding, which the description of an app with a journal uses."""
+        return compact.shorten_circuit(self.r1cs, self.program)
 
     @cached_property
     def sha256(self) -> bytes:
         """The hash of the constraint system."""
-        return sha256_of([self.r1cs])
+        return sha256_chunks([self.r1cs])
 
     @cached_property
     def digest(self) -> bytes:
         """The hash that identifies the circuit, over its constraints and witness program."""
-        return sha256_of([_TAG, self.sha256, self.program])
+        return sha256_chunks([_DIGEST_TAG, self.sha256, self.program])
 
     @property
     def sizes(self) -> tuple[int, int]:
@@ -67,12 +67,12 @@ class CircuitBytes(Immutable):
         return compact.Folded.of(b"".join(self.short[1]))
 
     def r1cs_until(self, constraints: int) -> bytes:  # noqa: ARG002 -- a subclass saves the rest
-        """Return the constraint system, which may break off after so many constraints."""
+        """Return the constraint system, which may be truncated after this many constraints."""
         return self.r1cs
 
     @cached_property
     def forms(self) -> Forms:
-        """What has been loaded of this circuit."""
+        """The cache of this circuit's loaded representations, such as its prover."""
         return Forms()
 
     @property
@@ -98,41 +98,41 @@ class TracedBytes(CircuitBytes):
         self._circuit = circuit
 
     @cached_property
-    def _files(self) -> compact.Files:
+    def _files(self) -> compact.CircuitFiles:
         return self._circuit.r1cs_file(), self._circuit.program_file()
 
     @cached_property
     def r1cs(self) -> bytes:  # type: ignore[override]
         """The constraint system."""
-        return compact.joined(self._files[0])
+        return compact.join_chunks(self._files[0])
 
     @cached_property
     def program(self) -> bytes:  # type: ignore[override]
         """The witness program."""
-        return compact.joined(self._files[1])
+        return compact.join_chunks(self._files[1])
 
     @cached_property
-    def short(self) -> compact.Short:
-        """The form in which the description of an app with a journal has the circuit."""
+    def short(self) -> compact.ShortCircuit:
+        """The compact encoding, which the description of an app with a journal uses."""
         return compact.shorten_blocks(*self._files)
 
     @cached_property
     def sha256(self) -> bytes:
         """The hash of the constraint system."""
-        return sha256_of([self.r1cs] if "r1cs" in vars(self) else self._files[0])
+        return sha256_chunks([self.r1cs] if "r1cs" in vars(self) else self._files[0])
 
     @cached_property
     def digest(self) -> bytes:
         """The hash that identifies the circuit, over its constraints and witness program."""
         program = [self.program] if "program" in vars(self) else self._files[1]
-        return sha256_of(chain([_TAG, self.sha256], program))
+        return sha256_chunks(chain([_DIGEST_TAG, self.sha256], program))
 
     @property
     def sizes(self) -> tuple[int, int]:
         """The numbers of bytes of the constraint system and of the program."""
         return self._circuit.sizes
 
-    def public_part(self) -> bytes:
+    def build_public_r1cs(self) -> bytes:
         """Return a small constraint system that, given `sha256`, has the same verifying key."""
         return self._files[0].public_part()
 
@@ -152,7 +152,7 @@ class PackedBytes(CircuitBytes):
 
     def __init__(self, r1cs: bytes, program: bytes) -> None:
         self._sizes = len(r1cs), len(program)
-        self._packed: list[bytes] = [zstd.compress(each, 1) for each in (r1cs, program)]
+        self._packed: list[bytes] = [zstd.compress(raw, 1) for raw in (r1cs, program)]
 
     @property
     def r1cs(self) -> bytes:  # type: ignore[override]
@@ -180,18 +180,18 @@ class ShortBytes(CircuitBytes):
         self.folded = compact.Folded.of(program) if isinstance(program, bytes) else program
 
     @property
-    def short(self) -> compact.Short:
-        """The form in which the description of an app with a journal has the circuit."""
+    def short(self) -> compact.ShortCircuit:
+        """The compact encoding, which the description of an app with a journal uses."""
         return self._parts, self.folded.pieces()
 
     @property
     def r1cs(self) -> bytes:  # type: ignore[override]
         """The constraint system."""
-        return compact.expand(self._parts)
+        return compact.expand_r1cs(self._parts)
 
     def r1cs_until(self, constraints: int) -> bytes:
-        """Return the constraint system, which breaks off after so many constraints."""
-        return compact.expand(self._parts, constraints)
+        """Return the constraint system, truncated after this many constraints."""
+        return compact.expand_r1cs(self._parts, constraints)
 
     @property
     def program(self) -> bytes:  # type: ignore[override]
@@ -204,9 +204,9 @@ class ShortBytes(CircuitBytes):
         return sum(map(len, (*self._parts, *self.folded)))
 
 
-def sha256_of(pieces: Iterable[bytes]) -> bytes:
-    """Return the SHA-256 of these pieces together."""
-    state = hashlib.sha256()
-    for piece in pieces:
-        state.update(piece)
-    return state.digest()
+def sha256_chunks(chunks: Iterable[bytes]) -> bytes:
+    """Return the SHA-256 of the concatenated chunks."""
+    hasher = hashlib.sha256()
+    for chunk in chunks:
+        hasher.update(chunk)
+    return hasher.digest()

@@ -1,4 +1,4 @@
-"""Bounds what is kept of circuits, by the one setting `GRAIL_CACHE_MB`.
+"""Limits the size of the caches of circuits, by the one setting `GRAIL_CACHE_MB`.
 
 A circuit that is loaded for calls or proofs takes ten to thirty times the memory of its short form.
 So the loaded forms that were used least recently are dropped, and made again when needed.
@@ -19,33 +19,33 @@ from grail.storage import settings
 CACHE_MB = 800
 """The default of `GRAIL_CACHE_MB`."""
 
-LOADED, COMPILED, PARSED = 3 / 4, 1 / 8, 1 / 8
+LOADED_SHARE, COMPILED_SHARE, PARSED_SHARE = 3 / 4, 1 / 8, 1 / 8
 """The shares of loaded forms, of compiled classes, and of the descriptions that were read."""
 
-EDITED = COMPILED / 4
+OLD_VERSIONS_SHARE = COMPILED_SHARE / 4
 """The share of one class's earlier versions, which count as compiled classes too."""
 
-DISK = 5
+DISK_FACTOR = 5
 """The cache on disk may be so many times as large."""
 
-_ONE_CALL = 3
+_MIN_LOADED = 3
 """So many forms always stay: one call needs the circuit of the state, its own, and a prover."""
 
-_LARGE = 4_000_000
+_TRIM_THRESHOLD = 4_000_000
 
-_Form = TypeVar("_Form")
+_LoadedT = TypeVar("_LoadedT")
 
 _lock = threading.RLock()
-_used: OrderedDict[tuple[weakref.ref[Forms], Hashable], int] = OrderedDict()
+_lru_sizes: OrderedDict[tuple[weakref.ref[Forms], Hashable], int] = OrderedDict()
 """The bytes of each loaded form. The last one was used last."""
 
 
-def room(share: float) -> float:
+def get_quota_bytes(share: float) -> float:
     """Return the number of bytes in a share. Raises `InvalidInput` for a malformed setting."""
     return share * settings.number("GRAIL_CACHE_MB", CACHE_MB) * 10**6
 
 
-def trim() -> None:
+def release_free_memory() -> None:
     """Return freed memory to the system. glibc keeps blocks of up to 32 MB, for each thread."""
     if sys.platform == "linux":
         with suppress(ImportError, OSError, AttributeError):  # another C library
@@ -55,7 +55,7 @@ def trim() -> None:
 
 
 class Forms:
-    """The loaded forms of one circuit. They are freed with it, or when their room is needed."""
+    """Caches one circuit's loaded representations, until it is freed or they are evicted."""
 
     def __init__(self) -> None:
         self._forms: dict[Hashable, Any] = {}
@@ -66,35 +66,35 @@ class Forms:
     def __reduce__(self) -> tuple[type[Forms], tuple[()]]:
         return Forms, ()
 
-    def get(self, key: Hashable, load: Callable[[], _Form], size: int) -> _Form:
-        """Return a form of about `size` bytes. Calls `load` unless it is in memory."""
+    def get(self, key: Hashable, load: Callable[[], _LoadedT], size: int) -> _LoadedT:
+        """Return a cached value of about `size` bytes. Calls `load` on a cache miss."""
         entry = weakref.ref(self), key
         with _lock, suppress(KeyError):
-            _used.move_to_end(entry)
-            form: _Form = self._forms[key]
-            return form
-        self._make_room(size)
-        form = load()
-        if size > _LARGE:
-            trim()
+            _lru_sizes.move_to_end(entry)
+            value: _LoadedT = self._forms[key]
+            return value
+        self._evict_to_fit(size)
+        value = load()
+        if size > _TRIM_THRESHOLD:
+            release_free_memory()
         with _lock:
-            self._forms[key], _used[entry] = form, size
-        return form
+            self._forms[key], _lru_sizes[entry] = value, size
+        return value
 
     def clear(self) -> None:
-        """Free all forms."""
+        """Free all loaded representations."""
         with _lock:
             while self._forms:
-                _used.pop((weakref.ref(self), self._forms.popitem()[0]), None)
+                _lru_sizes.pop((weakref.ref(self), self._forms.popitem()[0]), None)
 
     @staticmethod
-    def _make_room(size: int) -> None:
+    def _evict_to_fit(size: int) -> None:
         with _lock:
-            for entry in [each for each in _used if each[0]() is None]:
-                del _used[entry]
-            excess = sum(_used.values()) + size - room(LOADED)
-            while excess > 0 and len(_used) >= _ONE_CALL:
-                (owner, key), freed = _used.popitem(last=False)
+            for entry in [candidate for candidate in _lru_sizes if candidate[0]() is None]:
+                del _lru_sizes[entry]
+            excess = sum(_lru_sizes.values()) + size - get_quota_bytes(LOADED_SHARE)
+            while excess > 0 and len(_lru_sizes) >= _MIN_LOADED:
+                (owner, key), freed = _lru_sizes.popitem(last=False)
                 excess -= freed
                 if (forms := owner()) is not None:
                     del forms._forms[key]  # noqa: SLF001 -- the same class

@@ -19,15 +19,15 @@ class SharingSimulator(groth16.Simulator):
 
     def __init__(self, raw: CircuitBytes, vk: bytes, seed: bytes) -> None:
         self._raw, self._publics = raw, range(1, (len(vk) - groth16.key_size(0)) // 32 + 1)
-        bare, one = Circuit(), Field.constant(1)
+        stub, one = Circuit(), Field.constant(1)
         for wire in self._publics:
-            bare.public(str(wire))
-        bare.enforce(one, one, one)  # an `.r1cs` file needs at least one constraint
-        super().__init__(bare.r1cs().serialize(), vk, bare.program(), seed, sha256=raw.sha256)
+            stub.public(str(wire))
+        stub.enforce(one, one, one)  # an `.r1cs` file needs at least one constraint
+        super().__init__(stub.r1cs().serialize(), vk, stub.program(), seed, sha256=raw.sha256)
 
     def prove(self, inputs: Sequence[int]) -> groth16.Proved:
         """Compute and check the witness, and make a proof. Raises: Unsatisfied, InvalidInput."""
         wires, failed = self._raw.loaded.run(inputs)
         if failed is not None:
             raise Unsatisfied(f"constraint {failed} does not hold", values={"constraint": failed})
-        return super().prove([wires[each] for each in self._publics])
+        return super().prove([wires[wire] for wire in self._publics])

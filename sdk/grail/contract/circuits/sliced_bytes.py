@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from functools import cached_property
 
-from grail.contract.circuits.circuit_bytes import CircuitBytes, ShortBytes, sha256_of
+from grail.contract.circuits.circuit_bytes import CircuitBytes, ShortBytes, sha256_chunks
 from grail.contract.circuits.compact import ShortSource
 from grail.zk.slices import Slice, Source
 
@@ -26,15 +26,15 @@ class SlicedBytes(CircuitBytes):
     """
 
     def __init__(
-        self, whole: CircuitBytes, wires: Collection[int], constraints: Collection[int]
+        self, circuit: CircuitBytes, wires: Collection[int], constraints: Collection[int]
     ) -> None:
-        self._whole, self._wires, self._constraints = whole, wires, constraints
+        self._whole, self._wires, self._constraints = circuit, wires, constraints
 
     @cached_property
     def digest(self) -> bytes:
         """A hash that differs from that of the whole circuit."""
-        chosen = sorted(self._wires), sorted(self._constraints)
-        return sha256_of([self._whole.digest, repr(chosen).encode()])
+        selection = sorted(self._wires), sorted(self._constraints)
+        return sha256_chunks([self._whole.digest, repr(selection).encode()])
 
     @property
     def sizes(self) -> tuple[int, int]:
@@ -44,7 +44,7 @@ class SlicedBytes(CircuitBytes):
     @cached_property
     def loaded(self) -> Slice:  # type: ignore[override]
         """The slice, made when it first runs."""
-        whole = self._whole
-        program = read_program(whole)
-        r1cs = whole.r1cs_until(max(self._constraints, default=-1) + 1)
-        return Slice(lambda: whole.loaded, r1cs, program, self._wires, self._constraints)
+        circuit = self._whole
+        program = read_program(circuit)
+        r1cs = circuit.r1cs_until(max(self._constraints, default=-1) + 1)
+        return Slice(lambda: circuit.loaded, r1cs, program, self._wires, self._constraints)

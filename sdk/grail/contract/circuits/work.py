@@ -1,4 +1,4 @@
-"""Counts the work of running circuits, so that a stranger's app gets only so much of it.
+"""Meters the work of running circuits, to limit what an untrusted app can use.
 
 The unit is one byte of a circuit that runs. Unlike time, it is the same on every machine.
 """
@@ -20,39 +20,39 @@ PER_MAP_BYTE = 1_000
 
 
 class OverBudget(Exception):
-    """A run was not started. This is no `GrailError`, so that nobody takes it for a refusal."""
+    """A run exceeds its allowance. Not a `GrailError`, so it cannot pass for a rejection."""
 
 
 @dataclass
 class Allowance:
-    """The work that is `left`."""
+    """A budget of work. `left` is the part that remains."""
 
     left: int
 
 
-_paying: ContextVar[tuple[Allowance, ...]] = ContextVar("paying", default=())
+_active_allowances: ContextVar[tuple[Allowance, ...]] = ContextVar("paying", default=())
 
 
 @contextmanager
-def paid_by(*allowances: Allowance) -> Iterator[None]:
+def charge_runs_to(*allowances: Allowance) -> Iterator[None]:
     """Charge each run in this block to all these allowances."""
-    token = _paying.set(allowances)
+    token = _active_allowances.set(allowances)
     try:
         yield
     finally:
-        _paying.reset(token)
+        _active_allowances.reset(token)
 
 
-def charge(circuit: CircuitBytes) -> None:
+def charge_run(circuit: CircuitBytes) -> None:
     """Count a run before it starts. Raises `OverBudget` if an allowance is too small for it."""
-    if _paying.get():
-        spend(PER_RUN + sum(circuit.sizes))
+    if _active_allowances.get():
+        charge_cost(PER_RUN + sum(circuit.sizes))
 
 
-def spend(cost: int) -> None:
-    """As `charge`, for any work."""
-    allowances = _paying.get()
-    if any(each.left < cost for each in allowances):
+def charge_cost(cost: int) -> None:
+    """Deduct a cost from all active allowances. Raises `OverBudget` if one is too small."""
+    allowances = _active_allowances.get()
+    if any(allowance.left < cost for allowance in allowances):
         raise OverBudget
-    for each in allowances:
-        each.left -= cost
+    for allowance in allowances:
+        allowance.left -= cost

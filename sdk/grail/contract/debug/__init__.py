@@ -1,1 +1,1 @@
-"""Lets an app's author look into a call: `print`, explained refusals, debuggers and traces."""
+"""Lets an app's author inspect a call: `print`, explained rejections, debuggers and traces."""

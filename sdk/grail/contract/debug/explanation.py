@@ -1,4 +1,4 @@
-"""Writes the statement that refused a call, with its operands and locals, as pytest does."""
+"""Formats the statement that rejected a call, with its operands and locals, as pytest does."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import operator
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import TracebackType
 
-from grail.contract.debug.recorder import Operand, Statement
+from grail.contract.debug.recorder import ExecutedStatement, Operand
 from grail.errors import escaped
 from grail.zk import location
 
@@ -26,77 +26,92 @@ _OPERATORS: Mapping[type, Callable[[int, int], int]] = {
 Row = tuple[str, str]
 
 
-def value_text(value: int | str) -> str:
+def format_recorded_value(value: int | str) -> str:
     """Return the text of a recorded value."""
     return escaped(value) if isinstance(value, str) else f"{value:,}"
 
 
-def explained(
-    failed: Sequence[Statement],
+def format_failed_statements(
+    statements: Sequence[ExecutedStatement],
     without_source: tuple[TracebackType, Mapping[str, int | str]] | None = None,
 ) -> str:
     """Return the text for the statements that were running, or for one frame and its locals."""
     if without_source is not None:
         step, variables = without_source
         code = step.tb_frame.f_code
-        head = f"{location.place(code.co_filename, step.tb_lineno)}, in {code.co_name}"
-        return "\n".join([head, *_aligned(_locals(variables, ()))])
+        heading = f"{location.place(code.co_filename, step.tb_lineno)}, in {code.co_name}"
+        return "\n".join([heading, *_align_rows(_build_variable_rows(variables, ()))])
     lines = []
-    for statement in failed:
+    for statement in statements:
         code = statement.frame.f_code
         lines += [f"{location.place(code.co_filename, statement.node.lineno)}, in {code.co_name}"]
-        rows = [*_operands(statement, is_last=statement is failed[-1])][:MAX_ROWS]
-        rows += _locals(statement.variables, [text.strip() for text, _ in rows])
-        lines += [f"  {escaped(statement.text)}", *_aligned(rows)]
+        rows = [*_build_operand_rows(statement, is_last=statement is statements[-1])][:MAX_ROWS]
+        rows += _build_variable_rows(statement.variables, [text.strip() for text, _ in rows])
+        lines += [f"  {escaped(statement.text)}", *_align_rows(rows)]
     return "\n".join(lines)
 
 
-def _locals(variables: Mapping[str, int | str], shown: Sequence[str]) -> list[Row]:
-    rows = [(f"    {n}", value_text(value)) for n, value in variables.items() if n not in shown]
-    return [("  other locals" if shown else "  locals", ""), *rows[:MAX_ROWS]] if rows else []
+def _build_variable_rows(
+    variables: Mapping[str, int | str], listed_names: Sequence[str]
+) -> list[Row]:
+    rows = [
+        (f"    {n}", format_recorded_value(value))
+        for n, value in variables.items()
+        if n not in listed_names
+    ]
+    return (
+        [("  other locals" if listed_names else "  locals", ""), *rows[:MAX_ROWS]] if rows else []
+    )
 
 
-def _aligned(rows: Sequence[Row]) -> list[str]:
+def _align_rows(rows: Sequence[Row]) -> list[str]:
     width = max((len(text) for text, value in rows if value and len(text) <= MAX_COLUMN), default=0)
     return [f"{escaped(text):{width}}  = {value}" if value else text for text, value in rows]
 
 
-def _operands(statement: Statement, *, is_last: bool) -> Iterator[Row]:
+def _build_operand_rows(statement: ExecutedStatement, *, is_last: bool) -> Iterator[Row]:
     """Yield the values in a statement. The parts of an expression are indented below it."""
-    operands = [each for each in statement.operands if not each.of.is_result]
-    failing = next((each for each in operands[::-1] if is_last and not each.is_done), None)
-    values = {each.of.node: each.value for each in operands if each.is_done}
-    above: list[Operand] = []
+    operands = [candidate for candidate in statement.operands if not candidate.of.is_result]
+    failed_operand = next(
+        (candidate for candidate in operands[::-1] if is_last and not candidate.is_done), None
+    )
+    values = {candidate.of.node: candidate.value for candidate in operands if candidate.is_done}
+    ancestors: list[Operand] = []
     seen: set[Row] = set()
     for operand in [*operands, None]:
-        while above and (operand is None or above[-1].depth >= operand.depth):
-            ended = above.pop()
-            for side in ended.of.node.values if isinstance(ended.of.node, ast.BoolOp) else ():
+        while ancestors and (operand is None or ancestors[-1].depth >= operand.depth):
+            ancestor = ancestors.pop()
+            for side in ancestor.of.node.values if isinstance(ancestor.of.node, ast.BoolOp) else ():
                 if side not in values and not isinstance(side, ast.Constant):
-                    yield f"{'  ' * (len(above) + 3)}{ast.unparse(side)}", "(not evaluated)"
-        if operand is None or (value := _value(operand, failing, statement, values)) is None:
+                    yield f"{'  ' * (len(ancestors) + 3)}{ast.unparse(side)}", "(not evaluated)"
+        if (
+            operand is None
+            or (value := _format_operand(operand, failed_operand, statement, values)) is None
+        ):
             continue
         row = operand.of.text, value
         if row not in seen and value.replace(",", "") != row[0].replace("_", ""):
             seen.add(row)
-            yield f"{'  ' * (len(above) + 2)}{row[0]}", value
-            above.append(operand)
+            yield f"{'  ' * (len(ancestors) + 2)}{row[0]}", value
+            ancestors.append(operand)
 
 
-def _value(
+def _format_operand(
     operand: Operand,
-    failing: Operand | None,
-    statement: Statement,
+    failed_operand: Operand | None,
+    statement: ExecutedStatement,
     values: Mapping[ast.expr, int | str | None],
 ) -> str | None:
     node = operand.of.node
-    if operand is not failing:
+    if operand is not failed_operand:
         is_message = isinstance(node, ast.JoinedStr)
-        return None if operand.value is None or is_message else value_text(operand.value)
+        return None if operand.value is None or is_message else format_recorded_value(operand.value)
     if isinstance(statement.node, ast.Expr) and node is statement.node.value:
         return None  # the statement itself
     if isinstance(node, ast.BinOp) and (op := _OPERATORS.get(type(node.op))):
-        a, b = (getattr(n, "value", None) if n not in values else values[n] for n in _sides(node))
+        a, b = (
+            getattr(n, "value", None) if n not in values else values[n] for n in _get_operands(node)
+        )
         if isinstance(a, int) and isinstance(b, int):
             result = op(int(a), int(b))
             size = "below zero" if -(1 << 128) < result < 0 else f"{result.bit_length()} bits"
@@ -104,5 +119,5 @@ def _value(
     return "(refused)"
 
 
-def _sides(node: ast.BinOp) -> tuple[ast.expr, ast.expr]:
+def _get_operands(node: ast.BinOp) -> tuple[ast.expr, ast.expr]:
     return node.left, node.right

@@ -14,8 +14,8 @@ from grail.contract.reflection.instructions import is_at_raise
 from grail.errors import Unsatisfied
 
 
-def raised_by_author(error: BaseException) -> bool:
-    """Return whether a `raise` in the author's code has raised this error, to refuse the call.
+def is_raised_by_author(error: BaseException) -> bool:
+    """Return whether a `raise` in the author's code raised this error to reject the call.
 
     An error of Python or of a library is a mistake, and no refusal.
     """
@@ -29,27 +29,27 @@ def raised_by_author(error: BaseException) -> bool:
     if source.is_foreign(*places[-1]) or not is_at_raise(step):
         return False
     module, file = places[-1]
-    app_module = next(each for each in places if not source.is_foreign(*each))[0]
+    app_module = next(place for place in places if not source.is_foreign(*place))[0]
     return not source.is_installed(file) or module.split(".")[0] == app_module.split(".")[0]
 
 
-def message_of(error: Exception) -> str:
-    """Return the message with which an error refuses a call. Only `assert` names no class."""
+def format_rejection_message(error: Exception) -> str:
+    """Return an error's rejection message. It names the error's class, except for `assert`."""
     if isinstance(error, AssertionError):
         return str(error) or "does not hold"
     text = ", ".join(map(str, error.args)) if type(error) is KeyError else str(error)
     return f"{type(error).__name__}: {text}" if text else type(error).__name__
 
 
-def written_message(node: ast.AST) -> list[ast.expr]:
+def get_message_expressions(node: ast.AST) -> list[ast.expr]:
     """Return the expressions that a rule's message is made of."""
     match node:
         case ast.Assert(msg=ast.expr() as message):
             return [message]
         case ast.Call(func=ast.Attribute(attr="require"), args=args, keywords=keywords):
-            return [*args[1:], *(each.value for each in keywords if each.arg == "message")]
+            return [*args[1:], *(keyword.value for keyword in keywords if keyword.arg == "message")]
         case ast.Raise(exc=ast.Call(args=args, keywords=keywords)):
-            return [*args, *(each.value for each in keywords)]
+            return [*args, *(keyword.value for keyword in keywords)]
         case ast.Raise(exc=ast.expr() as error):
             return [error]
     return []
@@ -60,7 +60,7 @@ def _is_computed(part: ast.expr) -> bool:
 
 
 @lru_cache(64)
-def computed_lines(text: str) -> frozenset[int]:
+def find_computed_message_lines(text: str) -> frozenset[int]:
     """Return the lines of a file with a `raise`, or with a message that may have values."""
     try:
         with warnings.catch_warnings(action="ignore"):
@@ -70,30 +70,43 @@ def computed_lines(text: str) -> frozenset[int]:
     return frozenset(
         line
         for node in nodes
-        if isinstance(node, ast.Raise) or any(map(_is_computed, written_message(node)))
+        if isinstance(node, ast.Raise) or any(map(_is_computed, get_message_expressions(node)))
         for line in range(node.lineno, (node.end_lineno or 0) + 1)
     )
 
 
-def without_values(message: str, stack: Sequence[ast.AST], module: Mapping[str, object]) -> str:
+def redact_message_values(
+    message: str, stack: Sequence[ast.AST], module_globals: Mapping[str, object]
+) -> str:
     """Return the part of a message that the source spells out, with ".." for all else.
 
     `stack` has the statement that refuses, after those that called it.
     """
-    calls = [node for each in stack for node in ast.walk(each) if isinstance(node, ast.Call)]
-    given = (n for call in calls for n in (*call.args, *(each.value for each in call.keywords)))
-    if any(_spelled(each, module) == message for each in given):
+    calls = [
+        node for statement in stack for node in ast.walk(statement) if isinstance(node, ast.Call)
+    ]
+    arguments = (
+        n for call in calls for n in (*call.args, *(keyword.value for keyword in call.keywords))
+    )
+    if any(_resolve_string_constant(argument, module_globals) == message for argument in arguments):
         return message
-    for part in (part for node in ast.walk(stack[-1]) for part in written_message(node)):
+    for part in (part for node in ast.walk(stack[-1]) for part in get_message_expressions(node)):
         if isinstance(part, ast.Attribute) and part.attr.isupper():  # a constant of the class
             return message
-        pieces = [_spelled(each, module) for each in getattr(part, "values", [part])]
-        pattern = "".join(".*" if each is None else re.escape(each) for each in pieces)
+        pieces = [
+            _resolve_string_constant(expression, module_globals)
+            for expression in getattr(part, "values", [part])
+        ]
+        pattern = "".join(".*" if piece is None else re.escape(piece) for piece in pieces)
         if re.fullmatch(pattern, message, re.DOTALL):
-            return "".join(".." if each is None else each for each in pieces)
+            return "".join(".." if piece is None else piece for piece in pieces)
     return ".."
 
 
-def _spelled(node: ast.AST, module: Mapping[str, object]) -> str | None:
-    value = node.value if isinstance(node, ast.Constant) else module.get(getattr(node, "id", ""))
+def _resolve_string_constant(node: ast.AST, module_globals: Mapping[str, object]) -> str | None:
+    value = (
+        node.value
+        if isinstance(node, ast.Constant)
+        else module_globals.get(getattr(node, "id", ""))
+    )
     return value if isinstance(value, str) else None

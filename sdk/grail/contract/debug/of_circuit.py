@@ -6,13 +6,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from grail.contract.abi.composites import Coins, Escrows, ForeignCoin, ListOf
+from grail.contract.abi.composites import EscrowsType, ForeignCoinType, GuardedCoinsType, ListOf
 from grail.contract.abi.scalars import U64
 from grail.contract.abi.types import AbiType
 from grail.contract.any_token.amounts import Other
-from grail.contract.bytes32.halves import whole_fields, whole_row
+from grail.contract.bytes32.halves import join_field_pieces, join_row
 from grail.contract.call import DEPLOY
-from grail.contract.debug.on_chain import around_of, foreign_coin
+from grail.contract.debug.on_chain import read_call_context, read_foreign_coin
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, Seen
 from grail.contract.description import (
     Description,
@@ -25,9 +25,9 @@ from grail.contract.description import (
 )
 from grail.contract.held import CARRIER
 from grail.contract.maps.journal import EventShape, Numbers
-from grail.contract.maps.tree import Tree, end_rank
+from grail.contract.maps.tree import Tree, get_end_rank
 from grail.contract.own_tokens import identity
-from grail.contract.plain.around import Around, Met
+from grail.contract.plain.around import CallContext, ReplayResolver
 from grail.errors import AmountTooLarge, Unsatisfied, escaped
 from grail.protocol.charms.fact_list import IN, OWN, AppRef, Fact, Name
 from grail.zk import location
@@ -36,11 +36,11 @@ ESCROW = -1
 """The kind of an escrow, as in `plain.coins`."""
 
 
-class CircuitCall:
-    """A call whose circuit is about to run. `app` identifies the app on its network.
+class CircuitCallRecorder:
+    """Records a call whose circuit is about to run. `app` identifies the app on its network.
 
-    `chain` is its `AppOnChain`, and `foreign` has the arguments that are coins of other apps.
-    `met` gets the answers of the apps that it calls through an interface.
+    `chain` is its `AppOnChain`, and `foreign_coins` has the arguments that are coins of other apps.
+    `resolver` gets the answers of the apps that it calls through an interface.
     """
 
     def __init__(
@@ -53,145 +53,191 @@ class CircuitCall:
         *,
         app: object,
         chain: Any = None,
-        foreign: Mapping[str, Any] | None = None,
-        met: Met | None = None,
+        foreign_coins: Mapping[str, Any] | None = None,
+        resolver: ReplayResolver | None = None,
     ) -> None:
-        self._chain, self._foreign, self._met = chain, foreign or {}, met or Met({}, {})
+        self._chain, self._foreign_coins, self._resolver = (
+            chain,
+            foreign_coins or {},
+            resolver or ReplayResolver({}, {}),
+        )
         self._description, self._method, self._facts = description, method, facts
         self._private, self._trees, self._app = private, trees, app
         self._refs: tuple[AppRef, ...] = (OWN, *description.tokens)
-        self._count: Counter[int] = Counter()
-        self._taken: list[CoinNumbers] = []
+        self._kind_counts: Counter[int] = Counter()
+        self._input_coins: list[CoinNumbers] = []
         self._escrows: list[CoinNumbers] = []
 
     def refused(self, error: Unsatisfied) -> Unsatisfied:
-        """Give an error its call, and return it."""
+        """Attach the call's record to an error, and return the error."""
         has_class = self._description.python is not None
-        error.call = self._recorded([{**t.entries} if has_class else {} for t in self._trees])
-        error.call.around = self._around(has_maps=True)
+        error.call = self._build_record([{**t.entries} if has_class else {} for t in self._trees])
+        error.call.around = self._build_call_context(has_maps=True)
         if has_class and error.stated:
             error.call.replay.fill_message(error)
         return error
 
-    def accepted(self, outcome: Outcome) -> Recorded:
+    def record_acceptance(self, outcome: Outcome) -> Recorded:
         """Return the record of the call. Raises `AmountTooLarge`."""
-        way, trees, python = outcome.way, self._trees, self._description.python
-        after = [
+        path, trees, plain_app = outcome.way, self._trees, self._description.python
+        outputs = [
             (
                 c.kind,
-                self._whole(c.kind, map(outcome.value, c.fields)),
-                self._held(outcome, c.units, c.sats),
+                self._join_field_limbs(c.kind, map(outcome.value, c.fields)),
+                self._evaluate_holdings(outcome, c.units, c.sats),
             )
-            for c in way.coins
+            for c in path.coins
         ]
-        pool = after[0][1]
-        for at, coin in enumerate(way.coins):
-            after[at] = self._holding(after[at], outcome.chosen(coin.units), pool)
-        payouts = [self._held(outcome, each.units, each.sats) for each in way.payouts]
-        payments = [self._held(outcome, each.units, each.sats) for each in way.payments]
-        for *units, sats in (*(holds for _, _, holds in after), *payouts, *payments):
+        main_fields = outputs[0][1]
+        for index, coin in enumerate(path.coins):
+            outputs[index] = self._add_other_holdings(
+                outputs[index], outcome.evaluate_chosen_amounts(coin.units), main_fields
+            )
+        payouts = [
+            self._evaluate_holdings(outcome, output.units, output.sats) for output in path.payouts
+        ]
+        payments = [
+            self._evaluate_holdings(outcome, output.units, output.sats) for output in path.payments
+        ]
+        for *units, sats in (*(holdings for _, _, holdings in outputs), *payouts, *payments):
             for name, amount in (("an amount", max(units)), ("sats", sats + CARRIER)):
                 if amount >> 64:
-                    raise self._too_large(name, amount)
+                    raise self._make_amount_overflow_error(name, amount)
         reads: list[dict[Numbers, Numbers | None]] = [{} for _ in trees]
-        for access in way.accesses:
+        for access in path.accesses:
             tree = trees[access.map]
-            if access.is_made(tree.shape, outcome.value):
-                key = whole_row(tree.shape.keys, map(outcome.value, access.numbers))
+            if access.is_executed(tree.shape, outcome.value):
+                key = join_row(tree.shape.keys, map(outcome.value, access.numbers))
                 reads[access.map][key] = tree.entries.get(key)
-        is_shown = python is not None and python.code.has_looks  # a print may read any entry
+        has_prints = (
+            plain_app is not None and plain_app.code.has_looks
+        )  # a print may read any entry
         pairs = zip(trees, reads, strict=True)
-        call = self._recorded([{**t.entries} if is_shown else _near(t, read) for t, read in pairs])
-        call.around = self._around(has_maps=any(use.accesses for use in way.links.uses))
-        journal, answer = self._description.journal, way.answer
-        entries = journal.read(after[0][1]) if journal and self._method.is_action else []
+        call = self._build_record(
+            [
+                {**t.entries} if has_prints else _snapshot_read_entries(t, read_entries)
+                for t, read_entries in pairs
+            ]
+        )
+        call.around = self._build_call_context(
+            has_maps=any(use.accesses for use in path.links.uses)
+        )
+        journal, answer = self._description.journal, path.answer
+        entries = journal.read(outputs[0][1]) if journal and self._method.is_action else []
         call.effects = Effects(
-            self._taken,
-            after,
-            [(c, (ESCROW, c[1], left)) for c, left in zip(self._escrows, payouts, strict=False)],
+            self._input_coins,
+            outputs,
+            [
+                (c, (ESCROW, c[1], payout))
+                for c, payout in zip(self._escrows, payouts, strict=False)
+            ],
             [
                 (outcome.value(payment.to), place, units)
-                for payment, holds in zip(way.payments, payments, strict=True)
-                for place, units in (*enumerate(holds), *self._paid(outcome, payment.units, pool))
+                for payment, holdings in zip(path.payments, payments, strict=True)
+                for place, units in (
+                    *enumerate(holdings),
+                    *self._list_other_token_payments(outcome, payment.units, main_fields),
+                )
                 if units
             ],
             outcome.minted,
             reads,
             [{w.key: w.new for w in outcome.writes if w.shape == tree.shape} for tree in trees],
             [(shape, row) for shape, row in entries if isinstance(shape, EventShape)],
-            None if answer is None else (way.answer_type or U64.name, outcome.result),
-            [*self._collected(way)],
+            None if answer is None else (path.answer_type or U64.name, outcome.result),
+            [*self._iter_collected_amounts(path)],
         )
         return call
 
-    def _whole(self, kind: int, stored: Iterable[int]) -> Numbers:
-        return whole_fields(self._description.coins[kind].means, stored)
+    def _join_field_limbs(self, kind: int, stored_values: Iterable[int]) -> Numbers:
+        return join_field_pieces(self._description.coins[kind].means, stored_values)
 
-    def _around(self, *, has_maps: bool) -> Around | None:
-        python, chain = self._description.python, self._chain
-        if python is None or chain is None:
+    def _build_call_context(self, *, has_maps: bool) -> CallContext | None:
+        plain_app, chain = self._description.python, self._chain
+        if plain_app is None or chain is None:
             return None
-        needs_own = self._description.identity or self._description.any_token
-        if not (python.uses_others or chain.waiting or needs_own):
+        needs_own_ids = self._description.identity or self._description.any_token
+        if not (plain_app.uses_others or chain.waiting or needs_own_ids):
             return None
-        return around_of(chain, python, self._met, has_maps=has_maps)
+        return read_call_context(chain, plain_app, self._resolver, has_maps=has_maps)
 
-    def _collected(self, way: ExecutionPath) -> Iterator[tuple[int, int]]:
-        """Yield the place and the amount of each token that an execution path collects."""
+    def _iter_collected_amounts(self, path: ExecutionPath) -> Iterator[tuple[int, int]]:
+        """Yield the index and the amount of each token that an execution path collects."""
         if self._chain is not None and self._chain.waiting:
-            for fact in way.inputs:
+            for fact in path.inputs:
                 if isinstance(fact, Fact) and fact.number == Name.RECEIVED:
-                    place = self._refs.index(fact.refs[0]) if fact.refs else -1
-                    yield place, self._facts.get(fact, 0)
+                    token_index = self._refs.index(fact.refs[0]) if fact.refs else -1
+                    yield token_index, self._facts.get(fact, 0)
 
-    def uncounted(self, why: str) -> Unsatisfied:
+    def make_unheld_token_error(self, reason: str) -> Unsatisfied:
         """Return the error for tokens that no output can hold. Only the class knows its line."""
-        _, file, line = self._refused_line()
-        at = f"{location.place(file, line)}: " if file else ""
-        return Unsatisfied(escaped(at + why), file=file, line=line)
+        _, file, line = self._locate_rejection()
+        prefix = f"{location.place(file, line)}: " if file else ""
+        return Unsatisfied(escaped(prefix + reason), file=file, line=line)
 
-    def _refused_line(self) -> tuple[Any, str, int]:
+    def _locate_rejection(self) -> tuple[Any, str, int]:
         call = self.refused(Unsatisfied("")).call
-        refusal = call.replay.run.refusal if call.replay else None
-        file, line = refusal.place if refusal else ("", 0)
+        rejection = call.replay.run.refusal if call.replay else None
+        file, line = rejection.place if rejection else ("", 0)
         return call, file, line
 
-    def _too_large(self, name: str, amount: int) -> AmountTooLarge:
-        """No constraint of the app checks its amounts, so only its class knows the line."""
-        call, file, line = self._refused_line()
-        at = location.place(file, line) if file else f"{self._description.name} {call.name}"
-        size = "a hidden number" if call.has_secrets else f"{amount:,}"
-        text = f"{at}: {name} would be {size}, which does not fit in 64 bits"
+    def _make_amount_overflow_error(self, name: str, amount: int) -> AmountTooLarge:
+        """Return the overflow error. No constraint checks amounts, so a replay finds the line."""
+        call, file, line = self._locate_rejection()
+        prefix = location.place(file, line) if file else f"{self._description.name} {call.name}"
+        amount_text = "a hidden number" if call.has_secrets else f"{amount:,}"
+        text = f"{prefix}: {name} would be {amount_text}, which does not fit in 64 bits"
         error = AmountTooLarge(escaped(text), file=file, line=line)
         error.call = call
         return error
 
-    def _held(self, outcome: Outcome, units: Units, sats: Terms) -> Any:
-        found = dict(units)
-        amounts = (outcome.value(found.get(ref, ())) for ref in self._refs)
+    def _evaluate_holdings(self, outcome: Outcome, units: Units, sats: Terms) -> Any:
+        terms_by_token = dict(units)
+        amounts = (outcome.value(terms_by_token.get(ref, ())) for ref in self._refs)
         return (*amounts, outcome.value(sats) - CARRIER)
 
-    def _others(self, units: Mapping[int, int], pool: Numbers) -> dict[int, int]:
-        """Leave out the tokens that the pool names."""
-        named = {pool[at] for at in self._description.amounts.token_fields[0]}
-        named |= {pool[at] for n, at in self._description.identity.items() if n == identity.TOKEN}
-        return {token: n for token, n in units.items() if token not in named}
+    def _filter_other_tokens(
+        self, units: Mapping[int, int], main_fields: Numbers
+    ) -> dict[int, int]:
+        """Leave out the tokens that the main UTXO's fields name."""
+        declared_tokens = {
+            main_fields[index] for index in self._description.amounts.token_fields[0]
+        }
+        declared_tokens |= {
+            main_fields[index]
+            for n, index in self._description.identity.items()
+            if n == identity.TOKEN
+        }
+        return {token: n for token, n in units.items() if token not in declared_tokens}
 
-    def _holding(self, coin: CoinNumbers, units: Mapping[int, int], pool: Numbers) -> CoinNumbers:
-        return coin[0], coin[1], self._description.amounts.holding(coin, self._others(units, pool))
+    def _add_other_holdings(
+        self, coin: CoinNumbers, units: Mapping[int, int], main_fields: Numbers
+    ) -> CoinNumbers:
+        return (
+            coin[0],
+            coin[1],
+            self._description.amounts.holding(coin, self._filter_other_tokens(units, main_fields)),
+        )
 
-    def _paid(self, outcome: Outcome, units: Units, pool: Numbers) -> list[tuple[Other, int]]:
-        return [(Other(t), n) for t, n in self._others(outcome.chosen(units), pool).items()]
+    def _list_other_token_payments(
+        self, outcome: Outcome, units: Units, main_fields: Numbers
+    ) -> list[tuple[Other, int]]:
+        return [
+            (Other(t), n)
+            for t, n in self._filter_other_tokens(
+                outcome.evaluate_chosen_amounts(units), main_fields
+            ).items()
+        ]
 
-    def _recorded(self, maps: Sequence[Mapping[Numbers, Numbers]]) -> Recorded:
+    def _build_record(self, maps: Sequence[Mapping[Numbers, Numbers]]) -> Recorded:
         description, facts, name = self._description, self._facts, self._method.name
-        self._count.clear()
-        self._taken = []
-        pool = None if name == DEPLOY else self._coin(0)
-        arguments = {n: self._argument(n, type_) for n, type_ in self._method.types.items()}
+        self._kind_counts.clear()
+        self._input_coins = []
+        main_utxo = None if name == DEPLOY else self._read_next_coin(0)
+        arguments = {n: self._read_argument(n, type_) for n, type_ in self._method.types.items()}
         return Recorded(
             name,
-            pool,
+            main_utxo,
             arguments,
             maps,
             facts[Fact(Name.HEIGHT, ())],
@@ -202,53 +248,63 @@ class CircuitCall:
             app=self._app,
         )
 
-    def _argument(self, name: str, type_: AbiType) -> Any:
+    def _read_argument(self, name: str, type_: AbiType) -> Any:
         if name in self._private:
             return self._private[name]
         match type_:
-            case ForeignCoin() if name in self._foreign:
-                return foreign_coin(self._chain, type_, self._foreign[name])
+            case ForeignCoinType() if name in self._foreign_coins:
+                return read_foreign_coin(self._chain, type_, self._foreign_coins[name])
             case ListOf():
                 return type_.items(name, self._private)
-            case Escrows() if escrow := self._description.escrow:
-                self._escrows = self._rows(len(escrow.fields))
+            case EscrowsType() if escrow := self._description.escrow:
+                self._escrows = self._read_escrows(len(escrow.fields))
                 return self._escrows if type_.is_list else self._escrows[0]
-            case Coins():
-                coins = [*map(self._coin, type_.kinds)]
+            case GuardedCoinsType():
+                coins = [*map(self._read_next_coin, type_.kinds)]
                 return coins if type_.is_list else coins[0]
-        parts = (each.partition(".") for each in self._private)
-        return {part: self._private[f"{name}.{part}"] for of, _, part in parts if of == name}
+        parts = (input_name.partition(".") for input_name in self._private)
+        return {
+            part: self._private[f"{name}.{part}"]
+            for parameter, _, part in parts
+            if parameter == name
+        }
 
-    def _coin(self, kind: int) -> CoinNumbers:
+    def _read_next_coin(self, kind: int) -> CoinNumbers:
         """Return the next coin of this kind that the call takes."""
-        facts, at = self._facts, (IN, kind, self._count[kind])
-        self._count[kind] += 1
+        facts, position = self._facts, (IN, kind, self._kind_counts[kind])
+        self._kind_counts[kind] += 1
         count = len(self._description.coins[kind].fields)
-        fields = self._whole(kind, (facts.get(Fact(Name.STATE, (*at, i)), 0) for i in range(count)))
-        units = (facts.get(Fact(Name.UNITS, (*at, ref)), 0) for ref in self._refs)
-        self._taken.append((kind, fields, (*units, facts.get(Fact(Name.SATS, at), 0) - CARRIER)))
-        named = self._description.amounts.facts(*at[1:], fields)
-        own = {token: facts.get(fact, 0) for fact, token in named.items()}
-        self._taken[-1] = self._holding(self._taken[-1], own, self._taken[0][1])
-        return self._taken[-1]
+        fields = self._join_field_limbs(
+            kind, (facts.get(Fact(Name.STATE, (*position, i)), 0) for i in range(count))
+        )
+        units = (facts.get(Fact(Name.UNITS, (*position, ref)), 0) for ref in self._refs)
+        self._input_coins.append(
+            (kind, fields, (*units, facts.get(Fact(Name.SATS, position), 0) - CARRIER))
+        )
+        token_facts = self._description.amounts.facts(*position[1:], fields)
+        balances = {token: facts.get(fact, 0) for fact, token in token_facts.items()}
+        self._input_coins[-1] = self._add_other_holdings(
+            self._input_coins[-1], balances, self._input_coins[0][1]
+        )
+        return self._input_coins[-1]
 
-    def _rows(self, terms: int) -> list[CoinNumbers]:
+    def _read_escrows(self, term_count: int) -> list[CoinNumbers]:
         """Return the escrows. Each row has a flag, sats and units with their payouts, and terms."""
         tokens = self._description.tokens
-        rows, width = Fact(Name.ROWS, tokens), 3 + 2 * len(tokens) + terms
-        found: list[CoinNumbers] = []
-        for start in range(1, 1 + width * self._facts[rows, 0], width):
-            _, sats, _, *rest = (self._facts.get((rows, start + i), 0) for i in range(width))
+        rows_fact, width = Fact(Name.ROWS, tokens), 3 + 2 * len(tokens) + term_count
+        escrows: list[CoinNumbers] = []
+        for start in range(1, 1 + width * self._facts[rows_fact, 0], width):
+            _, sats, _, *rest = (self._facts.get((rows_fact, start + i), 0) for i in range(width))
             units, fields = rest[: 2 * len(tokens) : 2], rest[2 * len(tokens) :]
-            found.append((ESCROW, tuple(fields), (0, *units, sats - CARRIER)))
-        return found
+            escrows.append((ESCROW, tuple(fields), (0, *units, sats - CARRIER)))
+        return escrows
 
 
-def _near(tree: Tree, reads: Mapping[Numbers, Numbers | None]) -> Seen:
+def _snapshot_read_entries(tree: Tree, reads: Mapping[Numbers, Numbers | None]) -> Seen:
     """Return the entries that were read. In an ordered map, `after` also needs their neighbours."""
-    found = dict(reads)
+    entries = dict(reads)
     for key in reads if tree.shape.is_ordered else ():
         for rank in tree.look(key)[1:3]:
-            if 0 < rank < end_rank(tree.shape):
-                found[rank - 1,] = tree.entries.get((rank - 1,))
-    return Seen(found, len(tree.entries))
+            if 0 < rank < get_end_rank(tree.shape):
+                entries[rank - 1,] = tree.entries.get((rank - 1,))
+    return Seen(entries, len(tree.entries))

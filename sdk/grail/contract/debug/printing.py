@@ -23,17 +23,23 @@ from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 from grail.contract import source
-from grail.contract.debug.recompile import hook, is_rewritten, placed, recompiled, text_of_file
+from grail.contract.debug.recompile import (
+    build_hook_call,
+    copy_locations,
+    is_rewritten_by_pytest,
+    read_file_source,
+    recompile_function,
+)
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.language.edition import Correction
-from grail.contract.reflection.instructions import own_summary, summary
-from grail.contract.values import answering, in_python
+from grail.contract.reflection.instructions import summarize_bytecode, summarize_own_bytecode
+from grail.contract.values import branch_decider, current_plain_call
 from grail.display import notebook
 from grail.zk import location
 
-LOOKS = frozenset({"print", "breakpoint"})
+DEBUG_FUNCTIONS = frozenset({"print", "breakpoint"})
 
-CHANGES = frozenset(
+MUTATING_FUNCTIONS = frozenset(
     {"pay_in", "pay_out", "leave", "mint", "burn", "buy_shares", "mint_share", "burn_share"}
     | {"open", "close", "give", "emit", "require", "require_signed", "setattr", "next"}
     | {"append", "extend", "insert", "pop", "remove", "clear", "add", "discard", "update"}
@@ -41,11 +47,11 @@ CHANGES = frozenset(
 )
 """The functions and methods of Python and of the SDK that change something, or state a rule."""
 
-_STORES = frozenset({"STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE_SUBSCR"})
+_STORE_OPCODES = frozenset({"STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE_SUBSCR"})
 
-_OF_THE_FRAME = frozenset({"locals", "vars", "super"})
+_FRAME_DEPENDENT_FUNCTIONS = frozenset({"locals", "vars", "super"})
 
-_LOOK = "<print>"
+_DEBUG_CODE_NAME = "<print>"
 """The name of the code of a look."""
 
 Functions = Mapping[FunctionType, type | None]
@@ -53,7 +59,7 @@ Functions = Mapping[FunctionType, type | None]
 
 @dataclass(frozen=True)
 class Effects:
-    """The names of the functions that may change an app, and of those that may refuse a call."""
+    """The names of the functions that may change an app, and of those that may reject a call."""
 
     changing: frozenset[str]
     refusing: frozenset[str]
@@ -61,62 +67,80 @@ class Effects:
 
 @dataclass(frozen=True, eq=False)
 class Guard:
-    """Decides whether the looks of one function run. `original` is the function's own code."""
+    """Decides whether one function's debug code runs. `original` is its unmodified code."""
 
     original: CodeType
     effects: Effects
 
     @staticmethod
-    def show(look: Callable[[], Any]) -> Any:
-        """Run a look if this call shows its values. Returns None if not, or if the look fails."""
-        call = in_python.get()
+    def show(debug_code: Callable[[], Any]) -> Any:
+        """Run debug code if this call prints. Returns None if not, or if the code fails."""
+        call = current_plain_call.get()
         if call is None:
-            return None if _is_compiling() and Correction.GUARDED_PRINTS.applies else look()
+            return None if _is_compiling() and Correction.GUARDED_PRINTS.applies else debug_code()
         if not call.shows or call.is_looking:
             return None
-        at = look.__code__.co_filename, look.__code__.co_firstlineno
-        variables, called, collected = _changeable(look), call.called, call.collected
-        call.check_look(look)
-        with _looking(call):
+        source_line = debug_code.__code__.co_filename, debug_code.__code__.co_firstlineno
+        variables, calls_before, collected_before = (
+            _snapshot_mutable_variables(debug_code),
+            call.called,
+            call.collected,
+        )
+        call.check_print_purity(debug_code)
+        with _discard_debug_reads(call):
             try:
-                return look()
+                return debug_code()
             except Exception as exc:  # the circuit has no look, so none may refuse the call
-                if quits_debugger(exc):
+                if is_debugger_quit(exc):
                     raise
                 cause = f"{type(exc).__name__}: {exc}"
-                sys.stderr.write(f"{location.place(*at)}: nothing was printed: {cause}\n")
+                sys.stderr.write(f"{location.place(*source_line)}: nothing was printed: {cause}\n")
                 return None
             finally:
                 for name, value, items in variables:
                     if items is None:
-                        _report(at, f"may use up the iterator `{name}`", "make it a list first")
+                        _report_ignored_effect(
+                            source_line, f"may use up the iterator `{name}`", "make it a list first"
+                        )
                     elif len(value) != len(items) or not all(map(is_, value, items)):
-                        _report(at, f"changes the list `{name}`", "change it before the print")
-                if call.called is not called or call.collected is not collected:
-                    _report(at, "calls, deploys or collects", "assign the result, and print that")
+                        _report_ignored_effect(
+                            source_line, f"changes the list `{name}`", "change it before the print"
+                        )
+                if call.called is not calls_before or call.collected is not collected_before:
+                    _report_ignored_effect(
+                        source_line,
+                        "calls, deploys or collects",
+                        "assign the result, and print that",
+                    )
 
     @staticmethod
     def allowed(function: Callable[..., Any]) -> Callable[..., Any]:
         """Return `print` or `breakpoint` if it may act now, and else a function without effect."""
-        call = in_python.get()
+        call = current_plain_call.get()
         if call is None:
-            return _nothing if _is_compiling() else function
+            return _do_nothing if _is_compiling() else function
         if not call.shows:
-            return _nothing
-        return _stop_in_notebook if function is breakpoint and _is_hook_idle() else function
+            return _do_nothing
+        return (
+            _start_notebook_debugger
+            if function is breakpoint and _is_breakpoint_ignored()
+            else function
+        )
 
 
-def _report(at: tuple[str, int], effect: str, hint: str) -> None:
+def _report_ignored_effect(source_line: tuple[str, int], effect: str, hint: str) -> None:
     sys.stderr.write(
-        f"{location.place(*at)}: this print {effect}, but a print is no part of the app, so the "
+        f"{location.place(*source_line)}: this print {effect}, but a print is no part of the app, so the "
         f"call goes on without that effect. Hint: {hint}\n"
     )
 
 
-def _changeable(look: Any) -> list[tuple[str, Any, list[Any] | None]]:
-    """Return a look's variables that hold an iterator, or a list with a copy of it."""
+def _snapshot_mutable_variables(debug_code: Any) -> list[tuple[str, Any, list[Any] | None]]:
+    """Return the debug code's variables that hold an iterator or a list, with each list's copy."""
     variables: list[tuple[str, Any, list[Any] | None]] = []
-    for name, cell in zip(look.__code__.co_freevars, look.__closure__ or (), strict=True):
+    for name, cell in zip(
+        debug_code.__code__.co_freevars, debug_code.__closure__ or (), strict=True
+    ):
         try:
             value = cell.cell_contents
         except ValueError:  # the variable has no value yet
@@ -129,9 +153,9 @@ def _changeable(look: Any) -> list[tuple[str, Any, list[Any] | None]]:
 
 
 @contextmanager
-def _looking(call: Any) -> Iterator[None]:
-    """Take back the traces that reading leaves in a call, such as of `tx.blocks_since_last`."""
-    reads = [(each, {**each._reads}) for each in call.maps]  # noqa: SLF001 -- public names belong to the app's methods
+def _discard_debug_reads(call: Any) -> Iterator[None]:
+    """Undo what reads in this block record in a call, such as `tx.blocks_since_last` does."""
+    reads = [(entries, {**entries._reads}) for entries in call.maps]  # noqa: SLF001 -- public names belong to the app's methods
     reads_sender, last_block = call.reads_sender, call.pool.last_block
     call.is_looking = True
     try:
@@ -139,328 +163,405 @@ def _looking(call: Any) -> Iterator[None]:
     finally:
         call.is_looking, call.reads_sender = False, reads_sender
         call._set(call.pool, "last_block", last_block)  # noqa: SLF001
-        for each, before in reads:
-            each._reads = before  # noqa: SLF001
+        for entries, saved_reads in reads:
+            entries._reads = saved_reads  # noqa: SLF001
 
 
-def quits_debugger(error: Exception) -> bool:
+def is_debugger_quit(error: Exception) -> bool:
     """Return whether a user has raised this error by quitting a debugger."""
     return type(error).__name__ == "BdbQuit"
 
 
-def _is_hook_idle() -> bool:
-    """Jupyter's kernel gives `breakpoint()` to debugpy, which ignores it without its panel."""
+def _is_breakpoint_ignored() -> bool:
+    """Return whether Jupyter passes `breakpoint()` to a debugpy that has no client attached."""
     if "pydev" not in (getattr(sys.breakpointhook, "__module__", "") or "") or not notebook.shell():
         return False
     debugpy = sys.modules.get("debugpy")
     return debugpy is None or not debugpy.is_client_connected()
 
 
-def _stop_in_notebook() -> None:
+def _start_notebook_debugger() -> None:
     sys.modules["IPython.core.debugger"].Pdb().set_trace(sys._getframe(1))  # noqa: SLF001 -- the method's frame
 
 
 def _is_compiling() -> bool:
-    return answering.get(None) is not None
+    return branch_decider.get(None) is not None
 
 
-def _nothing(*_: object, **__: object) -> None:
+def _do_nothing(*_: object, **__: object) -> None:
     """Ignore the arguments."""
 
 
-def unguarded(name: str) -> Callable[..., None]:
+def wrap_debug_builtin(name: str) -> Callable[..., None]:
     """Return `print` or `breakpoint` for a function without source. It acts once for each call."""
 
-    def look(*values: object, **options: object) -> None:
+    def call_if_allowed(*values: object, **options: object) -> None:
         Guard.allowed(getattr(builtins, name))(*values, **options)
 
-    return look
+    return call_if_allowed
 
 
-def guard(code: AppCode) -> None:
-    """Give each function of an app that names a look its guarded code.
+def install_print_guards(code: AppCode) -> None:
+    """Install guarded code in each function of an app that uses `print` or `breakpoint`.
 
     Outside an app's calls, such a function works as before. One without source stays as it is.
     """
     _guard_functions(code.named, code.named)
     # Another app may name and guard these, so this app's id must not rest on their original code.
-    _guard_functions(_list_unnamed(code), code.functions)
+    _guard_functions(_list_indirect_functions(code), code.functions)
 
 
 def list_released_code(code: AppCode) -> dict[FunctionType, CodeType]:
     """Return the original code of the functions that the compiling edition did not guard."""
     if Correction.ALL_PRINTS.applies:
         return {}
-    guarded = (each for each in _list_unnamed(code) if guard_of(each.__code__))
-    return {function: original_of(function.__code__) for function in guarded}
+    guarded_functions = (
+        candidate
+        for candidate in _list_indirect_functions(code)
+        if find_print_guard(candidate.__code__)
+    )
+    return {function: get_original_code(function.__code__) for function in guarded_functions}
 
 
-def _list_unnamed(code: AppCode) -> list[FunctionType]:
-    return [each for each in code.functions if each not in code.named]
+def _list_indirect_functions(code: AppCode) -> list[FunctionType]:
+    return [function for function in code.functions if function not in code.named]
 
 
 def _guard_functions(functions: Iterable[FunctionType], callees: Iterable[FunctionType]) -> None:
-    looking = [each for each in functions if names_a_look(each.__code__)]
-    if not looking:
+    printing_functions = [
+        candidate for candidate in functions if uses_debug_function(candidate.__code__)
+    ]
+    if not printing_functions:
         return
-    effects = _effects([original_of(each.__code__) for each in callees])
-    for function in looking:
-        code, before = original_of(function.__code__), guard_of(function.__code__)
-        if before is None or before.effects != effects:
-            function.__code__ = _guarded(code, code.co_filename, text_of_file(code), effects)
+    effects = _analyze_side_effects(
+        [get_original_code(candidate.__code__) for candidate in callees]
+    )
+    for function in printing_functions:
+        code, old_guard = get_original_code(function.__code__), find_print_guard(function.__code__)
+        if old_guard is None or old_guard.effects != effects:
+            function.__code__ = _recompile_with_guards(
+                code, code.co_filename, read_file_source(code), effects
+            )
 
 
-def without_pytest(functions: Iterable[FunctionType]) -> dict[FunctionType, CodeType]:
+def compile_without_pytest(functions: Iterable[FunctionType]) -> dict[FunctionType, CodeType]:
     """Return Python's own code for each function in which pytest has rewritten an `assert`."""
-    rewritten = {each: each.__code__ for each in functions if is_rewritten(each.__code__)}
-    return {f: _plain(code, code.co_filename, text_of_file(code)) for f, code in rewritten.items()}
+    rewritten_codes = {
+        function: function.__code__
+        for function in functions
+        if is_rewritten_by_pytest(function.__code__)
+    }
+    return {
+        f: _recompile_without_pytest(code, code.co_filename, read_file_source(code))
+        for f, code in rewritten_codes.items()
+    }
 
 
 @lru_cache(256)
-def _plain(code: CodeType, _file: str, text: str) -> CodeType:
-    found = guard_of(code)
+def _recompile_without_pytest(code: CodeType, _file: str, text: str) -> CodeType:
+    print_guard = find_print_guard(code)
 
-    def change(tree: ast.FunctionDef) -> None:
-        if found is not None:
-            Looks(tree, found.effects).guard()
+    def add_guards(tree: ast.FunctionDef) -> None:
+        if print_guard is not None:
+            DebugCodeTransformer(tree, print_guard.effects).insert_guards()
 
-    return recompiled(original_of(code), text, change, found, as_imported=False) or code
+    return (
+        recompile_function(
+            get_original_code(code), text, add_guards, print_guard, as_imported=False
+        )
+        or code
+    )
 
 
-def names_a_look(code: CodeType) -> bool:
+def uses_debug_function(code: CodeType) -> bool:
     """Return whether a function names `print` or `breakpoint`."""
-    return not LOOKS.isdisjoint(summary(code).names)
+    return not DEBUG_FUNCTIONS.isdisjoint(summarize_bytecode(code).names)
 
 
-def guard_of(code: CodeType) -> Guard | None:
+def find_print_guard(code: CodeType) -> Guard | None:
     """Return the guard in a function's code, if it has one."""
-    constants = (each for inner in source.codes(code) for each in inner.co_consts)
-    return next((each for each in constants if isinstance(each, Guard)), None)
+    constants = (
+        constant for inner in source.iter_code_objects(code) for constant in inner.co_consts
+    )
+    return next((constant for constant in constants if isinstance(constant, Guard)), None)
 
 
-def original_of(code: CodeType) -> CodeType:
+def get_original_code(code: CodeType) -> CodeType:
     """Return a function's code as Python has compiled it."""
-    found = guard_of(code)
-    return code if found is None else found.original
+    print_guard = find_print_guard(code)
+    return code if print_guard is None else print_guard.original
 
 
 @lru_cache(256)
-def _guarded(code: CodeType, _file: str, text: str, effects: Effects) -> CodeType:
-    """`_file` is part of the cache key, because equal code objects may differ in their files."""
-    found = recompiled(code, text, lambda tree: Looks(tree, effects).guard(), Guard(code, effects))
-    return code if found is None else _renamed(found)
+def _recompile_with_guards(code: CodeType, _file: str, text: str, effects: Effects) -> CodeType:
+    """Guard the debug code. `_file` is in the cache key, as equal code may differ in its file."""
+    new_code = recompile_function(
+        code,
+        text,
+        lambda tree: DebugCodeTransformer(tree, effects).insert_guards(),
+        Guard(code, effects),
+    )
+    return code if new_code is None else _name_debug_lambdas(new_code)
 
 
-def _renamed(code: CodeType) -> CodeType:
-    """Name the code of each look, which has a parameter `*_look`."""
-    constants = [_renamed(c) if isinstance(c, CodeType) else c for c in code.co_consts]
-    name = _LOOK if code.co_name == "<lambda>" and "_look" in code.co_varnames else code.co_name
+def _name_debug_lambdas(code: CodeType) -> CodeType:
+    """Rename each lambda that wraps debug code. Its parameter `*_look` identifies it."""
+    constants = [_name_debug_lambdas(c) if isinstance(c, CodeType) else c for c in code.co_consts]
+    name = (
+        _DEBUG_CODE_NAME
+        if code.co_name == "<lambda>" and "_look" in code.co_varnames
+        else code.co_name
+    )
     return code.replace(co_consts=tuple(constants), co_name=name)
 
 
-def _effects(functions: Sequence[CodeType]) -> Effects:
-    codes = [inner for each in functions for inner in source.codes(each)]
-    steps = {code: {*own_summary(code).opnames} for code in codes}
+def _analyze_side_effects(functions: Sequence[CodeType]) -> Effects:
+    codes = [
+        inner for function_code in functions for inner in source.iter_code_objects(function_code)
+    ]
+    opnames_by_code = {code: {*summarize_own_bytecode(code).opnames} for code in codes}
 
-    def with_callers(names: Collection[str], opnames: Collection[str]) -> frozenset[str]:
-        found = {*names}
-        while more := {
+    def add_transitive_callers(names: Collection[str], opnames: Collection[str]) -> frozenset[str]:
+        all_names = {*names}
+        while callers := {
             code.co_name
             for code in codes
-            for inner in (source.codes(code) if code.co_name not in found else ())
-            if steps[inner].intersection(opnames)
-            or found.intersection(own_summary(inner).names + inner.co_freevars + inner.co_varnames)
-            or (code is inner and _assigns_outside(code))
+            for inner in (source.iter_code_objects(code) if code.co_name not in all_names else ())
+            if opnames_by_code[inner].intersection(opnames)
+            or all_names.intersection(
+                summarize_own_bytecode(inner).names + inner.co_freevars + inner.co_varnames
+            )
+            or (code is inner and _assigns_nonlocal(code))
         }:
-            found |= more
-        return frozenset(found)
+            all_names |= callers
+        return frozenset(all_names)
 
-    return Effects(with_callers(CHANGES, _STORES), with_callers((), {"RAISE_VARARGS"}))
+    return Effects(
+        add_transitive_callers(MUTATING_FUNCTIONS, _STORE_OPCODES),
+        add_transitive_callers((), {"RAISE_VARARGS"}),
+    )
 
 
-def _assigns_outside(code: CodeType) -> bool:
-    return any(name in code.co_freevars for name in own_summary(code).stored_cells)
+def _assigns_nonlocal(code: CodeType) -> bool:
+    return any(name in code.co_freevars for name in summarize_own_bytecode(code).stored_cells)
 
 
-class Looks(ast.NodeTransformer):
-    """Finds and guards the looks in the syntax tree of one function."""
+class DebugCodeTransformer(ast.NodeTransformer):
+    """Finds and guards the debug code in the syntax tree of one function."""
 
-    def __init__(self, tree: source.Function, effects: Effects) -> None:
+    def __init__(self, tree: source.FunctionNode, effects: Effects) -> None:
         self._tree, self._effects = tree, effects
-        own = {n.arg for n in ast.walk(tree) if isinstance(n, ast.arg)}
-        own |= {n.id for n in _names(tree) if isinstance(n.ctx, ast.Store)}
-        self._names = LOOKS - own - effects.changing
+        local_names = {n.arg for n in ast.walk(tree) if isinstance(n, ast.arg)}
+        local_names |= {n.id for n in _iter_name_nodes(tree) if isinstance(n.ctx, ast.Store)}
+        self._names = DEBUG_FUNCTIONS - local_names - effects.changing
 
-    def nodes(self) -> set[ast.AST]:
-        """Return all nodes inside looks."""
-        return {n for each in ast.walk(self._tree) if self.is_look(each) for n in ast.walk(each)}
+    def find_debug_nodes(self) -> set[ast.AST]:
+        """Return all nodes inside debug code."""
+        return {
+            child
+            for node in ast.walk(self._tree)
+            if self.is_debug_only(node)
+            for child in ast.walk(node)
+        }
 
-    def is_look(self, node: ast.AST) -> bool:
-        """Return whether a statement or an expression does nothing but look."""
+    def is_debug_only(self, node: ast.AST) -> bool:
+        """Return whether a statement or expression only prints or stops at a breakpoint."""
         match node:
             case ast.Call(func=ast.Name(name)) if name in self._names:
-                return not self._acts(node, self._effects.changing)
+                return not self._has_side_effects(node, self._effects.changing)
             case ast.Expr(value):
-                return self._ends_in_look(value)
+                return self._ends_in_debug_call(value)
             case ast.If(test, body, orelse):
-                return self._only_look([*body, *orelse]) and self._only_reads(test)
-            case ast.For(target, over, body, []):
-                is_own = isinstance(target, ast.Name | ast.Tuple) and self._only_in_loops(target)
-                return is_own and self._only_look(body) and self._only_reads(over)
+                return self._are_debug_only([*body, *orelse]) and self._is_read_only(test)
+            case ast.For(target, iterable, body, []):
+                has_local_target = isinstance(target, ast.Name | ast.Tuple) and self._is_loop_local(
+                    target
+                )
+                return (
+                    has_local_target and self._are_debug_only(body) and self._is_read_only(iterable)
+                )
         return False
 
-    def _only_in_loops(self, target: ast.expr) -> bool:
+    def _is_loop_local(self, target: ast.expr) -> bool:
         """Return whether a loop's variables are used only inside loops that assign them."""
-        variables = {each.id for each in _names(target)}
-        uses = {each for each in _names(self._tree) if each.id in variables}
+        variables = {name_node.id for name_node in _iter_name_nodes(target)}
+        uses = {
+            name_node for name_node in _iter_name_nodes(self._tree) if name_node.id in variables
+        }
         for node in ast.walk(self._tree):
             loops: Any = [node] if isinstance(node, ast.For) else getattr(node, "generators", ())
-            assigned = {each.id for loop in loops for each in _names(loop.target)}
-            before = {*_names(loops[0].iter)} if loops else set()
-            uses -= {n for n in _names(node) if n.id in assigned} - before if loops else set()
+            loop_variables = {
+                name_node.id for loop in loops for name_node in _iter_name_nodes(loop.target)
+            }
+            iterable_names = {*_iter_name_nodes(loops[0].iter)} if loops else set()
+            uses -= (
+                {n for n in _iter_name_nodes(node) if n.id in loop_variables} - iterable_names
+                if loops
+                else set()
+            )
         return not uses
 
-    def _ends_in_look(self, value: ast.expr) -> bool:
+    def _ends_in_debug_call(self, value: ast.expr) -> bool:
         match value:
             case ast.BoolOp(values=[*tests, last]):
-                return self._ends_in_look(last) and all(map(self._only_reads, tests))
+                return self._ends_in_debug_call(last) and all(map(self._is_read_only, tests))
             case ast.IfExp(test, body, orelse):
-                return self._only_look([body, orelse]) and self._only_reads(test)
+                return self._are_debug_only([body, orelse]) and self._is_read_only(test)
             case ast.ListComp(item, generators):
-                return self._ends_in_look(item) and all(map(self._only_reads, generators))
-        return self.is_look(value)
+                return self._ends_in_debug_call(item) and all(map(self._is_read_only, generators))
+        return self.is_debug_only(value)
 
-    def _only_look(self, nodes: Sequence[ast.AST]) -> bool:
-        acting = [each for each in nodes if not isinstance(each, ast.Pass | ast.Constant)]
-        return bool(acting) and all(map(self.is_look, acting))
+    def _are_debug_only(self, nodes: Sequence[ast.AST]) -> bool:
+        nontrivial_nodes = [node for node in nodes if not isinstance(node, ast.Pass | ast.Constant)]
+        return bool(nontrivial_nodes) and all(map(self.is_debug_only, nontrivial_nodes))
 
-    def _only_reads(self, node: ast.AST) -> bool:
-        return not self._acts(node, self._effects.changing | self._effects.refusing)
+    def _is_read_only(self, node: ast.AST) -> bool:
+        return not self._has_side_effects(node, self._effects.changing | self._effects.refusing)
 
     @staticmethod
-    def _acts(node: ast.AST, names: Collection[str]) -> bool:
-        for each in ast.walk(node):
-            match each:
+    def _has_side_effects(node: ast.AST, names: Collection[str]) -> bool:
+        for child in ast.walk(node):
+            match child:
                 case ast.NamedExpr():
                     return True
                 case ast.Call(func=ast.Name(name) | ast.Attribute(attr=name)) if name in names:
                     return True
-                case ast.Attribute(attr=name) if name in names and name not in CHANGES:
+                case ast.Attribute(attr=name) if name in names and name not in MUTATING_FUNCTIONS:
                     return True  # a property
         return False
 
-    def guard(self) -> None:
-        """Guard the looks."""
-        self._looks = {each for each in ast.walk(self._tree) if self.is_look(each)}
+    def insert_guards(self) -> None:
+        """Guard all debug code in the tree, in place."""
+        self._debug_nodes = {node for node in ast.walk(self._tree) if self.is_debug_only(node)}
         assert isinstance(self._tree, ast.FunctionDef)
         self._tree.body = [*map(self.visit, self._tree.body)]
 
     def visit(self, node: ast.AST) -> Any:
-        """Return a node with its looks guarded."""
+        """Return a node with its debug code guarded."""
         match node:
             case ast.Name(name, ast.Load()) if name in self._names:
-                return hook("allowed", node, at=node)
-            case _ if node not in self._looks:
+                return build_hook_call("allowed", node, anchor=node)
+            case _ if node not in self._debug_nodes:
                 pass
             case ast.If(test):
                 truth = ast.IfExp(test, ast.Constant(value=True), ast.Constant(value=False))
-                node.test = self._shown(placed(truth, node))
-            case ast.For(iter=over):
-                items = placed(ast.List([ast.Starred(over, ast.Load())], ast.Load()), over)
-                either = ast.BoolOp(ast.Or(), [self._shown(items), ast.Tuple([], ast.Load())])
-                node.iter = placed(either, over)
+                node.test = self._wrap_in_show_hook(copy_locations(truth, node))
+            case ast.For(iter=iterable):
+                items = copy_locations(
+                    ast.List([ast.Starred(iterable, ast.Load())], ast.Load()), iterable
+                )
+                items_or_empty = ast.BoolOp(
+                    ast.Or(), [self._wrap_in_show_hook(items), ast.Tuple([], ast.Load())]
+                )
+                node.iter = copy_locations(items_or_empty, iterable)
             case ast.Expr(value) if not isinstance(value, ast.Call):
-                self._looks -= {*ast.walk(value)}
-                node.value = self._shown(value)
+                self._debug_nodes -= {*ast.walk(value)}
+                node.value = self._wrap_in_show_hook(value)
             case ast.Call(func=ast.Name("print")):  # a breakpoint stays in the method's own frame
-                self._looks -= {*ast.walk(node)}
-                return self.generic_visit(self._shown(node))
+                self._debug_nodes -= {*ast.walk(node)}
+                return self.generic_visit(self._wrap_in_show_hook(node))
         return self.generic_visit(node)
 
     @staticmethod
-    def _shown(look: ast.expr) -> ast.expr:
+    def _wrap_in_show_hook(expression: ast.expr) -> ast.expr:
         """Wrap an expression in a lambda. `locals()` and `super()` stay outside, as defaults."""
-        outside = _OfTheFrame()
-        body = outside.visit(look)
-        names = [ast.arg(f"_frame{i}") for i in range(len(outside.calls))]
-        parameters = ast.arguments([], names, ast.arg("_look"), [], [], None, outside.calls)
-        return hook("show", placed(ast.Lambda(parameters, body), look), at=look)
+        hoister = _FrameCallHoister()
+        body = hoister.visit(expression)
+        names = [ast.arg(f"_frame{i}") for i in range(len(hoister.calls))]
+        parameters = ast.arguments([], names, ast.arg("_look"), [], [], None, hoister.calls)
+        return build_hook_call(
+            "show", copy_locations(ast.Lambda(parameters, body), expression), anchor=expression
+        )
 
 
-class _OfTheFrame(ast.NodeTransformer):
+class _FrameCallHoister(ast.NodeTransformer):
     """Replaces the calls whose results depend on their frame by names."""
 
     def __init__(self) -> None:
         self.calls: list[ast.expr] = []
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
-        if node.args or getattr(node.func, "id", "") not in _OF_THE_FRAME:
+        if node.args or getattr(node.func, "id", "") not in _FRAME_DEPENDENT_FUNCTIONS:
             return self.generic_visit(node)
         self.calls.append(node)
-        return placed(ast.Name(f"_frame{len(self.calls) - 1}", ast.Load()), node)
+        return copy_locations(ast.Name(f"_frame{len(self.calls) - 1}", ast.Load()), node)
 
 
-def _names(tree: ast.AST) -> Iterator[ast.Name]:
-    return (each for each in ast.walk(tree) if isinstance(each, ast.Name))
+def _iter_name_nodes(tree: ast.AST) -> Iterator[ast.Name]:
+    return (node for node in ast.walk(tree) if isinstance(node, ast.Name))
 
 
-def remove_looks(code: CodeType, text: str) -> CodeType:
-    """Return a function's code without the statements that only look. `text` is its file's."""
-    guard = guard_of(code)
+def strip_debug_statements(code: CodeType, text: str) -> CodeType:
+    """Return a function's code without its debug statements. `text` is its file's source."""
+    guard = find_print_guard(code)
     if guard is None:
         return code
 
-    def change(tree: ast.FunctionDef) -> None:
-        looks = Looks(tree, guard.effects).nodes()
+    def replace_with_pass(tree: ast.FunctionDef) -> None:
+        debug_nodes = DebugCodeTransformer(tree, guard.effects).find_debug_nodes()
         for node in ast.walk(tree):
             for _, block in ast.iter_fields(node):
-                for at, each in enumerate(block) if isinstance(block, list) else ():
-                    if isinstance(each, ast.stmt) and each in looks:
-                        block[at] = placed(ast.Pass(), each)
+                for index, child in enumerate(block) if isinstance(block, list) else ():
+                    if isinstance(child, ast.stmt) and child in debug_nodes:
+                        block[index] = copy_locations(ast.Pass(), child)
 
-    return recompiled(guard.original, text, change, None) or guard.original
+    return recompile_function(guard.original, text, replace_with_pass, None) or guard.original
 
 
-def skipped_in(function: FunctionType, tree: source.Function) -> set[ast.AST]:
+def find_skipped_nodes(function: FunctionType, tree: source.FunctionNode) -> set[ast.AST]:
     """Return the nodes of a function's syntax tree that the compiler does not run."""
-    found = guard_of(function.__code__)
-    if found is None or not Correction.GUARDED_PRINTS.applies:
+    print_guard = find_print_guard(function.__code__)
+    if print_guard is None or not Correction.GUARDED_PRINTS.applies:
         return set()
-    return Looks(tree, found.effects).nodes()
+    return DebugCodeTransformer(tree, print_guard.effects).find_debug_nodes()
 
 
-def only_printed(functions: Functions) -> set[FunctionType]:
-    """Return the functions that only looks use. They may use any Python, as looks may."""
-    looks = [
+def find_debug_only_functions(functions: Functions) -> set[FunctionType]:
+    """Return the functions that only debug code uses. Like that code, they may use any Python."""
+    debug_codes = [
         (function, code)
         for function in functions
-        for code in source.codes(function.__code__)
-        if code.co_name == _LOOK
+        for code in source.iter_code_objects(function.__code__)
+        if code.co_name == _DEBUG_CODE_NAME
     ]
-    printed = _reached(functions, looks, with_looks=True)
+    debug_callees = _find_reachable_functions(functions, debug_codes, include_debug_code=True)
     public = {f for f, owner in functions.items() if owner and not _is_private(f.__name__)}
-    rest = [(f, f.__code__) for f in functions if printed and (f in public or f not in printed)]
-    return printed - public - _reached(functions, rest, with_looks=False)
+    other_codes = [
+        (f, f.__code__)
+        for f in functions
+        if debug_callees and (f in public or f not in debug_callees)
+    ]
+    return (
+        debug_callees
+        - public
+        - _find_reachable_functions(functions, other_codes, include_debug_code=False)
+    )
 
 
 def _is_private(name: str) -> bool:
     return name.startswith("_") and not name.endswith("__")
 
 
-def _reached(
-    functions: Functions, waiting: list[tuple[FunctionType, CodeType]], *, with_looks: bool
+def _find_reachable_functions(
+    functions: Functions, pending: list[tuple[FunctionType, CodeType]], *, include_debug_code: bool
 ) -> set[FunctionType]:
     """Return the functions that this code may call, directly or not."""
-    found: set[FunctionType] = set()
-    while waiting:
-        function, code = waiting.pop()
-        inner = (each for each in code.co_consts if isinstance(each, CodeType))
-        waiting += [(function, each) for each in inner if with_looks or each.co_name != _LOOK]
-        names = {*own_summary(code).names, *own_summary(code).cells}
-        values = [source.value_of(function, name) for name in names]
+    reachable: set[FunctionType] = set()
+    while pending:
+        function, code = pending.pop()
+        nested_codes = (constant for constant in code.co_consts if isinstance(constant, CodeType))
+        pending += [
+            (function, nested_code)
+            for nested_code in nested_codes
+            if include_debug_code or nested_code.co_name != _DEBUG_CODE_NAME
+        ]
+        names = {*summarize_own_bytecode(code).names, *summarize_own_bytecode(code).cells}
+        values = [source.resolve_name(function, name) for name in names]
         values += [vars(m).get(n) for m in values if isinstance(m, ModuleType) for n in names]
         for other in functions:
-            if other not in found and (other.__name__ in names or any(v is other for v in values)):
-                found.add(other)
-                waiting.append((other, other.__code__))
-    return found
+            if other not in reachable and (
+                other.__name__ in names or any(v is other for v in values)
+            ):
+                reachable.add(other)
+                pending.append((other, other.__code__))
+    return reachable

@@ -14,113 +14,143 @@ from types import CodeType
 from typing import Any, TypeVar
 
 from grail.contract import source
-from grail.contract.reflection.instructions import summary
-from grail.contract.reflection.source_text import bytecode, compiled, module_of, text_of
+from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.source_text import (
+    compile_module,
+    normalize_bytecode,
+    parse_module,
+    text_of,
+)
 
 Node = TypeVar("Node", bound=ast.AST)
 
 _PLACEHOLDER = "\0the hook"
 
 
-text_of_file = text_of
+read_file_source = text_of
 
 
-def hook(method: str, *arguments: ast.expr | int, at: ast.AST) -> ast.Call:
-    """Return a call of a method of the `target` that `recompiled` gets, at the place of a node."""
-    given = [ast.Constant(each) if isinstance(each, int) else each for each in arguments]
+def build_hook_call(method: str, *arguments: ast.expr | int, anchor: ast.AST) -> ast.Call:
+    """Build a call of a method of `recompile_function`'s `target`, located at `anchor`."""
+    argument_nodes = [
+        ast.Constant(argument) if isinstance(argument, int) else argument for argument in arguments
+    ]
     function = ast.Attribute(ast.Constant(_PLACEHOLDER), method, ast.Load())
-    return placed(ast.Call(function, given, []), at)
+    return copy_locations(ast.Call(function, argument_nodes, []), anchor)
 
 
-def is_hook(node: ast.AST) -> bool:
-    """Return whether `hook` has made this node."""
+def is_hook_call(node: ast.AST) -> bool:
+    """Return whether `build_hook_call` has made this node."""
     match node:
         case ast.Call(func=ast.Attribute(value=ast.Constant(value))):
             return value is _PLACEHOLDER
     return False
 
 
-def placed(node: Node, at: ast.AST) -> Node:
-    """Give a new node, and the new nodes inside it, the place of another."""
-    return ast.fix_missing_locations(ast.copy_location(node, at))
+def copy_locations(node: Node, anchor: ast.AST) -> Node:
+    """Give a new node, and the new nodes inside it, the source location of `anchor`."""
+    return ast.fix_missing_locations(ast.copy_location(node, anchor))
 
 
-def recompiled(
+def recompile_function(
     code: CodeType,
     text: str,
-    change: Callable[[ast.FunctionDef], object],
+    transform: Callable[[ast.FunctionDef], object],
     target: object,
     *,
     as_imported: bool = True,
 ) -> CodeType | None:
-    """Return a function's code after `change`, or None if the file's `text` lacks its source.
+    """Return a function's code after `transform`, or None if the file's `text` lacks its source.
 
     `target` becomes a constant of the new code, so the function needs no new global. With
     `as_imported`, an `assert` that pytest has rewritten is rewritten again.
     """
     try:
         with warnings.catch_warnings(action="ignore"):  # Python has warned of this text before
-            module = module_of(text, code)
-            named = (n for n in ast.walk(module) if isinstance(n, ast.FunctionDef))
-            candidates = [node for node in named if node.name == code.co_name]
-            candidates.sort(key=lambda node: abs(_first_line(node) - code.co_firstlineno))
-            node = next((n for n in candidates if _is_source(code, text, module, n)), None)
+            module = parse_module(text, code)
+            definitions = (n for n in ast.walk(module) if isinstance(n, ast.FunctionDef))
+            candidates = [node for node in definitions if node.name == code.co_name]
+            candidates.sort(key=lambda node: abs(_get_first_line(node) - code.co_firstlineno))
+            node = next((n for n in candidates if _matches_bytecode(code, text, module, n)), None)
             if node is None:
                 return None
-            change(node)
-            new = _code_at(node, _rewritten(module, code, text) if as_imported else module, code)
+            transform(node)
+            new_code = _compile_function(
+                node, _rewrite_asserts(module, code, text) if as_imported else module, code
+            )
     except (SyntaxError, ValueError):
         return None
-    if new is None or new.co_freevars != code.co_freevars:
+    if new_code is None or new_code.co_freevars != code.co_freevars:
         return None
-    return with_target(new, target)
+    return bind_hook_target(new_code, target)
 
 
-def _first_line(node: ast.FunctionDef) -> int:
-    return min([node.lineno, *(each.lineno for each in node.decorator_list)])
+def _get_first_line(node: ast.FunctionDef) -> int:
+    return min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
 
 
-def _is_source(code: CodeType, text: str, module: ast.Module, node: ast.FunctionDef) -> bool:
-    wanted = bytecode(code)
-    made = (_code_at(*form, code) for form in _forms(code, text, module, node))
-    return any(each is not None and bytecode(each) == wanted for each in made)
+def _matches_bytecode(code: CodeType, text: str, module: ast.Module, node: ast.FunctionDef) -> bool:
+    expected_bytecode = normalize_bytecode(code)
+    candidates = (
+        _compile_function(*variant, code)
+        for variant in _iter_compilation_variants(code, text, module, node)
+    )
+    return any(
+        candidate is not None and normalize_bytecode(candidate) == expected_bytecode
+        for candidate in candidates
+    )
 
 
-def _forms(
+def _iter_compilation_variants(
     code: CodeType, text: str, module: ast.Module, node: ast.FunctionDef
 ) -> Iterator[tuple[ast.FunctionDef, ast.Module]]:
-    """Yield the forms in which a function gets compiled: by import, IPython and `%autoreload`."""
-    yield node, _rewritten(ast.parse(text), code, text) if is_rewritten(code) else module
-    yield node, ast.Module([each for each in module.body if node in ast.walk(each)], [])
+    """Yield the trees from which import, IPython and `%autoreload` compile a function."""
+    yield (
+        node,
+        _rewrite_asserts(ast.parse(text), code, text) if is_rewritten_by_pytest(code) else module,
+    )
+    yield (
+        node,
+        ast.Module([statement for statement in module.body if node in ast.walk(statement)], []),
+    )
     wrapper = ast.parse("class Reloaded: pass")
     wrapper.body[0].body = [node]  # type: ignore[attr-defined]  # a `ClassDef`
-    alone: Any = ast.parse(ast.unparse(wrapper))
-    yield alone.body[0].body[0], alone
+    reloaded_module: Any = ast.parse(ast.unparse(wrapper))
+    yield reloaded_module.body[0].body[0], reloaded_module
 
 
-def is_rewritten(code: CodeType) -> bool:
+def is_rewritten_by_pytest(code: CodeType) -> bool:
     """Return whether pytest has rewritten an `assert` of a function."""
-    return "@pytest_ar" in summary(code).names
+    return "@pytest_ar" in summarize_bytecode(code).names
 
 
-def _rewritten(module: ast.Module, code: CodeType, text: str) -> ast.Module:
-    if is_rewritten(code) and (pytest := sys.modules.get("_pytest.assertion.rewrite")):
+def _rewrite_asserts(module: ast.Module, code: CodeType, text: str) -> ast.Module:
+    if is_rewritten_by_pytest(code) and (pytest := sys.modules.get("_pytest.assertion.rewrite")):
         pytest.rewrite_asserts(module, text.encode(), code.co_filename)
     return module
 
 
-def _code_at(node: ast.FunctionDef, module: ast.Module, like: CodeType) -> CodeType | None:
-    whole = compiled(module, like)
-    place = node.name, _first_line(node)
-    return next((c for c in source.codes(whole) if (c.co_name, c.co_firstlineno) == place), None)
+def _compile_function(
+    node: ast.FunctionDef, module: ast.Module, original: CodeType
+) -> CodeType | None:
+    module_code = compile_module(module, original)
+    name_and_line = node.name, _get_first_line(node)
+    return next(
+        (
+            c
+            for c in source.iter_code_objects(module_code)
+            if (c.co_name, c.co_firstlineno) == name_and_line
+        ),
+        None,
+    )
 
 
-def with_target(code: CodeType, target: object) -> CodeType:
-    """Return compiled code in which each `hook` calls this target."""
+def bind_hook_target(code: CodeType, target: object) -> CodeType:
+    """Return compiled code in which each hook call goes to this target."""
 
-    def constant(value: object) -> object:
+    def replace_placeholder(value: object) -> object:
         if isinstance(value, CodeType):
-            return with_target(value, target)
+            return bind_hook_target(value, target)
         return target if isinstance(value, str) and value == _PLACEHOLDER else value
 
-    return code.replace(co_consts=tuple(map(constant, code.co_consts)))
+    return code.replace(co_consts=tuple(map(replace_placeholder, code.co_consts)))

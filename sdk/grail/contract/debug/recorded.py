@@ -1,4 +1,4 @@
-"""`Recorded`: what went into one call of an app and what came out, in the numbers of the chain.
+"""The record of one call of an app: its inputs and effects, as the chain encodes them.
 
 Making one is cheap. The call runs again only when somebody looks into it.
 """
@@ -16,7 +16,12 @@ from grail.calls import deferred
 from grail.contract.any_token.amounts import Amounts
 from grail.contract.maps.hashes import NOTE_PART
 from grail.contract.maps.journal import EventShape, Numbers
-from grail.contract.plain.around import Around, Found, Met, reached
+from grail.contract.plain.around import (
+    CallContext,
+    ReplayResolver,
+    ResolvedApp,
+    iter_reachable_apps,
+)
 
 if TYPE_CHECKING:
     from grail.contract.description import Description
@@ -49,34 +54,39 @@ class Effects(NamedTuple):
     received: Sequence[tuple[Any, int]] = ()
 
     def with_all_tokens(self, amounts: Amounts) -> tuple[Numbers, Effects]:
-        """Return the tokens that the pool does not name, and the effects with a place for each."""
-        moved = amounts.moved((*self.before, *self.after), self.paid, self.received)
-        if not moved.tokens:
+        """Return the tokens outside the main UTXO's fields, and effects with a slot for each."""
+        movements = amounts.build_token_order((*self.before, *self.after), self.paid, self.received)
+        if not movements.tokens:
             return (), self
         sides = self.before, self.after
-        had, has = ([(*coin[:2], moved.holds(coin)) for coin in side] for side in sides)
-        paid, got = moved.paid(self.paid), [(moved.place(at), n) for at, n in self.received]
-        return moved.tokens, self._replace(before=had, after=has, paid=paid, received=got)
+        inputs, outputs = ([(*coin[:2], movements.holds(coin)) for coin in side] for side in sides)
+        payments, receipts = (
+            movements.paid(self.paid),
+            [(movements.get_index(place), n) for place, n in self.received],
+        )
+        return movements.tokens, self._replace(
+            before=inputs, after=outputs, paid=payments, received=receipts
+        )
 
     def gets(self) -> list[int]:
-        """Return what the sender gets, in the order of the pool's `holds`."""
-        gets = [self.minted] + [0] * (len(self.after[0][2]) - 1)
-        taken, left = ([pair[side] for pair in self.escrows] for side in (0, 1))
-        for coins, sign in (([*self.before, *taken], 1), ([*self.after, *left], -1)):
-            for _, _, holds in coins:
-                own = *holds[: len(gets) - 1], holds[-1]
-                gets = [had + sign * n for had, n in zip(gets, own, strict=True)]
+        """Return the sender's net amount of each token, in the order of the main UTXO's."""
+        amounts = [self.minted] + [0] * (len(self.after[0][2]) - 1)
+        escrow_inputs, payouts = ([pair[side] for pair in self.escrows] for side in (0, 1))
+        for coins, sign in (([*self.before, *escrow_inputs], 1), ([*self.after, *payouts], -1)):
+            for _, _, holdings in coins:
+                coin_amounts = *holdings[: len(amounts) - 1], holdings[-1]
+                amounts = [total + sign * n for total, n in zip(amounts, coin_amounts, strict=True)]
         for _, place, units in self.paid:
             if isinstance(place, int):
-                gets[place] -= units
+                amounts[place] -= units
         for place, units in self.received:
             if isinstance(place, int):
-                gets[place] += units
-        return gets
+                amounts[place] += units
+        return amounts
 
 
 class Seen(dict[Numbers, Numbers]):
-    """The entries of a map that one call needs. Its length is that of the whole map."""
+    """A partial snapshot of a map: the entries that one call needs, and the full length."""
 
     def __init__(self, entries: Mapping[Numbers, Numbers | None], size: int) -> None:
         super().__init__((key, value) for key, value in entries.items() if value is not None)
@@ -108,7 +118,7 @@ class Recorded:
     description: Description | None = None
     effects: Effects | None = None
     app: Any = None
-    around: Around | None = field(default=None, kw_only=True)
+    around: CallContext | None = field(default=None, kw_only=True)
     called: list[tuple[str, Recorded]] = field(default_factory=list, kw_only=True)
     raised: Sequence[TracebackType] | None = field(default=None, kw_only=True)
     """The app's steps in the traceback of a refusal, once the call has run as plain Python."""
@@ -126,24 +136,24 @@ class Recorded:
     def show(self) -> None:
         """Run an accepted call as plain Python, if it prints or if a debugger may stop in it."""
         if self.python is not None:
-            deferred.defer_to_caller_thread(self._show)
+            deferred.defer_to_caller_thread(self._replay_if_debugging)
 
-    def _show(self) -> None:
-        apps = self.python, *(each.app for each in reached(self.around))
-        if any(each.code.has_looks for each in apps) or _is_debugged():
+    def _replay_if_debugging(self) -> None:
+        apps = self.python, *(other.app for other in iter_reachable_apps(self.around))
+        if any(app.code.has_looks for app in apps) or _is_debugger_attached():
             self.replay.show()
 
     def steps(self) -> Sequence[TracebackType]:
-        """Return the app's steps in the traceback of a refusal. This also shows its prints."""
+        """Return the app's frames in the traceback of a rejection. This also runs its prints."""
         return self.replay.steps if self.replay else ()
 
     @property
     def explanation(self) -> str:
-        """The lines that refused the call, with their values. Empty without the class."""
+        """The lines that rejected the call, with their values. Empty without the class."""
         return self.replay.explanation if self.replay else ""
 
     def __reduce__(self) -> tuple[Any, ...]:
-        """Pickle only the explanation of a refusal. The arguments may be secret."""
+        """Pickle only the explanation of a rejection. The arguments may be secret."""
         return Explained, (self.explanation,)
 
     def __repr__(self) -> str:
@@ -151,7 +161,7 @@ class Recorded:
 
 
 class Explained(NamedTuple):
-    """What is left of a `Recorded` in another process."""
+    """The part of a `Recorded` that survives pickling: the explanation of its rejection."""
 
     explanation: str
 
@@ -168,47 +178,68 @@ def is_secret(argument: object) -> bool:
     return NOTE_PART in argument or argument.keys() >= {"number", "salt"}
 
 
-def _is_debugged() -> bool:
+def _is_debugger_attached() -> bool:
     if (monitoring := getattr(sys, "monitoring", None)) and monitoring.get_tool(0):
         return True  # 0 is `sys.monitoring.DEBUGGER_ID`
     tracer: Any = sys.gettrace()
     return (getattr(tracer, "__module__", "") or "").startswith(_DEBUGGERS)
 
 
-def inputs_of(tx: Any) -> Recorded:
+def record_call_inputs(tx: Any) -> Recorded:
     """Return the record of a `PlainCall` without its effects. Its maps may have changed since."""
-    app, name, pool, given = tx.inputs
+    app, name, main_utxo, values = tx.inputs
     names = app.methods[name].types if name in app.methods else ()
-    maps = [Seen(each._reads, len(each._content)) for each in tx.maps]  # noqa: SLF001 -- public names belong to the app's methods
-    arguments = dict(zip(names, given, strict=False))
-    first = name, pool, arguments, maps, int(tx.height), tx.sender_number, tx.scope, app
+    maps = [Seen(entries._reads, len(entries._content)) for entries in tx.maps]  # noqa: SLF001 -- public names belong to the app's methods
+    arguments = dict(zip(names, values, strict=False))
+    record_fields = (
+        name,
+        main_utxo,
+        arguments,
+        maps,
+        int(tx.height),
+        tx.sender_number,
+        tx.scope,
+        app,
+    )
     if tx.around is None:
-        return Recorded(*first)
-    runs, met = [*_runs_in(tx)], Met({}, {})
-    for found in (each for run in (tx, *(run for _, run in runs)) for each in run.met):
-        if found.new is None:
-            met.apps[found.around.token] = _seen(found, runs, met)
+        return Recorded(*record_fields)
+    runs, resolver = [*_walk_nested_calls(tx)], ReplayResolver({}, {})
+    for resolved_app in (other for run in (tx, *(run for _, run in runs)) for other in run.met):
+        if resolved_app.new is None:
+            resolver.apps[resolved_app.around.token] = _snapshot_app(resolved_app, runs, resolver)
         else:
-            met.children[found.app.layout.app.__name__] = found
-    return Recorded(*first, around=_as_seen(tx.around, runs, met))
+            resolver.children[resolved_app.app.layout.app.__name__] = resolved_app
+    return Recorded(*record_fields, around=_snapshot_context(tx.around, runs, resolver))
 
 
-def _runs_in(tx: Any) -> Iterator[tuple[int, Any]]:
+def _walk_nested_calls(tx: Any) -> Iterator[tuple[int, Any]]:
     for token, run in tx.inner:
         yield token, run
-        yield from _runs_in(run)
+        yield from _walk_nested_calls(run)
 
 
-def _as_seen(around: Around, runs: Sequence[tuple[int, Any]], met: Met) -> Around:
+def _snapshot_context(
+    context: CallContext, runs: Sequence[tuple[int, Any]], resolver: ReplayResolver
+) -> CallContext:
     """Return the other apps with only those entries of their maps that these runs have read."""
-    apps = {name: _seen(found, runs, met) for name, found in around.apps.items()}
-    return around._replace(apps=apps, beyond=around.beyond and met)
+    apps = {
+        name: _snapshot_app(resolved_app, runs, resolver)
+        for name, resolved_app in context.apps.items()
+    }
+    return context._replace(apps=apps, resolver=context.resolver and resolver)
 
 
-def _seen(found: Found, runs: Sequence[tuple[int, Any]], met: Met) -> Found:
-    own = [run.maps for token, run in runs if token == found.around.token]
+def _snapshot_app(
+    resolved_app: ResolvedApp, runs: Sequence[tuple[int, Any]], resolver: ReplayResolver
+) -> ResolvedApp:
+    maps_by_run = [run.maps for token, run in runs if token == resolved_app.around.token]
     maps = [
-        Seen({key: n for each in own for key, n in each[at]._reads.items()}, len(content))  # noqa: SLF001
-        for at, content in enumerate(found.maps)
+        Seen(
+            {key: n for run_maps in maps_by_run for key, n in run_maps[index]._reads.items()},
+            len(content),
+        )  # noqa: SLF001
+        for index, content in enumerate(resolved_app.maps)
     ]
-    return found._replace(maps=maps, around=_as_seen(found.around, runs, met))
+    return resolved_app._replace(
+        maps=maps, around=_snapshot_context(resolved_app.around, runs, resolver)
+    )

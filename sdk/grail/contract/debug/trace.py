@@ -8,14 +8,14 @@ from dataclasses import dataclass, field, replace
 from itertools import accumulate, groupby
 from typing import Any, NamedTuple
 
-from grail.contract.abi.composites import ForeignCoin, Items, ListOf, Message
-from grail.contract.abi.names import NameOf
-from grail.contract.abi.results import result_type
+from grail.contract.abi.composites import ForeignCoinType, Items, ListOf, SignedMessageType
+from grail.contract.abi.names import NameLookup
+from grail.contract.abi.results import parse_result_type
 from grail.contract.abi.scalars import ORACLE_KEY, OWNER, TOKEN, Internal
 from grail.contract.abi.types import AbiType, Scalar
-from grail.contract.debug.explanation import value_text
+from grail.contract.debug.explanation import format_recorded_value
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, is_secret
-from grail.contract.debug.recorder import Operand, Statement
+from grail.contract.debug.recorder import ExecutedStatement, Operand
 from grail.contract.description import CoinClass, Description
 from grail.contract.maps.hashes import NOTE_PART
 from grail.contract.maps.journal import MapShape, Numbers
@@ -30,10 +30,10 @@ MAX_LINES = 200
 
 Value = int | bool | str | None
 
-_FIXED = (TOKEN, ORACLE_KEY)
+_IMMUTABLE_TYPES = (TOKEN, ORACLE_KEY)
 """The types of fields that are set when a coin is made. They are shown only where they differ."""
-_OF_THE_SDK = ("shares", "opened", "last_block", "serial")
-_CODE = "white-space:pre-wrap;font:12px/1.6 ui-monospace,monospace;overflow-wrap:anywhere"
+_SDK_FIELDS = ("shares", "opened", "last_block", "serial")
+_CODE_STYLE = "white-space:pre-wrap;font:12px/1.6 ui-monospace,monospace;overflow-wrap:anywhere"
 
 
 class Line(NamedTuple):
@@ -81,80 +81,94 @@ class CallTrace(Renderable):
     is_called: bool = False
 
     def _title(self) -> str:
-        given = ", ".join(f"{name}={cell_text(value)}" for name, value in self.arguments.items())
-        call = f"{self.app} {self.action}" + (f"({given})" if given else "")
+        arguments = ", ".join(
+            f"{name}={cell_text(value)}" for name, value in self.arguments.items()
+        )
+        call = f"{self.app} {self.action}" + (f"({arguments})" if arguments else "")
         notes = [f"refused: {self.refusal}"] * bool(self.refusal) + [self.lacks] * bool(self.lacks)
         return "\n".join([escaped(call + (f" by {self.sender}" if self.sender else "")), *notes])
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return []
 
-    def _tables(self) -> Iterator[tuple[str, Sequence[str], Sequence[Sequence[Cell]]]]:
+    def _build_tables(self) -> Iterator[tuple[str, Sequence[str], Sequence[Sequence[Cell]]]]:
         """Yield the title, the head and the rows of each table below the lines."""
         fields = self.fields.items()
         if self.refusal:
-            yield "fields", ("field", "before"), [(n, _cell(c.before)) for n, c in fields]
+            yield "fields", ("field", "before"), [(n, _to_cell(c.before)) for n, c in fields]
         else:
-            rows = [(n, _cell(c.before), _cell(c.after), _difference(c)) for n, c in fields]
+            rows = [
+                (n, _to_cell(c.before), _to_cell(c.after), _format_change(c)) for n, c in fields
+            ]
             yield "fields", ("field", "before", "after", "change"), rows
-        entries: list[Sequence[Cell]] = [(n, "read", _cell(v), None) for n, v in self.read.items()]
-        entries += [(n, "write", *map(_cell, each)) for n, each in self.wrote.items()]
+        entries: list[Sequence[Cell]] = [
+            (n, "read", _to_cell(v), None) for n, v in self.read.items()
+        ]
+        entries += [(n, "write", *map(_to_cell, change)) for n, change in self.wrote.items()]
         head = (
             ("entry", "access", "before", "after") if self.wrote else ("entry", "access", "value")
         )
         yield "maps", head, [row[: len(head)] for row in entries]
         verbs = {True: "gets", False: "pays"}
-        paid = [(f"{who} {verbs[n > 0]}", amount(abs(n), token)) for who, token, n in self.payments]
-        results = [*paid, *(("emits", each) for each in self.events)]
+        payment_rows = [
+            (f"{party} {verbs[n > 0]}", amount(abs(n), token)) for party, token, n in self.payments
+        ]
+        results = [*payment_rows, *(("emits", event) for event in self.events)]
         results += [] if self.returned is None else [("returns", cell_text(self.returned))]
         yield "payments and events" if self.events else "payments", ("", ""), results
 
-    def _shown_lines(self) -> list[Line]:
+    def _truncate_lines(self) -> list[Line]:
         lines, half = [*self.lines], MAX_LINES // 2
         if len(lines) <= MAX_LINES:
             return lines
         gap = lines[half]._replace(code=f".. {len(lines) - MAX_LINES:,} more lines", values="")
         return [*lines[:half], gap, *lines[-half:]]
 
-    def _groups(self) -> Iterator[tuple[str, list[Line]]]:
-        """Yield the lines that ran in a row in one function, below its place."""
-        for (file, function), group in groupby(self._shown_lines(), lambda n: (n.file, n.function)):
+    def _group_lines_by_function(self) -> Iterator[tuple[str, list[Line]]]:
+        """Yield each run of consecutive lines in one function, with its location as a heading."""
+        for (file, function), group in groupby(
+            self._truncate_lines(), lambda n: (n.file, n.function)
+        ):
             lines = [*group]
             yield f"{location.place(file, lines[0].line)}, in {function}", lines
 
     def __str__(self) -> str:
         text = []
-        for place, lines in self._groups():
-            text.append(place)
-            for each in lines:
-                code, said = f"{each.line:5}  {each.code}", f"  # {each.values}"
-                if not each.values or len(code + said) <= LINE:
-                    text.append(code + said * bool(each.values))
+        for heading, lines in self._group_lines_by_function():
+            text.append(heading)
+            for line in lines:
+                code, comment = f"{line.line:5}  {line.code}", f"  # {line.values}"
+                if not line.values or len(code + comment) <= LINE:
+                    text.append(code + comment * bool(line.values))
                 else:
-                    text += [code, " " * (len(each.code) - len(each.code.lstrip()) + 7) + said]
-        tables = [text_table(head, rows) for _, head, rows in self._tables() if rows]
+                    text += [code, " " * (len(line.code) - len(line.code.lstrip()) + 7) + comment]
+        tables = [text_table(head, rows) for _, head, rows in self._build_tables() if rows]
         return "\n\n".join(filter(None, [super().__str__(), "\n".join(text), *tables]))
 
     def _parts(self) -> list[Html]:
         rows = []
-        for place, lines in self._groups():
-            rows.append(tag("tr", tag("th", place, colspan=3)))
-            for each in lines:
-                looks = {"class_": "bad"} if self.refusal and each is self.lines[-1] else {}
+        for heading, lines in self._group_lines_by_function():
+            rows.append(tag("tr", tag("th", heading, colspan=3)))
+            for line in lines:
+                attributes = {"class_": "bad"} if self.refusal and line is self.lines[-1] else {}
                 cells = (
-                    tag("td", str(each.line), class_="number", style="opacity:.65"),
-                    tag("td", each.code, style=_CODE, **looks),
-                    tag("td", each.values, class_="long"),
+                    tag("td", str(line.line), class_="number", style="opacity:.65"),
+                    tag("td", line.code, style=_CODE_STYLE, **attributes),
+                    tag("td", line.values, class_="long"),
                 )
                 rows.append(tag("tr", *cells))
-        folds = [(f"lines ({len(self.lines):,})", tag("table", tag("tbody", *rows)))] * bool(rows)
-        folds += [(name, html_table(head, rows)) for name, head, rows in self._tables() if rows]
-        return [*super()._parts(), *(folded(*each) for each in folds)]
+        sections = [(f"lines ({len(self.lines):,})", tag("table", tag("tbody", *rows)))] * bool(
+            rows
+        )
+        sections += [
+            (name, html_table(head, rows)) for name, head, rows in self._build_tables() if rows
+        ]
+        return [*super()._parts(), *(render_collapsible(*section) for section in sections)]
 
 
-def folded(title: str, *inside: Html, is_open: bool = True) -> Html:
-    """Return a part of a page that a click on its title folds."""
-    return tag("details", tag("summary", title), *inside, **({"open": ""} if is_open else {}))
+def render_collapsible(title: str, *children: Html, is_open: bool = True) -> Html:
+    """Return an HTML section that collapses when its title is clicked."""
+    return tag("details", tag("summary", title), *children, **({"open": ""} if is_open else {}))
 
 
 @dataclass(frozen=True, repr=False)
@@ -163,7 +177,7 @@ class Trace(Renderable):
 
     calls: Sequence[CallTrace] = field(default=(), kw_only=True)
 
-    def _labels(self) -> list[str]:
+    def _label_calls(self) -> list[str]:
         """Number the user's own calls, if there are several. Apps make the others."""
         steps = [*accumulate(not call.is_called for call in self.calls)]
         return [
@@ -172,242 +186,292 @@ class Trace(Renderable):
         ]
 
     def __str__(self) -> str:
-        return "\n\n".join(map("{}{}".format, self._labels(), self.calls))
+        return "\n\n".join(map("{}{}".format, self._label_calls(), self.calls))
 
     def _parts(self) -> list[Html]:
         parts = [call._parts() for call in self.calls]  # noqa: SLF001 -- a class of this module
         if len(parts) < 2:
-            return [part for each in parts for part in each]
+            return [part for call_parts in parts for part in call_parts]
         return [
-            folded(f"{label}{call.app} {call.action}", tag("div", *each, style="margin-left:1em"))
-            for label, call, each in zip(self._labels(), self.calls, parts, strict=True)
+            render_collapsible(
+                f"{label}{call.app} {call.action}", tag("div", *call_parts, style="margin-left:1em")
+            )
+            for label, call, call_parts in zip(self._label_calls(), self.calls, parts, strict=True)
         ]
 
 
-def refused_call(error: Unsatisfied) -> Recorded:
-    """Return the call that an app has refused. Raises `InvalidInput` for another error."""
+def get_rejected_call(error: Unsatisfied) -> Recorded:
+    """Return the call that an app has rejected. Raises `InvalidInput` for another error."""
     if not isinstance(error.call, Recorded):
-        raise no_call("this error")
+        raise make_no_trace_error("this error")
     return error.call
 
 
-def no_call(what: str) -> InvalidInput:
+def make_no_trace_error(subject: str) -> InvalidInput:
     """Return the error for something that has no trace."""
     return InvalidInput(
-        f"{what} has no call of an app that this program could trace",
+        f"{subject} has no call of an app that this program could trace",
         hint="give the receipt of an action, its preview, or the error of its refusal",
     )
 
 
-def _cell(value: Value) -> Cell:
+def _to_cell(value: Value) -> Cell:
     return str(value) if isinstance(value, bool) else value
 
 
-def _difference(change: Change) -> str:
+def _format_change(change: Change) -> str:
     before, after = change
     if type(before) is int and type(after) is int:
         return f"{after - before:+,}" if after != before else ""
     return "" if before == after else "new" if before is None else "gone" * (after is None) or "set"
 
 
-class Tracer:
+class CallTraceBuilder:
     """Makes the traces of one app's calls. `name` is the app's, and that of its own token."""
 
-    def __init__(self, description: Description, name: str, name_of: NameOf) -> None:
+    def __init__(self, description: Description, name: str, name_of: NameLookup) -> None:
         self._description, self._name, self._name_of = description, name, name_of
 
-    def trace(self, call: Recorded, refusal: str = "", lacks: str = "") -> CallTrace:
-        """Return a call's trace. `refusal` is the text of the error, if the app refused."""
+    def build_trace(
+        self, call: Recorded, rejection: str = "", no_lines_reason: str = ""
+    ) -> CallTrace:
+        """Return a call's trace. `rejection` is the error's message, if the app rejected it."""
         effects, run = call.effects, call.replay.run if call.replay else None
-        lines = [_line(each) for each in run.statements] if run else []
+        lines = [_build_trace_line(statement) for statement in run.statements] if run else []
         if not lines and call.python is None:
-            lacks = lacks or "no lines without the app's class: open it with net.app(name, Class)"
+            no_lines_reason = (
+                no_lines_reason
+                or "no lines without the app's class: open it with net.app(name, Class)"
+            )
         elif run and not lines and not run.has_source:
-            lacks = "no lines: Python has no source of the app's methods, or it has been edited"
+            no_lines_reason = (
+                "no lines: Python has no source of the app's methods, or it has been edited"
+            )
         if effects is None:
             types = self._description.methods[call.name].types
-            own = (
-                given
-                for name, given in call.arguments.items()
-                if not isinstance(types[name], ForeignCoin)
+            own_arguments = (
+                argument
+                for name, argument in call.arguments.items()
+                if not isinstance(types[name], ForeignCoinType)
             )
-            before = [*filter(None, [call.pool]), *_coins_in(own)]
+            input_coins = [*filter(None, [call.pool]), *_iter_coins(own_arguments)]
             reads = run.reads if run else []
-            effects = Effects(before, before, [], [], 0, reads, [{} for _ in reads], [])
+            effects = Effects(input_coins, input_coins, [], [], 0, reads, [{} for _ in reads], [])
         refs: Any = self._description.tokens if effects.after else ()
-        tokens = [self._value(TOKEN, effects.after[0][1][ref.field]) for ref in refs]
-        more, effects = effects.with_all_tokens(self._description.amounts)
-        tokens += [self._value(TOKEN, token) for token in more]
-        names = [self._name, *map(str, tokens), "sats"]
+        tokens = [self._decode_value(TOKEN, effects.after[0][1][ref.field]) for ref in refs]
+        other_tokens, effects = effects.with_all_tokens(self._description.amounts)
+        tokens += [self._decode_value(TOKEN, token) for token in other_tokens]
+        token_names = [self._name, *map(str, tokens), "sats"]
         method = self._description.methods[call.name]
-        sender = str(self._value(OWNER, call.sender)) if method.is_action and call.sender else ""
-        given = ((n, self._argument(method.types[n], a)) for n, a in call.arguments.items())
+        sender = (
+            str(self._decode_value(OWNER, call.sender)) if method.is_action and call.sender else ""
+        )
+        arguments = (
+            (n, self._decode_argument(method.types[n], a)) for n, a in call.arguments.items()
+        )
         return CallTrace(
             self._name,
             call.name,
             sender,
-            {name: value for name, value in given if value is not None},
+            {name: value for name, value in arguments if value is not None},
             lines,
-            self._fields(effects, names),
-            *self._entries(effects, hides_reads=call.has_secrets),
-            self._payments(effects, names, sender or "the sender"),
-            [f"{s.name}({self._listed(s.columns, row)})" for s, row in effects.events],
-            None if effects.answer is None else self._answer(call, *effects.answer),
-            refusal,
-            lacks,
+            self._fields(effects, token_names),
+            *self._decode_map_accesses(effects, hides_reads=call.has_secrets),
+            self._list_payments(effects, token_names, sender or "the sender"),
+            [f"{s.name}({self._format_row(s.columns, row)})" for s, row in effects.events],
+            None if effects.answer is None else self._decode_return_value(call, *effects.answer),
+            rejection,
+            no_lines_reason,
         )
 
-    def called(self, call: Recorded, by: Recorded, lacks: str = "") -> CallTrace:
-        """Return the trace of a call that an app has made. `by` is the user's own call."""
-        found = replace(self.trace(call, lacks=lacks), is_called=True)
-        if not by.has_secrets:
-            return found
-        lacks = "no arguments and no lines: they may come from a secret"
-        return replace(found, arguments={}, lines=[], read={}, returned=None, lacks=lacks)
+    def called(self, call: Recorded, user_call: Recorded, no_lines_reason: str = "") -> CallTrace:
+        """Return the trace of a call that an app has made during `user_call`."""
+        trace = replace(self.build_trace(call, no_lines_reason=no_lines_reason), is_called=True)
+        if not user_call.has_secrets:
+            return trace
+        no_lines_reason = "no arguments and no lines: they may come from a secret"
+        return replace(trace, arguments={}, lines=[], read={}, returned=None, lacks=no_lines_reason)
 
-    def _answer(self, call: Recorded, means: str, number: int) -> Value:
-        """A return value is not on chain, so it may give a secret away."""
-        return "hidden" if call.has_secrets else self._value(result_type(means), number)
+    def _decode_return_value(self, call: Recorded, type_name: str, number: int) -> Value:
+        """Decode a return value, or hide it: it is not on chain, so it may reveal a secret."""
+        return (
+            "hidden"
+            if call.has_secrets
+            else self._decode_value(parse_result_type(type_name), number)
+        )
 
-    def _value(self, type_: Scalar, number: int) -> Value:
+    def _decode_value(self, type_: Scalar, number: int) -> Value:
         return type_.brief(number, self._name_of)
 
-    def _argument(self, type_: AbiType, given: Any) -> Value:
+    def _decode_argument(self, type_: AbiType, argument: Any) -> Value:
         match type_:
-            case ForeignCoin():
-                return f"{type_.name} {given[1][0]}"
-            case Scalar() if isinstance(given, int):
-                return self._value(type_, given)
-            case ListOf(types) if isinstance(given, Items):
-                rows = (map(self._value, types, row) for row in given.rows)
-                items = [", ".join(map(cell_text, map(_cell, row))) for row in rows]
+            case ForeignCoinType():
+                return f"{type_.name} {argument[1][0]}"
+            case Scalar() if isinstance(argument, int):
+                return self._decode_value(type_, argument)
+            case ListOf(types) if isinstance(argument, Items):
+                rows = (map(self._decode_value, types, row) for row in argument.rows)
+                items = [", ".join(map(cell_text, map(_to_cell, row))) for row in rows]
                 return f"[{', '.join(f'({i})' if len(types) > 1 else i for i in items)}]"
-            case Message(shape) if given:
-                values = {n: _cell(self._value(t, given[n])) for n, t in shape.types.items()}
+            case SignedMessageType(shape) if argument:
+                values = {
+                    n: _to_cell(self._decode_value(t, argument[n])) for n, t in shape.types.items()
+                }
                 fields = ", ".join(f"{n}={cell_text(value)}" for n, value in values.items())
                 return f"signed {shape.name}({fields})"
-        if is_secret(given):
-            return "a note" if NOTE_PART in given else "a sealed number"
-        if isinstance(given, Mapping):
-            return f"a {type_.name}" if given else None
-        return " and ".join(self._label(coin, at) for at, coin in enumerate(_coins_in([given])))
+        if is_secret(argument):
+            return "a note" if NOTE_PART in argument else "a sealed number"
+        if isinstance(argument, Mapping):
+            return f"a {type_.name}" if argument else None
+        return " and ".join(
+            self._label_coin(coin, index) for index, coin in enumerate(_iter_coins([argument]))
+        )
 
-    def _class_of(self, coin: CoinNumbers) -> CoinClass:
-        found = self._description.escrow if coin[0] < 0 else self._description.coins[coin[0]]
-        assert found is not None
-        return found
+    def _get_coin_class(self, coin: CoinNumbers) -> CoinClass:
+        coin_class = self._description.escrow if coin[0] < 0 else self._description.coins[coin[0]]
+        assert coin_class is not None
+        return coin_class
 
-    def _label(self, coin: CoinNumbers, at: int) -> str:
+    def _label_coin(self, coin: CoinNumbers, index: int) -> str:
         """Name a guarded coin by its serial number, and an escrow by its place in the call."""
-        held = self._class_of(coin)
-        serial = dict(zip(dict(held.fields), coin[1], strict=False)).get("serial")
-        return f"{held.name} {at + 1 if coin[0] < 0 else serial}" if coin[0] else ""
+        coin_class = self._get_coin_class(coin)
+        serial = dict(zip(dict(coin_class.fields), coin[1], strict=False)).get("serial")
+        return f"{coin_class.name} {index + 1 if coin[0] < 0 else serial}" if coin[0] else ""
 
     def _fields(self, effects: Effects, tokens: Sequence[str]) -> dict[str, Change]:
         sides: list[dict[str, CoinNumbers]] = [{}, {}]
         for side, coins in enumerate((effects.before, effects.after)):
             escrows = [pair[side] for pair in effects.escrows] or [c for c in coins if c[0] < 0]
-            sides[side] |= {self._label(coin, 0): coin for coin in coins if coin[0] >= 0}
-            sides[side] |= {self._label(coin, at): coin for at, coin in enumerate(escrows)}
-        found = {}
+            sides[side] |= {self._label_coin(coin, 0): coin for coin in coins if coin[0] >= 0}
+            sides[side] |= {
+                self._label_coin(coin, index): coin for index, coin in enumerate(escrows)
+            }
+        changes = {}
         for label in {**sides[0], **sides[1]}:
-            before, after = (self._named(side.get(label), tokens) for side in sides)
-            held = self._class_of(sides[0].get(label) or sides[1][label])
-            fixed = {n for (n, _), t in zip(held.fields, held.types, strict=False) if t in _FIXED}
+            before, after = (self._decode_coin(side.get(label), tokens) for side in sides)
+            coin_class = self._get_coin_class(sides[0].get(label) or sides[1][label])
+            immutable_fields = {
+                n
+                for (n, _), t in zip(coin_class.fields, coin_class.types, strict=False)
+                if t in _IMMUTABLE_TYPES
+            }
             for name in {**before, **after}:
                 change = Change(before.get(name), after.get(name))
-                is_minor = name in _OF_THE_SDK or name in fixed or name.endswith("]")
+                is_minor = name in _SDK_FIELDS or name in immutable_fields or name.endswith("]")
                 is_empty = name.startswith("holds ") and not any(change)
                 if not is_empty and not (is_minor and _is_unchanged(change, name)):
-                    found[f"{label}: {name}" if label else name] = change
-        return found
+                    changes[f"{label}: {name}" if label else name] = change
+        return changes
 
-    def _named(self, coin: CoinNumbers | None, tokens: Sequence[str]) -> dict[str, Value]:
+    def _decode_coin(self, coin: CoinNumbers | None, tokens: Sequence[str]) -> dict[str, Value]:
         if coin is None:
             return {}
-        held, found = self._class_of(coin), dict[str, Value]()
-        fields = zip(held.fields, held.types, held.lists, coin[1], strict=False)
-        for (name, _), type_, listed, number in fields:
+        coin_class, values = self._get_coin_class(coin), dict[str, Value]()
+        fields = zip(coin_class.fields, coin_class.types, coin_class.lists, coin[1], strict=False)
+        for (name, _), type_, list_name, number in fields:
             if not isinstance(type_, Internal) and not (coin[0] < 0 and name == "mark"):
-                shown = f"{listed}[{name.rpartition('_')[2]}]" if listed else name
-                found[shown] = self._value(type_, number)
-        return found | {f"holds {token}": n for token, n in zip(tokens, coin[2], strict=False)}
+                label = f"{list_name}[{name.rpartition('_')[2]}]" if list_name else name
+                values[label] = self._decode_value(type_, number)
+        return values | {f"holds {token}": n for token, n in zip(tokens, coin[2], strict=False)}
 
-    def _entries(
+    def _decode_map_accesses(
         self, effects: Effects, *, hides_reads: bool
     ) -> tuple[dict[str, Value], dict[str, Change]]:
-        """Writes are public. A key that is only read may come from a secret."""
-        read, wrote = dict[str, Value](), dict[str, Change]()
+        """Return map reads and writes. Writes are public, but a read may reveal a secret key."""
+        read_values, changes = dict[str, Value](), dict[str, Change]()
         maps = zip(self._description.maps, effects.reads, effects.writes, strict=False)
         for shape, reads, writes in maps:
             for key, old in reads.items():
                 if key not in writes:
-                    name = f"{shape.name}[hidden]" if hides_reads else self._entry(shape, key)
-                    read[name] = "hidden" if hides_reads else self._content(shape, old)
+                    name = (
+                        f"{shape.name}[hidden]"
+                        if hides_reads
+                        else self._format_entry_name(shape, key)
+                    )
+                    read_values[name] = (
+                        "hidden" if hides_reads else self._decode_entry_value(shape, old)
+                    )
             for key, new in writes.items():
-                before = self._content(shape, reads[key]) if key in reads else "not known"
-                wrote[self._entry(shape, key)] = Change(before, self._content(shape, new))
-        return read, wrote
+                before = (
+                    self._decode_entry_value(shape, reads[key]) if key in reads else "not known"
+                )
+                changes[self._format_entry_name(shape, key)] = Change(
+                    before, self._decode_entry_value(shape, new)
+                )
+        return read_values, changes
 
-    def _entry(self, shape: MapShape, key: Numbers) -> str:
-        parts = (self._value(c.abi, n) for c, n in zip(shape.keys, key, strict=True))
+    def _format_entry_name(self, shape: MapShape, key: Numbers) -> str:
+        parts = (self._decode_value(c.abi, n) for c, n in zip(shape.keys, key, strict=True))
         return f"{shape.name}[{', '.join(map(cell_text, parts))}]"
 
-    def _content(self, shape: MapShape, values: Numbers | None) -> Value:
+    def _decode_entry_value(self, shape: MapShape, values: Numbers | None) -> Value:
         if shape.is_set:
             return bool(values and values[0])
         if shape.removes and not values:
             return "absent"
         if len(shape.values) > 1:
-            return self._listed(shape.values, values or shape.zeros)
-        return self._value(shape.values[0].abi, (values or shape.zeros)[0])
+            return self._format_row(shape.values, values or shape.zeros)
+        return self._decode_value(shape.values[0].abi, (values or shape.zeros)[0])
 
-    def _listed(self, columns: Sequence[Any], row: Numbers) -> str:
+    def _format_row(self, columns: Sequence[Any], row: Numbers) -> str:
         pairs = zip(columns, row, strict=True)
-        return ", ".join(f"{c.name} {cell_text(self._value(c.abi, n))}" for c, n in pairs)
+        return ", ".join(f"{c.name} {cell_text(self._decode_value(c.abi, n))}" for c, n in pairs)
 
-    def _payments(
+    def _list_payments(
         self, effects: Effects, tokens: Sequence[str], sender: str
     ) -> list[tuple[str, str, int]]:
-        gets = effects.gets() if effects.after else [0] * len(tokens)
-        left = [after for _, after in effects.escrows]
-        others = []
+        sender_amounts = effects.gets() if effects.after else [0] * len(tokens)
+        payouts = [after for _, after in effects.escrows]
+        other_payments = []
         for owner, place, units in effects.paid:
-            others.append((str(self._value(OWNER, owner)), tokens[place], units))
-        for at, coin in enumerate(left):
-            who = f"the owner of {self._label(coin, at)}"
-            others += [(who, token, n) for token, n in zip(tokens, coin[2], strict=True) if n]
-        own = [(sender, token, n) for token, n in zip(tokens, gets, strict=True) if n]
-        return [*sorted(own, key=lambda each: each[2] > 0), *others]
+            other_payments.append((str(self._decode_value(OWNER, owner)), tokens[place], units))
+        for index, coin in enumerate(payouts):
+            recipient = f"the owner of {self._label_coin(coin, index)}"
+            other_payments += [
+                (recipient, token, n) for token, n in zip(tokens, coin[2], strict=True) if n
+            ]
+        sender_payments = [
+            (sender, token, n) for token, n in zip(tokens, sender_amounts, strict=True) if n
+        ]
+        return [*sorted(sender_payments, key=lambda payment: payment[2] > 0), *other_payments]
 
 
 def _is_unchanged(change: Change, name: str) -> bool:
     return name == "serial" or (change.before or 0) == (change.after or 0)
 
 
-def _coins_in(arguments: Any) -> Iterator[CoinNumbers]:
-    for each in arguments:
-        if isinstance(each, tuple) and each and isinstance(each[0], int):
-            yield each
-        elif isinstance(each, list | tuple):
-            yield from _coins_in(each)
+def _iter_coins(arguments: Any) -> Iterator[CoinNumbers]:
+    for argument in arguments:
+        if isinstance(argument, tuple) and argument and isinstance(argument[0], int):
+            yield argument
+        elif isinstance(argument, list | tuple):
+            yield from _iter_coins(argument)
 
 
-def _line(statement: Statement) -> Line:
-    node, done = statement.node, [each for each in statement.operands if each.value is not None]
-    said = [f"{o.of.text} = {_with_rounding(o, statement)}" for o in done if o.of.is_result]
+def _build_trace_line(statement: ExecutedStatement) -> Line:
+    node, operands = (
+        statement.node,
+        [operand for operand in statement.operands if operand.value is not None],
+    )
+    value_texts = [
+        f"{o.of.text} = {_format_with_rounding(o, statement)}" for o in operands if o.of.is_result
+    ]
     if isinstance(node, ast.If | ast.While | ast.Return):
-        main = node.value if isinstance(node, ast.Return) else node.test
-        said = [_with_rounding(each, statement) for each in done if each.of.node is main]
+        expression = node.value if isinstance(node, ast.Return) else node.test
+        value_texts = [
+            _format_with_rounding(operand, statement)
+            for operand in operands
+            if operand.of.node is expression
+        ]
     code = statement.frame.f_code
     text = "  " * statement.indent + escaped(statement.text)
-    return Line(code.co_filename, node.lineno, code.co_name, text, ", ".join(said))
+    return Line(code.co_filename, node.lineno, code.co_name, text, ", ".join(value_texts))
 
 
-def _with_rounding(operand: Operand, statement: Statement) -> str:
+def _format_with_rounding(operand: Operand, statement: ExecutedStatement) -> str:
     """Return a value's text, and how it was rounded if it is a quotient of this statement."""
     assert operand.value is not None
-    text = value_text(operand.value)
-    if any(each.is_inexact and each.value is operand.value for each in statement.operands):
+    text = format_recorded_value(operand.value)
+    if any(other.is_inexact and other.value is operand.value for other in statement.operands):
         return f"{text} (rounded {'up' if type(operand.value) is RoundedUp else 'down'})"
     return text

@@ -17,25 +17,25 @@ from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
 from grail.contract import source
-from grail.contract.declarations.app_values import names_an_app
+from grail.contract.declarations.app_values import is_app_type
 from grail.contract.declarations.methods import is_action, is_invariant, names_of
-from grail.contract.list_fields import annotations_of
-from grail.contract.reflection.instructions import Path, summary
-from grail.contract.reflection.source_text import restore
+from grail.contract.list_fields import get_own_annotations
+from grail.contract.reflection.instructions import AttributePath, summarize_bytecode
+from grail.contract.reflection.source_text import restore_source
 
-POOL, TX = 0, 1
+SELF_POSITION, TX_POSITION = 0, 1
 """The positions of `self` and `tx` among an action's parameters."""
 
-_BY_TEXT = frozenset({"getattr", "hasattr", "attrgetter", "methodcaller"})
+_DYNAMIC_LOOKUPS = frozenset({"getattr", "hasattr", "attrgetter", "methodcaller"})
 """Functions that take the name of an attribute as a text."""
 
-_OUTSIDE_CALLS = frozenset({"__init_subclass__", "__set_name__", "__repr__", "__str__"})
+_NEVER_RUN_BY_CALLS = frozenset({"__init_subclass__", "__set_name__", "__repr__", "__str__"})
 _CONSTRUCTORS = frozenset({"__new__", "__init__", "__post_init__"})
 _SCALARS = frozenset({int, str, bool, bytes, float, type(None)})
 
 
 class AppCode:
-    """An app's functions as they are now. `held.code_of` makes it.
+    """An app's functions as they are now. `held.collect_app_code` makes it.
 
     Each of these has the one before it:
 
@@ -48,34 +48,36 @@ class AppCode:
     """
 
     def __init__(self, app: type, coins: Sequence[type], inherited: Collection[str]) -> None:
-        """`inherited` has the attributes of every app that are no hooks."""
+        """`inherited` has the attributes that every app inherits, except the hooks."""
         self.app, self.classes = app, (app, *coins)
-        self.named = self._find_named(inherited)
-        self._walk = _Walk(self).run([*self.named, *self.classes])
+        self.named = self._find_named_functions(inherited)
+        self._walk = _ReferenceWalk(self).run([*self.named, *self.classes])
         self.functions = self._walk.functions
 
-    def _find_named(self, inherited: Collection[str]) -> dict[FunctionType, type | None]:
-        waiting: list[tuple[type | None, object]] = []
-        for held in self.classes:
-            members = _members(held)
-            waiting += [(held, members[n]) for n in sorted(members) if n not in inherited]
-        named: dict[FunctionType, type | None] = {}
-        while waiting:
-            owner, value = waiting.pop()
-            function = source.function_in(value)
-            if function is None or function in named or not _may_be_rule(function):
+    def _find_named_functions(self, inherited: Collection[str]) -> dict[FunctionType, type | None]:
+        pending: list[tuple[type | None, object]] = []
+        for coin_class in self.classes:
+            members = _collect_members(coin_class)
+            pending += [(coin_class, members[n]) for n in sorted(members) if n not in inherited]
+        owners: dict[FunctionType, type | None] = {}
+        while pending:
+            owner, value = pending.pop()
+            function = source.unwrap_function(value)
+            if function is None or function in owners or not _may_be_app_logic(function):
                 continue
             if owner is None and source.is_installed(function.__code__.co_filename):
                 continue  # a test runner may add its own functions to the app's module
-            restore(function, self.app)
-            named[function] = owner
-            waiting.append((owner, getattr(function, "__wrapped__", None)))
-            waiting += [(None, each) for each in source.used_by(function)]
-        return named
+            restore_source(function, self.app)
+            owners[function] = owner
+            pending.append((owner, getattr(function, "__wrapped__", None)))
+            pending += [
+                (None, referenced) for referenced in source.iter_referenced_values(function)
+            ]
+        return owners
 
     @cached_property
-    def _whole_walk(self) -> _Walk:
-        return _Walk(self, takes_all=True).run([*self.named, *self.classes])
+    def _whole_walk(self) -> _ReferenceWalk:
+        return _ReferenceWalk(self, follows_all_members=True).run([*self.named, *self.classes])
 
     @property
     def reachable(self) -> list[FunctionType]:
@@ -100,8 +102,8 @@ class AppCode:
     @cached_property
     def enums(self) -> list[type[Enum]]:
         """The enums that the `functions` or the annotations reach."""
-        classes = (each for each in self.objects if isinstance(each, type))
-        return [each for each in classes if issubclass(each, Enum)]
+        classes = (value for value in self.objects if isinstance(value, type))
+        return [value for value in classes if issubclass(value, Enum)]
 
     @property
     def has_enums(self) -> bool:
@@ -111,122 +113,149 @@ class AppCode:
     @property
     def files(self) -> set[str]:
         """The files and cells of the `functions`."""
-        return {each.__code__.co_filename for each in self.functions}
+        return {function.__code__.co_filename for function in self.functions}
 
-    def called_by(self, *methods: str) -> list[FunctionType]:
+    def find_called_functions(self, *methods: str) -> list[FunctionType]:
         """Return the functions that these methods of the app may run, with the methods."""
-        members = _members(self.app)
-        return _Walk(self).run([*map(members.get, methods), *self.classes]).functions
+        members = _collect_members(self.app)
+        return _ReferenceWalk(self).run([*map(members.get, methods), *self.classes]).functions
 
     def uses(self, *attributes: str) -> bool:
         """Return whether a function uses one of these attributes, of any object."""
         return not self._walk.attributes.isdisjoint(attributes)
 
-    def reads(self, at: int, attribute: str) -> bool:
-        """Return whether a method of the app reads an attribute of its `POOL` or of its `TX`."""
+    def reads_attribute(self, position: int, attribute: str) -> bool:
+        """Return whether a method reads an attribute of its parameter at this position."""
         return any(
             path[:2] == (variable, attribute)
             for method in self._methods
-            for variable in _positional(method)[at : at + 1]
-            for path in summary(method.__code__).paths
+            for variable in _get_positional_names(method)[position : position + 1]
+            for path in summarize_bytecode(method.__code__).paths
         )
 
-    def may_read(self, at: int, attribute: str) -> bool:
-        """As `reads`, but also if the value is passed on, and other code has such an attribute."""
-        if self.reads(at, attribute):
+    def may_read_attribute(self, position: int, attribute: str) -> bool:
+        """Like `reads_attribute`, but also counts code to which the parameter may be passed."""
+        if self.reads_attribute(position, attribute):
             return True
-        if not self.uses(attribute) or not self._passes_on(at):
+        if not self.uses(attribute) or not self._may_parameter_escape(position):
             return False
-        return self.asks_for(attribute) or any(
-            attribute in path[1:] and not self._is_known(function, path)
+        return self.may_look_up_by_name(attribute) or any(
+            attribute in path[1:] and not self._starts_at_sdk_argument(function, path)
             for function in self.functions
-            for path in summary(function.__code__).paths
+            for path in summarize_bytecode(function.__code__).paths
         )
 
-    def asks_for(self, attribute: str) -> bool:
+    def may_look_up_by_name(self, attribute: str) -> bool:
         """Return whether a function may give this name to `hasattr`, `getattr` or the like."""
-        return self.uses(attribute) and self._walk.has_lookup and attribute in self._walk.texts
+        return self.uses(attribute) and self._walk.has_lookup and attribute in self._walk.strings
 
     @cached_property
     def _methods(self) -> list[FunctionType]:
         """The app's methods and properties, without their decorators."""
-        members = (m.fget if isinstance(m, property) else m for m in _members(self.app).values())
-        methods = (m for m in members if isinstance(m, FunctionType) and _may_be_rule(m))
-        return [each for each in map(inspect.unwrap, methods) if isinstance(each, FunctionType)]
+        members = (
+            member.fget if isinstance(member, property) else member
+            for member in _collect_members(self.app).values()
+        )
+        methods = (
+            member
+            for member in members
+            if isinstance(member, FunctionType) and _may_be_app_logic(member)
+        )
+        return [
+            function
+            for function in map(inspect.unwrap, methods)
+            if isinstance(function, FunctionType)
+        ]
 
-    def _passes_on(self, at: int) -> bool:
+    def _may_parameter_escape(self, position: int) -> bool:
         """Return whether code outside `_methods`, or another variable, may get this parameter."""
-        members = _members(self.app).values()
-        plain = (m for m in members if not isinstance(m, staticmethod | classmethod | type))
-        if any(isinstance(m, cached_property | partialmethod) or _wrapped(m) for m in plain):
+        members = _collect_members(self.app).values()
+        instance_members = (
+            member
+            for member in members
+            if not isinstance(member, staticmethod | classmethod | type)
+        )
+        if any(
+            isinstance(member, cached_property | partialmethod) or _get_wrapped_function(member)
+            for member in instance_members
+        ):
             return True
         for method in self._methods:
-            code = summary(method.__code__)
+            code = summarize_bytecode(method.__code__)
             is_variadic = method.__code__.co_flags & inspect.CO_VARARGS
-            if is_variadic or "super" in code.globals or names_of(method)[at:][:1] in code.paths:
+            if (
+                is_variadic
+                or "super" in code.globals
+                or names_of(method)[position:][:1] in code.paths
+            ):
                 return True
         return False
 
-    def _is_known(self, function: FunctionType, path: Path) -> bool:
+    def _starts_at_sdk_argument(self, function: FunctionType, path: AttributePath) -> bool:
         """Return whether a path begins at a value that the SDK itself passes to a method."""
         if function in self._methods and is_action(function):
             return path[0] in names_of(function)
-        is_of_coin = any(_members(c).get(function.__name__) is function for c in self.classes[1:])
-        return (is_of_coin or function in self._methods) and path[:1] == names_of(function)[:1]
+        is_coin_method = any(
+            _collect_members(coin_class).get(function.__name__) is function
+            for coin_class in self.classes[1:]
+        )
+        return (is_coin_method or function in self._methods) and path[:1] == names_of(function)[:1]
 
 
-class _Walk:
+class _ReferenceWalk:
     """Follows what functions use. A class's member is followed once some function names it."""
 
-    def __init__(self, code: AppCode, *, takes_all: bool = False) -> None:
-        self._code, self._takes_all = code, takes_all
-        self._modules = source.modules_of(code.classes)
-        self._waiting: list[Any] = []
-        self._unnamed: list[tuple[str, object]] = []
+    def __init__(self, code: AppCode, *, follows_all_members: bool = False) -> None:
+        self._code, self._follows_all_members = code, follows_all_members
+        self._modules = source.find_defining_modules(code.classes)
+        self._pending: list[Any] = []
+        self._unreferenced: list[tuple[str, object]] = []
         self._classes: list[type] = []
         self._supers: list[tuple[object, str]] = []
         self.seen: dict[int, object] = {}
         self.functions: list[FunctionType] = []
         self.other_apps: list[type] = []
         self.attributes: set[str] = set()
-        self.texts: set[str] = set()
+        self.strings: set[str] = set()
         self.has_lookup = False
 
-    def run(self, roots: Sequence[object]) -> _Walk:
-        self._waiting += roots
-        while self._waiting:
-            values, self._waiting = self._waiting, []
+    def run(self, roots: Sequence[object]) -> _ReferenceWalk:
+        self._pending += roots
+        while self._pending:
+            values, self._pending = self._pending, []
             for value in values:
                 if type(value) is str:
-                    self.texts.add(value)
+                    self.strings.add(value)
                 elif type(value) not in _SCALARS and id(value) not in self.seen:
                     self.seen[id(value)] = value
-                    self._waiting += self._parts(value)
-            self._waiting += [v for v in self._newly_named() if id(v) not in self.seen]
+                    self._pending += self._list_references(value)
+            self._pending += [v for v in self._pop_referenced_members() if id(v) not in self.seen]
         return self
 
-    def _newly_named(self) -> Iterator[object]:
-        self.attributes |= self.texts if self.has_lookup else set()
-        members, self._unnamed = self._unnamed, []
+    def _pop_referenced_members(self) -> Iterator[object]:
+        self.attributes |= self.strings if self.has_lookup else set()
+        members, self._unreferenced = self._unreferenced, []
         for name, member in members:
             if name in self.attributes:
                 yield member
             else:
-                self._unnamed.append((name, member))
+                self._unreferenced.append((name, member))
         for owner, name in self._supers:
-            for order in (each.__mro__ for each in self._classes if owner in each.__mro__):
-                later = (vars(b)[name] for b in order[order.index(owner) + 1 :] if name in vars(b))
-                if type(member := next(later, None)) not in _SCALARS:
+            for mro in (class_.__mro__ for class_ in self._classes if owner in class_.__mro__):
+                inherited = (
+                    vars(base)[name] for base in mro[mro.index(owner) + 1 :] if name in vars(base)
+                )
+                if type(member := next(inherited, None)) not in _SCALARS:
                     yield member
 
-    def _is_authors(self, value: Any) -> bool:
-        return source.is_authors(value.__module__, self._modules)
+    def _is_user_defined(self, value: Any) -> bool:
+        return source.is_user_module(value.__module__, self._modules)
 
-    def _parts(self, value: Any) -> Iterable[object]:
+    def _list_references(self, value: Any) -> Iterable[object]:
         if isinstance(value, FunctionType):
-            return self._of_function(value)
+            return self._visit_function(value)
         if isinstance(value, type):
-            return self._of_class(value)
+            return self._visit_class(value)
         if isinstance(value, staticmethod | classmethod | MethodType):
             return value.__func__, getattr(value, "__self__", None)
         if isinstance(value, property):
@@ -238,102 +267,109 @@ class _Walk:
         if isinstance(value, list | tuple | dict):
             return type(value), *(value.values() if isinstance(value, dict) else value)
         if isinstance(value, ModuleType):
-            if source.is_authors(value.__name__, self._modules):
-                self._unnamed += [(n, v) for n, v in vars(value).items() if not n.startswith("__")]
+            if source.is_user_module(value.__name__, self._modules):
+                self._unreferenced += [
+                    (n, v) for n, v in vars(value).items() if not n.startswith("__")
+                ]
             return ()
-        if self._is_authors(type(value)) or isinstance(value, SimpleNamespace):
-            attributes = source.attributes(value)
-            self._unnamed += attributes.items()
-            return type(value), attributes if self._takes_all else None
-        return (_wrapped(value),)  # as under `functools.cache`
+        if self._is_user_defined(type(value)) or isinstance(value, SimpleNamespace):
+            attributes = source.get_instance_attributes(value)
+            self._unreferenced += attributes.items()
+            return type(value), attributes if self._follows_all_members else None
+        return (_get_wrapped_function(value),)  # as under `functools.cache`
 
-    def _of_function(self, function: FunctionType) -> Iterator[object]:
+    def _visit_function(self, function: FunctionType) -> Iterator[object]:
         if function not in self._code.named:
-            is_for_apps = self._is_authors(function) or "tx" in _positional(function)
-            if not is_for_apps or not _may_be_rule(function) or source.is_generated(function):
+            is_for_apps = self._is_user_defined(function) or "tx" in _get_positional_names(function)
+            if not is_for_apps or not _may_be_app_logic(function) or source.is_generated(function):
                 return
-            restore(function, self._code.app)
+            restore_source(function, self._code.app)
         self.functions.append(function)
-        code = summary(function.__code__)
+        code = summarize_bytecode(function.__code__)
         self.attributes |= code.attributes
-        self.has_lookup |= not _BY_TEXT.isdisjoint(code.names)
+        self.has_lookup |= not _DYNAMIC_LOOKUPS.isdisjoint(code.names)
         if "super" in code.globals:
-            owner = source.value_of(function, "__class__")
+            owner = source.resolve_name(function, "__class__")
             self._supers += [(owner, path[1]) for path in code.paths if not path[0] and path[1:]]
-        yield from (each for each in code.constants if isinstance(each, str | tuple))
-        yield from (*source.used_by(function), *source.imported_by(function, self._modules))
-        yield from (function.__defaults__, function.__kwdefaults__, _wrapped(function))
-        yield from _members_named(function)
-        yield from self._records(function, function.__globals__)
+        yield from (constant for constant in code.constants if isinstance(constant, str | tuple))
+        yield from (
+            *source.iter_referenced_values(function),
+            *source.iter_imported_values(function, self._modules),
+        )
+        yield from (function.__defaults__, function.__kwdefaults__, _get_wrapped_function(function))
+        yield from _iter_qualified_references(function)
+        yield from self._iter_annotation_classes(function, function.__globals__)
 
-    def _of_class(self, kind: type) -> Iterator[object]:
-        is_own = kind in self._code.classes
-        if names_an_app(kind) and kind not in self._code.app.__mro__:
-            self.other_apps.append(kind)
-        if not is_own and not self._is_authors(kind):
+    def _visit_class(self, class_: type) -> Iterator[object]:
+        is_app_class = class_ in self._code.classes
+        if is_app_type(class_) and class_ not in self._code.app.__mro__:
+            self.other_apps.append(class_)
+        if not is_app_class and not self._is_user_defined(class_):
             return
-        bases = [each for each in kind.__mro__ if each is kind or self._is_authors(each)]
-        is_base = any(kind in each.__mro__ for each in self._code.classes)
-        if self._takes_all:
+        bases = [
+            other for other in class_.__mro__ if other is class_ or self._is_user_defined(other)
+        ]
+        is_base = any(class_ in other.__mro__ for other in self._code.classes)
+        if self._follows_all_members:
             yield from (member for base in bases for member in vars(base).values())
-        elif not is_own and (is_base or names_an_app(kind)):
+        elif not is_app_class and (is_base or is_app_type(class_)):
             return  # `super()` and `_members_named` lead to the methods of these that run
-        self._classes.append(kind)
-        idle = _OUTSIDE_CALLS | (_CONSTRUCTORS if kind is self._code.app else frozenset())
-        for name, member in _members(kind).items():
+        self._classes.append(class_)
+        skipped = _NEVER_RUN_BY_CALLS | (_CONSTRUCTORS if class_ is self._code.app else frozenset())
+        for name, member in _collect_members(class_).items():
             if not name.startswith("__"):
-                self._unnamed.append((name, member))
-            elif name not in idle and source.function_in(member):
+                self._unreferenced.append((name, member))
+            elif name not in skipped and source.unwrap_function(member):
                 yield member
         for base in bases:
-            yield from self._records(
+            yield from self._iter_annotation_classes(
                 base, getattr(sys.modules.get(base.__module__), "__dict__", {})
             )
 
-    def _records(self, annotated: object, scope: dict[str, Any]) -> Iterator[type]:
+    def _iter_annotation_classes(self, annotated: object, scope: dict[str, Any]) -> Iterator[type]:
         """Yield the classes in annotations, such as those of a map's values or of a message."""
-        hints, names = [*annotations_of(annotated).values()], set[str]()
+        hints, names = [*get_own_annotations(annotated).values()], set[str]()
         for hint in hints:
             if isinstance(text := getattr(hint, "__forward_arg__", hint), str):
                 for dotted in sorted({*re.findall(r"[\w.]+", text)} - names):
                     names.add(dotted)
                     first, *rest = dotted.split(".")
                     root = getattr(self._code.app, first, scope.get(first))
-                    hints.append(_followed(root, rest))
+                    hints.append(_resolve_attribute_path(root, rest))
             elif not isinstance(hint, type):
                 hints += typing.get_args(hint)
-            elif not names_an_app(hint) and not hasattr(hint, "holds"):
+            elif not is_app_type(hint) and not hasattr(hint, "holds"):
                 yield hint
 
 
-def _members(kind: type) -> dict[str, Any]:
-    return {name: value for base in kind.__mro__[-2::-1] for name, value in vars(base).items()}
+def _collect_members(class_: type) -> dict[str, Any]:
+    return {name: value for base in class_.__mro__[-2::-1] for name, value in vars(base).items()}
 
 
-def _members_named(function: FunctionType) -> Iterator[object]:
+def _iter_qualified_references(function: FunctionType) -> Iterator[object]:
     """Yield what a function names through classes and modules, as in `Base.before(self, tx)`."""
-    code = summary(function.__code__)
+    code = summarize_bytecode(function.__code__)
     for first, *rest in code.paths:
         if first in code.globals or first in function.__code__.co_freevars:
-            yield _followed(source.value_of(function, first), rest)
+            yield _resolve_attribute_path(source.resolve_name(function, first), rest)
 
 
-def _followed(value: object, attributes: Sequence[str]) -> object:
+def _resolve_attribute_path(value: object, attributes: Sequence[str]) -> object:
     for name in attributes:
         if not isinstance(value, type | ModuleType):
             break
-        value = (_members(value) if isinstance(value, type) else vars(value)).get(name)
+        value = (_collect_members(value) if isinstance(value, type) else vars(value)).get(name)
     return value
 
 
-def _wrapped(value: object) -> object:
+def _get_wrapped_function(value: object) -> object:
     return getattr(value, "__dict__", {}).get("__wrapped__") if callable(value) else None
 
 
-def _positional(function: FunctionType) -> tuple[str, ...]:
+def _get_positional_names(function: FunctionType) -> tuple[str, ...]:
     return function.__code__.co_varnames[: function.__code__.co_argcount]
 
 
-def _may_be_rule(function: FunctionType) -> bool:
+def _may_be_app_logic(function: FunctionType) -> bool:
     is_annotations = function.__name__ == "__annotate__"  # Python 3.14 keeps them in a function
     return source.is_outside_sdk(function) and not is_invariant(function) and not is_annotations

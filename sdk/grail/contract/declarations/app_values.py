@@ -6,7 +6,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self
 
 from grail.contract.language.public_names import described
-from grail.contract.language.running import with_apps
+from grail.contract.language.running import current_open_apps
 from grail.contract.values import NOBODY, Condition, Id, Token, misused
 from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import equal
@@ -35,8 +35,8 @@ def has_interface(hint: object) -> bool:
     return isinstance(hint, type) and Interface in hint.__mro__
 
 
-def names_an_app(hint: object) -> bool:
-    """Return whether a type is an interface or an app's class. Only that is also an owner."""
+def is_app_type(hint: object) -> bool:
+    """Return whether a type is an interface, or an app's class (which has `_as_owner`)."""
     return isinstance(hint, type) and (has_interface(hint) or hasattr(hint, "_as_owner"))
 
 
@@ -75,11 +75,11 @@ class AppId(Id):
         def __getattr__(self, name: str) -> Any:
             if name in {"token", "own_token"}:
                 return Token(self.field)
-            return member(self, name, with_apps.get())
+            return get_app_action(self, name, current_open_apps.get())
 
 
 @cache
-def app_type(declared: type) -> type[AppId]:
+def make_app_id_class(declared: type) -> type[AppId]:
     """Return the class of the values whose annotation is an app's class or an interface."""
     return type(AppId.__name__, (AppId,), {"OF": declared, "__module__": __name__})
 
@@ -93,16 +93,16 @@ def app_in(value: object, wanted: type) -> Any:
             f"got {described(value)}, expected {expected}",
             "pass an app from a field, a parameter or tx.deploy; for none, write grail.NOBODY",
         )
-    declared, found = convert(value)
-    if wanted.__qualname__ not in {each.__qualname__ for each in declared.__mro__}:
+    declared, app_id = convert(value)
+    if wanted.__qualname__ not in {base.__qualname__ for base in declared.__mro__}:
         misused(
             f"got an app of {declared.__name__}, expected one of {wanted.__name__}",
             f"let {declared.__name__} derive from {wanted.__name__}, or change one of the types",
         )
-    return found
+    return app_id
 
 
-def member(app: Any, name: str, run: Any) -> Any:
+def get_app_action(app: Any, name: str, run: Any) -> Any:
     """Return an action of an app value, ready for its arguments. Raises `AttributeError`."""
     declared = type(app).OF
     if run is None or not getattr(getattr(declared, name, None), "is_action", False):

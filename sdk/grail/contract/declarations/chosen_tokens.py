@@ -30,26 +30,30 @@ class Chosen:
     among: tuple[tuple[FieldRef | str, Bool], ...] = field(compare=False)
 
     @classmethod
-    def of(cls, token: Token, named: Iterable[Token]) -> Chosen:
-        """Add the rule that a token is one of those that the pool names."""
-        among = tuple((each.ref, equal(token.field, each.field)) for each in named if each.ref)
-        count = sum((yes.field for _, yes in among), Field.constant(0))
+    def of(cls, token: Token, app_tokens: Iterable[Token]) -> Chosen:
+        """Constrain a token to be one of those that the main UTXO names."""
+        matches = tuple(
+            (app_token.ref, equal(token.field, app_token.field))
+            for app_token in app_tokens
+            if app_token.ref
+        )
+        count = sum((is_match.field for _, is_match in matches), Field.constant(0))
         enforce_zero(count - 1, f"{token.field.name or 'this'} is none of the app's tokens")
-        return cls(frozenset(token.field.terms.items()), among)
+        return cls(frozenset(token.field.terms.items()), matches)
 
-    def otherwise(self, units: Units) -> UInt:  # noqa: ARG002 -- `AnyToken` reads them
-        """Return the token's units, if it is none of the pool's tokens."""
+    def get_other_balance(self, units: Units) -> UInt:  # noqa: ARG002 -- `AnyToken` reads them
+        """Return the token's units, if it is none of the main UTXO's tokens."""
         return UInt.constant(0)
 
-    def keep(self, units: Units, amount: Number) -> None:
-        """Set the units that `otherwise` returns."""
+    def set_other_balance(self, units: Units, amount: Number) -> None:
+        """Set the units that `get_other_balance` returns."""
 
 
 class Units(dict[Any, Number]):
-    """Amounts by token. The key may be a `Chosen` token, which stands for one of the other keys."""
+    """Amounts by token. The key may be a `Chosen`, which equals one of the other keys."""
 
     def __init__(self) -> None:
-        """`others` has tokens that the pool need not name, and `lines` where each last changed."""
+        """`others` has tokens that the app need not name, and `lines` each one's last change."""
         super().__init__()
         self.others: dict[Any, Number] = {}
         self.lines: dict[Any, tuple[str, int]] = {}
@@ -57,15 +61,15 @@ class Units(dict[Any, Number]):
     def __getitem__(self, token: object) -> Number:
         if not isinstance(token, Chosen):
             return super().__getitem__(token)
-        found = token.otherwise(self)
-        for ref, yes in token.among:
-            found = select_uint(yes, self[ref].uint, found)
-        return Number(found)
+        balance = token.get_other_balance(self)
+        for ref, is_match in token.among:
+            balance = select_uint(is_match, self[ref].uint, balance)
+        return Number(balance)
 
     def __setitem__(self, token: object, amount: Number) -> None:
         if not isinstance(token, Chosen):
             super().__setitem__(token, amount)
             return
-        token.keep(self, amount)
-        for ref, yes in token.among:
-            self[ref] = Number(select_uint(yes, amount.uint, self.get(ref, as_number(0)).uint))
+        token.set_other_balance(self, amount)
+        for ref, is_match in token.among:
+            self[ref] = Number(select_uint(is_match, amount.uint, self.get(ref, as_number(0)).uint))

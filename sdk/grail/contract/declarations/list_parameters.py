@@ -13,9 +13,9 @@ from typing import Any
 
 from grail.contract.abi.composites import Items as Items  # noqa: PLC0414 -- pickles name it here
 from grail.contract.abi.composites import ListOf
-from grail.contract.abi.composites import length_input as length_input  # noqa: PLC0414
-from grail.contract.abi.scalars import scalar
-from grail.contract.declarations.stored_names import stored_name
+from grail.contract.abi.composites import make_length_input_name as make_length_input_name  # noqa: PLC0414
+from grail.contract.abi.scalars import get_scalar
+from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.values import Condition, Id, Number
 from grail.errors import InvalidInput
 
@@ -56,46 +56,57 @@ class ListType(ListOf):
     def __str__(self) -> str:
         return self.written
 
-    def made(self, rows: Iterable[Sequence[Any]], value: Callable[[Any, Any], Any]) -> list[Any]:
-        """Return the list that Python sees. `value` converts a row's cell, given its class."""
-        items = [tuple(map(value, self.parts, row)) for row in rows]
+    def build_list(
+        self, rows: Iterable[Sequence[Any]], convert: Callable[[Any, Any], Any]
+    ) -> list[Any]:
+        """Build the list that a method sees. `convert` takes a cell's class and the cell."""
+        items = [tuple(map(convert, self.parts, row)) for row in rows]
         return items if len(self.parts) > 1 else [item for [item] in items]
 
-    def cells(self, item: Any) -> Sequence[Any]:
+    def split_item(self, item: Any) -> Sequence[Any]:
         """Return the values of one item."""
         return tuple(item) if len(self.parts) > 1 else (item,)
 
 
-def stated_lengths(annotated: object) -> list[Length]:
+def find_length_annotations(annotated: object) -> list[Length]:
     """Return each `Length` in an annotation."""
-    return [each for each in getattr(annotated, "__metadata__", ()) if isinstance(each, Length)]
+    return [item for item in getattr(annotated, "__metadata__", ()) if isinstance(item, Length)]
 
 
-def list_type(
-    what: str, hint: object, stated: Sequence[Length], classes: Mapping[object, ItemClass]
+def build_list_type(
+    label: str, hint: object, lengths: Sequence[Length], classes: Mapping[object, ItemClass]
 ) -> ListType:
-    """Return the type of the parameter `what`, which is a list. Raises `InvalidInput`."""
-    [item, *more] = typing.get_args(hint) or (None,)
+    """Return the type of the parameter `label`, which is a list. Raises `InvalidInput`."""
+    [item, *extra_args] = typing.get_args(hint) or (None,)
     is_tuple = typing.get_origin(item) is tuple
-    parts = [classes.get(each) for each in (typing.get_args(item) if is_tuple else (item,))]
-    known = tuple(each for each in parts if each is not None and scalar(stored_name(each)).in_lists)
-    if more or len(known) != len(parts) or not 1 + is_tuple <= len(parts) <= MAX_PARTS:
+    parts = [classes.get(part) for part in (typing.get_args(item) if is_tuple else (item,))]
+    supported = tuple(
+        part
+        for part in parts
+        if part is not None and get_scalar(get_stored_type_name(part)).in_lists
+    )
+    if extra_args or len(supported) != len(parts) or not 1 + is_tuple <= len(parts) <= MAX_PARTS:
         raise InvalidInput(
-            f"{what} is a list of items that a method cannot take",
+            f"{label} is a list of items that a method cannot take",
             hint="write list[U64], or use U128, I64, bool, str, Owner, Token, Hash, Bytes32, "
             f"an enum, a record, or a tuple of 2 to {MAX_PARTS} of these: list[tuple[Owner, U64]]",
         )
-    length = stated[-1] if stated else Length(1, 8)
-    least, most = length.least, length.least if length.most is None else length.most
-    are_whole = type(least) is int and type(most) is int
-    if not (are_whole and 0 <= least <= most and 0 < most <= MAX_ITEMS):
+    length = lengths[-1] if lengths else Length(1, 8)
+    minimum, maximum = length.least, length.least if length.most is None else length.most
+    are_integers = type(minimum) is int and type(maximum) is int
+    if not (are_integers and 0 <= minimum <= maximum and 0 < maximum <= MAX_ITEMS):
         raise InvalidInput(
-            f"{what} has a length from {least!r:.20} to {most!r:.20}, expected at most {MAX_ITEMS}",
+            f"{label} has a length from {minimum!r:.20} to {maximum!r:.20}, expected at most {MAX_ITEMS}",
             hint="write Length(20) for exactly 20 items, or Length(0, 4) for 0 to 4",
         )
-    if most - least >= MAX_LENGTHS:
+    if maximum - minimum >= MAX_LENGTHS:
         raise InvalidInput(
-            f"{what} has {most - least + 1} different lengths, expected at most {MAX_LENGTHS}",
-            hint=f"each length is a circuit: allow fewer, or write Length({most}) for only one",
+            f"{label} has {maximum - minimum + 1} different lengths, expected at most {MAX_LENGTHS}",
+            hint=f"each length is a circuit: allow fewer, or write Length({maximum}) for only one",
         )
-    return ListType(tuple(scalar(stored_name(each)) for each in known), least, most, known)
+    return ListType(
+        tuple(get_scalar(get_stored_type_name(part)) for part in supported),
+        minimum,
+        maximum,
+        supported,
+    )

@@ -1,4 +1,4 @@
-"""Reads a method's marks, parameters and place, through its decorators."""
+"""Reads a method's markers, parameters and source location, through its decorators."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from types import CodeType
 from typing import Any, cast
 
-from grail.contract.abi.results import whole
+from grail.contract.abi.results import join_pieces
 from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.values import MAX_TEXT, NOBODY, Number, Owner, stored, text_number
@@ -25,7 +25,7 @@ def is_invariant(method: object) -> bool:
     return getattr(method, "is_invariant", False) is True
 
 
-def getter_of(app: type, name: str) -> Any:
+def find_property_getter(app: type, name: str) -> Any:
     """Return the function of an app's public property with this name, or None."""
     member = None if name.startswith("_") else inspect.getattr_static(app, name, None)
     return member.fget if isinstance(member, property) else None
@@ -42,34 +42,37 @@ def given_defaults(
 ) -> dict[str, int]:
     """Return the default values of parameters. Raises `InvalidInput` for an unsupported default."""
     function = inspect.unwrap(method)
-    names, last = names_of(method)[: function.__code__.co_argcount], function.__defaults__ or ()
-    given = dict(zip(names[len(names) - len(last) :], last, strict=True))
-    found: dict[str, int] = {}
-    for name, value in (given | (function.__kwdefaults__ or {})).items():
+    names, default_values = (
+        names_of(method)[: function.__code__.co_argcount],
+        function.__defaults__ or (),
+    )
+    positional = dict(zip(names[len(names) - len(default_values) :], default_values, strict=True))
+    defaults: dict[str, int] = {}
+    for name, value in (positional | (function.__kwdefaults__ or {})).items():
         type_: object = (types or {}).get(name)
         if isinstance(type_, ListType):
             raise InvalidInput(
                 f"{place(method)}: {name} is a list with a default", hint="leave the default out"
             )
-        number = type_ if isinstance(type_, type) and issubclass(type_, Number) else Number
+        number_class = type_ if isinstance(type_, type) and issubclass(type_, Number) else Number
         if hasattr(type_, "ABI"):
             stored_value = cast(Any, type_).assigned(value)
-            found[name] = whole(
-                each.value
-                for each in getattr(stored_value, "pieces", None) or [stored_value.element]
+            defaults[name] = join_pieces(
+                piece.value
+                for piece in getattr(stored_value, "pieces", None) or [stored_value.element]
             )
         elif isinstance(value, str):
-            found[name] = text_number(value, getattr(type_, "SIZE", MAX_TEXT))
+            defaults[name] = text_number(value, getattr(type_, "SIZE", MAX_TEXT))
         elif value is NOBODY and isinstance(type_, type) and issubclass(type_, Owner | AppId):
-            found[name] = 0
-        elif isinstance(value, int) and int(value) in number.RANGE:
-            found[name] = stored(number, int(value))
+            defaults[name] = 0
+        elif isinstance(value, int) and int(value) in number_class.RANGE:
+            defaults[name] = stored(number_class, int(value))
         else:
             raise InvalidInput(
                 f"{place(method)}: {name} has the default {value!r:.40}",
                 hint="use a number that fits the type, True, False, a string or NOBODY",
             )
-    return found
+    return defaults
 
 
 def place(method: Callable[..., object]) -> str:

@@ -8,7 +8,7 @@ from grail.contract.abi import scalars
 from grail.contract.values import Number
 
 
-def stored_name(type_: Any) -> str:
+def get_stored_type_name(type_: Any) -> str:
     """Return the recorded name of a method's type. It is part of apps' ids, so it never changes.
 
     It is the class's own name, except that `U64` is recorded as `Number`.

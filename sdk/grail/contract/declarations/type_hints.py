@@ -14,16 +14,16 @@ from collections.abc import Mapping
 from types import SimpleNamespace, UnionType
 from typing import Any
 
-from grail.contract.bytes32.long_texts import sized
+from grail.contract.bytes32.long_texts import make_text_class
 from grail.contract.language.texts import MAX_LONG_TEXT, MaxBytes
 from grail.display.user_input import nearest
 from grail.errors import InvalidInput
 
 
-def type_hints(
+def resolve_type_hints(
     annotated: object,
-    outer: dict[str, Any] | None = None,
-    inner: Mapping[str, Any] | None = None,
+    globalns: dict[str, Any] | None = None,
+    localns: Mapping[str, Any] | None = None,
     *,
     include_extras: bool = False,
 ) -> dict[str, Any]:
@@ -32,86 +32,96 @@ def type_hints(
     A text with `MaxBytes` becomes the class of such texts. `NewType` and `Final` give way to the
     types inside them, and a class's constants are left out.
     """
-    found = _evaluated(annotated, outer, inner)
-    found = {n: _bare(hint) for n, hint in found.items() if not _is_constant(annotated, n, hint)}
-    if include_extras or "Annotated" not in repr(found):
-        return found
-    hints = {name: _with_texts(hint) for name, hint in found.items()}
+    evaluated = _evaluate_annotations(annotated, globalns, localns)
+    evaluated = {
+        n: _unwrap_aliases(hint)
+        for n, hint in evaluated.items()
+        if not _is_constant(annotated, n, hint)
+    }
+    if include_extras or "Annotated" not in repr(evaluated):
+        return evaluated
+    hints = {name: _resolve_sized_texts(hint) for name, hint in evaluated.items()}
     return typing.get_type_hints(SimpleNamespace(__annotations__=hints), {})
 
 
-def is_qualified(hint: object, qualifier: str) -> bool:
+def has_qualifier(hint: object, qualifier: str) -> bool:
     """Return whether an annotation, or its text, begins with `Final` or with `ClassVar`."""
     text = str(getattr(hint, "__forward_arg__", hint))
     return not isinstance(hint, type) and text.partition("[")[0].rpartition(".")[2] == qualifier
 
 
 def _is_constant(annotated: Any, name: str, hint: object) -> bool:
-    """A `Final` with a value is one, as in Python. Maps, lists and own tokens stay fields."""
+    """Return whether this is a `ClassVar`, or a set `Final` that is no map, list or own token."""
     if (origin := typing.get_origin(hint) or hint) is not typing.Final:
         return origin is typing.ClassVar
     if dataclasses.is_dataclass(annotated) or not hasattr(annotated, name):
         return False
-    kinds = type(getattr(annotated, name)), typing.get_origin(_bare(hint))
-    return not any(getattr(each, "__module__", "").startswith(_OF_FIELDS) for each in kinds)
+    kinds = type(getattr(annotated, name)), typing.get_origin(_unwrap_aliases(hint))
+    return not any(getattr(kind, "__module__", "").startswith(_FIELD_MODULES) for kind in kinds)
 
 
-_OF_FIELDS = tuple(f"grail.contract.{each}" for each in ("maps.", "own_tokens.", "list_fields"))
+_FIELD_MODULES = tuple(
+    f"grail.contract.{module}" for module in ("maps.", "own_tokens.", "list_fields")
+)
 
 
-def _bare(hint: Any) -> Any:
+def _unwrap_aliases(hint: Any) -> Any:
     if isinstance(hint, typing.NewType):
-        return _bare(hint.__supertype__)
+        return _unwrap_aliases(hint.__supertype__)
     if type(hint).__name__ == "TypeAliasType":  # the statement `type` of Python 3.12
-        return _bare(hint.__value__)
+        return _unwrap_aliases(hint.__value__)
     origin, parts = typing.get_origin(hint), typing.get_args(hint)
     if origin is typing.Final:
-        return _bare(parts[0])
-    bare = tuple(map(_bare, parts))
-    if all(new is old for new, old in zip(bare, parts, strict=True)):
+        return _unwrap_aliases(parts[0])
+    unwrapped = tuple(map(_unwrap_aliases, parts))
+    if all(new is old for new, old in zip(unwrapped, parts, strict=True)):
         return hint
     generic: Any = typing.Union if origin is UnionType else origin
-    return generic[bare]
+    return generic[unwrapped]
 
 
-def _with_texts(hint: Any) -> Any:
+def _resolve_sized_texts(hint: Any) -> Any:
     if "MaxBytes" not in repr(hint) or (origin := typing.get_origin(hint)) is None:
         return hint
-    inner, *more = parts = typing.get_args(hint)
+    inner, *metadata = parts = typing.get_args(hint)
     if origin is not typing.Annotated:
-        return origin[tuple(map(_with_texts, parts))]
-    for size in (each.most for each in more if isinstance(each, MaxBytes)):
+        return origin[tuple(map(_resolve_sized_texts, parts))]
+    for size in (item.most for item in metadata if isinstance(item, MaxBytes)):
         if inner is not str or type(size) is not int or not 0 < size <= MAX_LONG_TEXT:
             raise InvalidInput(
                 f"got MaxBytes({size!r:.20}) for a {getattr(inner, '__name__', inner)}, expected "
                 f"1 to {MAX_LONG_TEXT} for a str",
                 hint="write Annotated[str, MaxBytes(100)]; of a longer text, keep its hash",
             )
-        return sized(size)
-    return _with_texts(inner)
+        return make_text_class(size)
+    return _resolve_sized_texts(inner)
 
 
-def _evaluated(
-    annotated: object, outer: dict[str, Any] | None, inner: Mapping[str, Any] | None
+def _evaluate_annotations(
+    annotated: object, globalns: dict[str, Any] | None, localns: Mapping[str, Any] | None
 ) -> dict[str, Any]:
-    package, more = sys.modules["grail"], dict[str, Any]()
+    package, sdk_names = sys.modules["grail"], dict[str, Any]()
     while True:
         try:
-            return typing.get_type_hints(annotated, outer, inner, include_extras=True)
+            return typing.get_type_hints(annotated, globalns, localns, include_extras=True)
         except AttributeError as exc:
-            raise _misspelt(annotated, exc) from None
+            raise _make_unknown_name_error(annotated, exc) from None
         except NameError as exc:
             name = exc.name or ""
-            if name in more or name not in ("grail", *package.__all__):
-                raise _misspelt(annotated, exc) from None
-            more[name] = package if name == "grail" else getattr(package, name)
-        own = vars(annotated) if isinstance(annotated, type) else {}
-        inner = {**{n: v for n, v in own.items() if isinstance(v, type)}, **(inner or {}), **more}
+            if name in sdk_names or name not in ("grail", *package.__all__):
+                raise _make_unknown_name_error(annotated, exc) from None
+            sdk_names[name] = package if name == "grail" else getattr(package, name)
+        namespace = vars(annotated) if isinstance(annotated, type) else {}
+        localns = {
+            **{n: v for n, v in namespace.items() if isinstance(v, type)},
+            **(localns or {}),
+            **sdk_names,
+        }
 
 
-def _misspelt(annotated: object, error: NameError | AttributeError) -> InvalidInput:
+def _make_unknown_name_error(annotated: object, error: NameError | AttributeError) -> InvalidInput:
     """Return the error for an unknown name in a quoted or postponed annotation."""
-    name, where = error.name or "", getattr(annotated, "__name__", "an annotation")
+    name, label = error.name or "", getattr(annotated, "__name__", "an annotation")
     fields = (
         field
         for base in reversed(getattr(annotated, "__mro__", ()))
@@ -119,11 +129,11 @@ def _misspelt(annotated: object, error: NameError | AttributeError) -> InvalidIn
         if name in re.findall(r"\w+", str(text))
     )
     if field := next(fields, ""):
-        where = f"{where}.{field}"
-    guess = nearest(name, sys.modules["grail"].__all__) or "is it misspelt?"
+        label = f"{label}.{field}"
+    suggestion = nearest(name, sys.modules["grail"].__all__) or "is it misspelt?"
     return InvalidInput(
-        f"{where}: {error}",
-        hint=f"{guess} Else define or import it at the top level of the file. If this class was "
+        f"{label}: {error}",
+        hint=f"{suggestion} Else define or import it at the top level of the file. If this class was "
         "pickled, as for Dask or joblib, import it from a module, or leave out "
         "`from __future__ import annotations`",
     )

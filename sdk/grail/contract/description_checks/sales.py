@@ -14,10 +14,10 @@ from grail.contract.description import Description, Method
 from grail.contract.language.trades import EXAMPLE, Trades
 from grail.errors import InvalidInput
 
-AMOUNTS = frozenset({U64, U128})
+AMOUNT_TYPES = frozenset({U64, U128})
 """The types that an amount may have."""
 
-_DIRECTIONS = frozenset({TOKEN, BOOL})
+_DIRECTION_TYPES = frozenset({TOKEN, BOOL})
 
 
 OWN_TOKEN = -1
@@ -38,22 +38,22 @@ class Sale(NamedTuple):
     is_first: bool
     wanted: str | None = None
 
-    def arguments(self, token: int, units: int, other: int = 0) -> dict[str, int]:
+    def build_arguments(self, token: int, units: int, other: int = 0) -> dict[str, int]:
         """Return the call's arguments as numbers, to pay units of `token` for `other`."""
-        given = {**self.method.defaults, self.amount: units}
+        arguments = {**self.method.defaults, self.amount: units}
         if self.direction is not None:
             by_token = self.method.types[self.direction] is TOKEN
-            given[self.direction] = token if by_token else int(self.is_first)
+            arguments[self.direction] = token if by_token else int(self.is_first)
         if self.wanted is not None:
-            given[self.wanted] = other
-        return given
+            arguments[self.wanted] = other
+        return arguments
 
-    def token(self, fields: Sequence[int], own: int) -> int:
-        """Return the number of the token to pay, given the pool's fields and the app's token."""
-        return own if self.field == OWN_TOKEN else fields[self.field]
+    def token(self, fields: Sequence[int], own_token: int) -> int:
+        """Return the number of the token to pay, given the app's fields and its own token."""
+        return own_token if self.field == OWN_TOKEN else fields[self.field]
 
 
-RELEASED = (
+RELEASED_TRADES = (
     ({"fee"}, Trades("asset_a", "asset_b", "swap")),  # the pool and the batch exchange
     ({"price_sum0", "average_price"}, Trades("token0", "token1", "sell")),  # Uniswap v2
     ({"virtual_price"}, Trades("token0", "token1", "sell")),  # the stable swap
@@ -66,111 +66,119 @@ ids, because the subclasses that users have deployed must keep theirs too.
 """
 
 
-def sales(app: Description, trades: Trades) -> tuple[Sale, Sale]:
-    """Return how to sell each of the first two tokens. Raises as `pairs` does."""
-    return pairs(app, trades)[0]
+def resolve_first_pair(app: Description, trades: Trades) -> tuple[Sale, Sale]:
+    """Return how to sell each of the first two tokens. Raises as `resolve_pairs` does."""
+    return resolve_pairs(app, trades)[0]
 
 
-def pairs(app: Description, trades: Trades) -> list[tuple[Sale, Sale]]:
-    """Return the two sales of each two tokens, in the order of `itertools.combinations`.
+def resolve_pairs(app: Description, trades: Trades) -> list[tuple[Sale, Sale]]:
+    """Return both sales of each pair of tokens, in the order of `itertools.combinations`.
 
     Raises `InvalidInput` if the declaration does not fit.
     """
     pool = app.coins[0]
     fields = enumerate(zip(pool.fields, pool.types, strict=True))
-    tokens = {name: at for at, ((name, _), type_) in fields if type_ is TOKEN}
-    items = [*takewhile(tokens.__contains__, (f"{trades.first}_{at}" for at in count()))]
+    tokens = {name: index for index, ((name, _), type_) in fields if type_ is TOKEN}
+    items = [*takewhile(tokens.__contains__, (f"{trades.first}_{index}" for index in count()))]
     if trades.first == trades.second and len(items) > 1:
-        return _pairs_of_list(app, trades, [tokens[name] for name in items])
-    fields_named = ", ".join(tokens) or "it has none"
+        return _resolve_list_pairs(app, trades, [tokens[name] for name in items])
+    token_names = ", ".join(tokens) or "it has none"
     tokens |= {n: OWN_TOKEN for n in ("own_token", "token") if n not in dict(pool.fields)}
     if len({tokens[name] for name in (trades.first, trades.second) if name in tokens}) != 2:
         raise InvalidInput(
             f"{app.name} trades {trades.first!r:.40} and {trades.second!r:.40}, expected two of "
-            f"its fields of type Token: {fields_named}",
+            f"its fields of type Token: {token_names}",
             hint=f'write {EXAMPLE}; "own_token" means its shares. For a list of tokens, write '
             'grail.Trades("tokens", "exchange")',
         )
 
-    def sale(field: str, action: str, *, is_first: bool) -> Sale:
+    def resolve_sale(field: str, action: str, *, is_first: bool) -> Sale:
         method = app.method(action)
-        needed = {n: t for n, t in method.types.items() if n not in method.defaults}
-        amounts = [n for n, t in needed.items() if t in AMOUNTS] or _of(method, AMOUNTS)
-        directions = [n for n, t in needed.items() if t in _DIRECTIONS]
+        required = {n: t for n, t in method.types.items() if n not in method.defaults}
+        amounts = [n for n, t in required.items() if t in AMOUNT_TYPES] or _find_parameters_of_type(
+            method, AMOUNT_TYPES
+        )
+        directions = [n for n, t in required.items() if t in _DIRECTION_TYPES]
         if len(trades.actions) == 1:
-            directions = directions or _of(method, _DIRECTIONS)
+            directions = directions or _find_parameters_of_type(method, _DIRECTION_TYPES)
         fits = len(amounts) == 1 and len(directions) == 2 - len(trades.actions)
-        if not (method.is_action and fits and needed.keys() <= {*amounts, *directions}):
-            also = ", and the Token to pay or a bool" if len(trades.actions) == 1 else ""
+        if not (method.is_action and fits and required.keys() <= {*amounts, *directions}):
+            suffix = ", and the Token to pay or a bool" if len(trades.actions) == 1 else ""
             raise InvalidInput(
                 f"{app.name} trades with {action}({', '.join(method.parameters)}), expected an "
-                f"action that takes the amount to pay{also}",
+                f"action that takes the amount to pay{suffix}",
                 hint="give its other parameters defaults, or name one action for each direction",
             )
         return Sale(tokens[field], method, amounts[0], next(iter(directions), None), is_first)
 
-    first = sale(trades.first, trades.actions[0], is_first=True)
-    return [(first, sale(trades.second, trades.actions[-1], is_first=False))]
+    first = resolve_sale(trades.first, trades.actions[0], is_first=True)
+    return [(first, resolve_sale(trades.second, trades.actions[-1], is_first=False))]
 
 
-def _pairs_of_list(app: Description, trades: Trades, fields: list[int]) -> list[tuple[Sale, Sale]]:
+def _resolve_list_pairs(
+    app: Description, trades: Trades, fields: list[int]
+) -> list[tuple[Sale, Sale]]:
     method = app.method(trades.actions[0])
-    needed = [name for name in method.types if name not in method.defaults]
-    amounts = [name for name in needed if method.types[name] in AMOUNTS] or _of(method, AMOUNTS)
-    ends = _of(method, frozenset({TOKEN}))
-    fits = (len(trades.actions), len(amounts), len(ends)) == (1, 1, 2)
-    if not (method.is_action and fits and {*needed} <= {*amounts, *ends}):
+    required = [name for name in method.types if name not in method.defaults]
+    amounts = [
+        name for name in required if method.types[name] in AMOUNT_TYPES
+    ] or _find_parameters_of_type(method, AMOUNT_TYPES)
+    token_parameters = _find_parameters_of_type(method, frozenset({TOKEN}))
+    fits = (len(trades.actions), len(amounts), len(token_parameters)) == (1, 1, 2)
+    if not (method.is_action and fits and {*required} <= {*amounts, *token_parameters}):
         raise InvalidInput(
             f"{app.name} trades with {method.name}({', '.join(method.parameters)}), expected one "
             "action that takes the Token to pay, then the Token to get, and the amount to pay",
             hint="give its other parameters defaults",
         )
-    sale = Sale(0, method, amounts[0], ends[0], True, ends[1])
+    sale = Sale(0, method, amounts[0], token_parameters[0], True, token_parameters[1])
     return [
-        (sale._replace(field=one), sale._replace(field=other, is_first=False))
-        for one, other in combinations(fields, 2)
+        (sale._replace(field=first), sale._replace(field=second, is_first=False))
+        for first, second in combinations(fields, 2)
     ]
 
 
-def _of(method: Method, types: frozenset[Scalar]) -> list[str]:
+def _find_parameters_of_type(method: Method, types: frozenset[Scalar]) -> list[str]:
     return [name for name, type_ in method.types.items() if type_ in types]
 
 
-def implied(app: Description) -> Trades | None:
-    """Return the declaration that `RELEASED` has for an app, if any."""
+def infer_trades(app: Description) -> Trades | None:
+    """Return the declaration that `RELEASED_TRADES` has for an app, if any."""
     names = {*app.methods, *(name for name, _ in app.coins[0].fields)}
-    for marks, trades in RELEASED:
-        if marks <= names:
+    for markers, trades in RELEASED_TRADES:
+        if markers <= names:
             with suppress(InvalidInput):
-                sales(app, trades)
+                resolve_first_pair(app, trades)
                 return trades
     return None
 
 
-def stated_by(app: type) -> Trades | None:
+def find_declared_trades(app: type) -> Trades | None:
     """Return the declaration of a class, or else that of its nearest base class."""
     values = (value for base in app.__mro__ for value in vars(base).values())
     return next((value for value in values if isinstance(value, Trades)), None)
 
 
-def is_declared(app: Description, of: type) -> bool:
+def has_declared_trades(app: Description, app_class: type) -> bool:
     """Return False if a class is an exchange only because it has the names of the released pool.
 
     Such a class has the same description as one that declares these `Trades`.
     """
-    return app.trades != RELEASED[0][1] or stated_by(of) is not None
+    return app.trades != RELEASED_TRADES[0][1] or find_declared_trades(app_class) is not None
 
 
-def with_trades(app: Description, trades: Trades | None, of: type | None = None) -> Description:
+def attach_trades(
+    app: Description, trades: Trades | None, app_class: type | None = None
+) -> Description:
     """Add a declaration to a description. Raises `InvalidInput` if it does not fit.
 
-    A class `of` that has only inherited it, and has changed the action, is just no exchange.
+    A class `app_class` that has only inherited it, and has changed the action, is just no exchange.
     """
     if trades is not None:
         try:
-            sales(app, trades)
+            resolve_first_pair(app, trades)
         except InvalidInput:
-            if of is None or any(value is trades for value in vars(of).values()):
+            if app_class is None or any(value is trades for value in vars(app_class).values()):
                 raise
             trades = None
-    return replace(app, trades=trades or implied(app))
+    return replace(app, trades=trades or infer_trades(app))

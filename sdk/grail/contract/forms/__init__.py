@@ -1,4 +1,4 @@
-"""Turns Python's own forms of data into the scalars and keys that circuits have.
+"""Turns Python's enums, records and containers into the scalars and keys of circuits.
 
 - `enums`: a member is one number.
 - `packed`: a record or an `X | None` is one value of several words, as a `Bytes32` is.

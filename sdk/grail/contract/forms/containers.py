@@ -12,21 +12,21 @@ from functools import partial
 from typing import Any, NoReturn
 
 from grail.contract.forms import runs
-from grail.contract.forms.packed import Packed, mutable_in, unpacked
-from grail.contract.forms.references import Value, references
-from grail.contract.language.running import in_python, running
+from grail.contract.forms.packed import Packed, find_mutable_record, unpack_value
+from grail.contract.forms.references import Value, get_record_tracker
+from grail.contract.language.running import current_plain_call, current_traced_call
 from grail.contract.list_fields import Cells
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.entries import Entries
 from grail.contract.values import Number, misused, state_that
 
-raw = object.__getattribute__
+get_raw_attribute = object.__getattribute__
 """Returns a coin's field as it is stored."""
 
 
 @dataclass
-class _Cell:
-    """A place that stores one packed value. `write` also gets the part that has changed."""
+class _PackedCell:
+    """A location that stores one packed value. `write` also gets the part that has changed."""
 
     container: Hashable
     key: Sequence[Value]
@@ -36,17 +36,17 @@ class _Cell:
     write: Callable[[Any, str], None]
 
     def value(self) -> Any:
-        stored, record = self.read(), mutable_in(self.form)
+        stored, record = self.read(), find_mutable_record(self.form)
         if record is None:
-            return unpacked(stored, self.name)
+            return unpack_value(stored, self.name)
         is_none = record is not self.form and stored.is_none()
-        return None if is_none else references().read(self, record)
+        return None if is_none else get_record_tracker().read_record(self, record)
 
     def put(self, value: object, write: Callable[[], None]) -> None:
-        if (record := mutable_in(self.form)) is None:
+        if (record := find_mutable_record(self.form)) is None:
             write()
         else:
-            references().put(self, record, value, write)
+            get_record_tracker().put(self, record, value, write)
 
     def load(self) -> Sequence[Any]:
         stored = self.read()
@@ -57,18 +57,20 @@ class _Cell:
 
     def store(self, record: Any, part: str) -> None:
         if self.form.RECORD is None:
-            self.write(runs.assigned(self.form, record), part)
+            self.write(runs.convert_for_field(self.form, record), part)
         else:
-            self.write(self.read().with_part(part, raw(record, part)), part)
+            self.write(self.read().with_part(part, get_raw_attribute(record, part)), part)
 
 
-def _read_only(name: str, *_: object) -> NoReturn:
+def _reject_foreign_write(name: str, *_: object) -> NoReturn:
     misused(f"{name} belongs to another app, so it cannot be changed", "call an action of that app")
 
 
-def of_other_app(name: str, stored: Any) -> Any:
-    """Return a packed value of another app: a copy of what it is now, which cannot change."""
-    return _Cell(object(), (), name, stored.form, lambda: stored, partial(_read_only, name)).value()
+def unpack_foreign_value(name: str, stored: Any) -> Any:
+    """Return a read-only snapshot of another app's packed value."""
+    return _PackedCell(
+        object(), (), name, stored.form, lambda: stored, partial(_reject_foreign_write, name)
+    ).value()
 
 
 @dataclass(frozen=True)
@@ -79,64 +81,64 @@ class PackedField:
     form: type[Packed]
     check: Callable[[str], None]
 
-    def _cell(self, coin: object) -> _Cell:
-        def write(value: object, part: str) -> None:
+    def _make_cell(self, coin: object) -> _PackedCell:
+        def write_field(value: object, part: str) -> None:
             self.check(part)
-            (in_python.get() or running.get())._set(coin, self.name, value)
+            (current_plain_call.get() or current_traced_call.get())._set(coin, self.name, value)
 
-        read = partial(raw, coin, self.name)
-        return _Cell((id(coin), self.name), (), self.name, self.form, read, write)
+        read = partial(get_raw_attribute, coin, self.name)
+        return _PackedCell((id(coin), self.name), (), self.name, self.form, read, write_field)
 
     def get(self, coin: object) -> Any:
         """Return the field's value."""
-        return self._cell(coin).value()
+        return self._make_cell(coin).value()
 
     def set(self, coin: object, value: object, write: Callable[[Any], None]) -> None:
         """Assign the field. `write` does that for a field of any type."""
-        self._cell(coin).put(value, partial(write, value))
+        self._make_cell(coin).put(value, partial(write, value))
 
     def stored(self, value: object) -> object:
         """Return what a new coin stores for this argument."""
         return value
 
-    def adopt(self, coin: object, value: object) -> None:
-        """Note that a new coin has got this argument."""
-        self._cell(coin).put(value, lambda: None)
+    def track_argument(self, coin: object, value: object) -> None:
+        """Make a new coin's field refer to the record that its constructor got."""
+        self._make_cell(coin).put(value, lambda: None)
 
-    def foreign(self, stored: object) -> Any:
-        """Return the field of another app."""
-        return of_other_app(self.name, stored)
+    def wrap_stored_value(self, stored: object) -> Any:
+        """Wrap the stored value of another app's field for a method."""
+        return unpack_foreign_value(self.name, stored)
 
 
 @dataclass(frozen=True)
-class ListField:
+class PackedListField:
     """A list field whose items are packed. `PackedField` explains the methods."""
 
     name: str
     form: type[Packed]
 
     def get(self, coin: object) -> PackedList:  # noqa: D102
-        return self.foreign(raw(coin, self.name))
+        return self.wrap_stored_value(get_raw_attribute(coin, self.name))
 
     def set(self, _: object, value: object, write: Callable[[Any], None]) -> None:  # noqa: D102
-        self.check_whole()
+        self.check_replaceable()
         write(self.stored(value))
 
     def stored(self, value: Any) -> object:  # noqa: D102
-        if mutable_in(self.form):
-            return [runs.assigned(self.form, each) for each in value]
+        if find_mutable_record(self.form):
+            return [runs.convert_for_field(self.form, item) for item in value]
         return value._items if isinstance(value, PackedList) else value
 
-    def adopt(self, coin: object, value: Any) -> None:  # noqa: D102
-        for at, each in enumerate(value) if mutable_in(self.form) else ():
-            self.get(coin)._cell(at).put(each, lambda: None)
+    def track_argument(self, coin: object, value: Any) -> None:  # noqa: D102
+        for index, item in enumerate(value) if find_mutable_record(self.form) else ():
+            self.get(coin)._make_cell(index).put(item, lambda: None)
 
-    def foreign(self, stored: object) -> PackedList:  # noqa: D102
+    def wrap_stored_value(self, stored: object) -> PackedList:  # noqa: D102
         return PackedList(self, stored)
 
-    def check_whole(self) -> None:
-        """Raise `InvalidInput` if the items are references, which must keep their places."""
-        if mutable_in(self.form):
+    def check_replaceable(self) -> None:
+        """Raise `InvalidInput` if the items are references, which must keep their positions."""
+        if find_mutable_record(self.form):
             misused(
                 f"{self.name} is a list of dataclasses, which cannot be changed as a whole",
                 "assign its items one by one, or declare the dataclass with frozen=True",
@@ -144,21 +146,23 @@ class ListField:
 
 
 class PackedList(MutableSequence[Any]):
-    """The value of a `ListField`."""
+    """The value of a `PackedListField`."""
 
-    def __init__(self, of: ListField, items: Any) -> None:
-        self._of, self._items = of, items
+    def __init__(self, field: PackedListField, items: Any) -> None:
+        self._of, self._items = field, items
 
-    def _cell(self, at: Any) -> _Cell:
-        of, items, key = self._of, self._items, []
-        if mutable_in(of.form):
-            items[at]  # refuses an index outside the list
-            key = runs.elements([Number], [runs.assigned(Number, at % len(items))])
+    def _make_cell(self, index: Any) -> _PackedCell:
+        field, items, key = self._of, self._items, []
+        if find_mutable_record(field.form):
+            items[index]  # refuses an index outside the list
+            key = runs.to_stored_elements(
+                [Number], [runs.convert_for_field(Number, index % len(items))]
+            )
 
-        def write(value: object, _: str) -> None:
-            items[at] = value
+        def write_item(value: object, _: str) -> None:
+            items[index] = value
 
-        return _Cell(id(items), key, of.name, of.form, lambda: items[at], write)
+        return _PackedCell(id(items), key, field.name, field.form, lambda: items[index], write_item)
 
     def __len__(self) -> int:
         return len(self._items)
@@ -166,42 +170,42 @@ class PackedList(MutableSequence[Any]):
     def __iter__(self) -> Iterator[Any]:
         return map(self.__getitem__, range(len(self)))
 
-    def __getitem__(self, at: Any) -> Any:
-        if isinstance(at, slice):
-            return [self[each] for each in range(len(self))[at]]
+    def __getitem__(self, index: Any) -> Any:
+        if isinstance(index, slice):
+            return [self[position] for position in range(len(self))[index]]
         if not isinstance(self._items, Cells):
-            return of_other_app(self._of.name, self._items[at])
-        return self._cell(at).value()
+            return unpack_foreign_value(self._of.name, self._items[index])
+        return self._make_cell(index).value()
 
-    def __setitem__(self, at: Any, value: Any) -> None:
-        if isinstance(at, slice):
-            self._whole()[at] = value
-        elif mutable_in(self._of.form) and isinstance(self._items, Cells):
-            cell = self._cell(at)
-            cell.put(value, lambda: cell.write(runs.assigned(self._of.form, value), ""))
+    def __setitem__(self, index: Any, value: Any) -> None:
+        if isinstance(index, slice):
+            self._get_mutable_items()[index] = value
+        elif find_mutable_record(self._of.form) and isinstance(self._items, Cells):
+            cell = self._make_cell(index)
+            cell.put(value, lambda: cell.write(runs.convert_for_field(self._of.form, value), ""))
         else:
-            self._whole()[at] = value
+            self._get_mutable_items()[index] = value
 
-    def _whole(self) -> Cells:
+    def _get_mutable_items(self) -> Cells:
         if not isinstance(self._items, Cells):
-            _read_only(self._of.name)
-        self._of.check_whole()
+            _reject_foreign_write(self._of.name)
+        self._of.check_replaceable()
         return self._items
 
-    def __delitem__(self, at: Any) -> None:
-        del self._whole()[at]
+    def __delitem__(self, index: Any) -> None:
+        del self._get_mutable_items()[index]
 
     def insert(self, index: int, value: Any) -> None:
         """Insert an item. The list must have its declared length again when the call ends."""
-        self._whole().insert(index, value)
+        self._get_mutable_items().insert(index, value)
 
     def index(self, value: Any, *span: Any) -> int:
         """As `list.index`."""
         return [*self].index(value, *span)
 
-    def sort(self, **how: Any) -> None:
+    def sort(self, **options: Any) -> None:
         """Sort the items in place."""
-        self[:] = sorted(self, **how)
+        self[:] = sorted(self, **options)
 
     def copy(self) -> list[Any]:
         """Return a new list with the same items."""
@@ -229,17 +233,17 @@ class MapField:
     of: Declared
 
     def get(self, coin: object) -> FormedMap:  # noqa: D102
-        return self.foreign(raw(coin, self.of.shape.name))
+        return self.wrap_stored_value(get_raw_attribute(coin, self.of.shape.name))
 
     def set(self, _: object, value: object, write: Callable[[Any], None]) -> None:  # noqa: D102
         write(value)  # raises
 
-    def foreign(self, stored: object) -> FormedMap:  # noqa: D102
+    def wrap_stored_value(self, stored: object) -> FormedMap:  # noqa: D102
         return FormedMap(self.of, stored)
 
 
 @dataclass
-class _Entry:
+class _RecordEntry:
     """An entry whose record has a column for each part."""
 
     container: Hashable
@@ -250,12 +254,12 @@ class _Entry:
 
     def value(self) -> Any:
         if self.form.IS_MUTABLE:
-            return references().read(self, self.form)
-        return self.form.record(map(unpacked, self.load()))
+            return get_record_tracker().read_record(self, self.form)
+        return self.form.record(map(unpack_value, self.load()))
 
     def put(self, value: object, write: Callable[[], None]) -> None:
         if self.form.IS_MUTABLE:
-            references().put(self, self.form, value, write)
+            get_record_tracker().put(self, self.form, value, write)
         else:
             write()
 
@@ -270,79 +274,92 @@ class _Entry:
 class FormedMap:
     """The value of a `MapField`; or with the first parts of a key, an inner map."""
 
-    def __init__(self, of: Declared, entries: Any, outer: tuple[Any, ...] = ()) -> None:
-        self._of, self._entries, self._outer = of, entries, outer
-        self._end = next(end for end in of.shape.levels if end > len(outer))
+    def __init__(
+        self, declaration: Declared, entries: Any, outer_key: tuple[Any, ...] = ()
+    ) -> None:
+        self._of, self._entries, self._outer_key = declaration, entries, outer_key
+        self._key_end = next(end for end in declaration.shape.levels if end > len(outer_key))
         self._is_from_get = False
-        self._has_maps = self._end < len(of.keys)
+        self._has_maps = self._key_end < len(declaration.keys)
 
-    def _parts(self, key: object) -> tuple[Any, ...]:
-        types = self._of.keys[len(self._outer) : self._end]
+    def _extend_key(self, key: object) -> tuple[Any, ...]:
+        types = self._of.keys[len(self._outer_key) : self._key_end]
         parts = key if isinstance(key, tuple) and len(types) > 1 else (key,)
         if len(parts) != len(types):
             name = self._of.shape.name
             misused(f"{name}: got a key of {len(parts)} parts", f"give {len(types)} parts")
-        return *self._outer, *map(runs.assigned, types, parts)
+        return *self._outer_key, *map(runs.convert_for_field, types, parts)
 
-    def _flat(self, key: object, what: str) -> Any:
+    def _flatten_key(self, key: object, operation: str) -> Any:
         if self._has_maps:
-            self._refuse(what)
-        if self._is_from_get and what in {"assign", "add"}:
+            self._reject_inner_map_use(operation)
+        if self._is_from_get and operation in {"assign", "add"}:
             misused("Python would lose this write if the inner map is missing", "write map[a][b]")
-        parts = self._parts(key)
+        parts = self._extend_key(key)
         return parts if len(parts) > 1 else parts[0]
 
-    def _refuse(self, what: str) -> NoReturn:
+    def _reject_inner_map_use(self, operation: str) -> NoReturn:
         misused(
-            f"a method cannot {what} an inner map of {self._of.shape.name}: only its entries exist",
+            f"a method cannot {operation} an inner map of {self._of.shape.name}: only its entries exist",
             "use one entry at a time, with all its keys; keep a count in another map",
         )
 
-    def _place(self, at: Any) -> _Entry | _Cell | None:
-        of, entries = self._of, self._entries
-        if of.form is None and (of.record or not issubclass(of.values[0], Packed)):
+    def _locate_entry(self, flat_key: Any) -> _RecordEntry | _PackedCell | None:
+        declaration, entries = self._of, self._entries
+        if declaration.form is None and (
+            declaration.record or not issubclass(declaration.values[0], Packed)
+        ):
             return None
         container = id(entries) if isinstance(entries, Entries) else object()
-        key = runs.elements(of.keys, at if len(of.keys) > 1 else [at])
-        if of.form is not None:
-            return _Entry(container, key, of.form, entries, at)
+        key = runs.to_stored_elements(
+            declaration.keys, flat_key if len(declaration.keys) > 1 else [flat_key]
+        )
+        if declaration.form is not None:
+            return _RecordEntry(container, key, declaration.form, entries, flat_key)
 
-        def write(value: object, _: str) -> None:
-            entries[at] = value
+        def write_entry(value: object, _: str) -> None:
+            entries[flat_key] = value
 
-        return _Cell(container, key, of.shape.name, of.values[0], lambda: entries[at], write)
+        return _PackedCell(
+            container,
+            key,
+            declaration.shape.name,
+            declaration.values[0],
+            lambda: entries[flat_key],
+            write_entry,
+        )
 
     def __getitem__(self, key: object) -> Any:
         if self._has_maps:
-            inner = FormedMap(self._of, self._entries, self._parts(key))
+            inner = FormedMap(self._of, self._entries, self._extend_key(key))
             inner._is_from_get = self._is_from_get
             return inner
-        place = self._place(at := self._flat(key, ""))
+        place = self._locate_entry(flat_key := self._flatten_key(key, ""))
         if enum := self._of.without_zero:
             name = self._of.shape.name
             state_that(self.has(key), f"the key is not in {name}, and {enum} has no default member")
-        return self._entries[at] if place is None else place.value()
+        return self._entries[flat_key] if place is None else place.value()
 
     def __setitem__(self, key: object, value: object) -> None:
-        place = self._place(at := self._flat(key, "assign"))
+        place = self._locate_entry(flat_key := self._flatten_key(key, "assign"))
         if place is None:
-            self._entries[at] = value
+            self._entries[flat_key] = value
         else:
-            write = place.store if isinstance(place, _Entry) else place.write
+            write = place.store if isinstance(place, _RecordEntry) else place.write
             place.put(value, partial(write, value, ""))
 
     def __delitem__(self, key: object) -> None:
-        self._remove(self._flat(key, "delete"), self._entries.__delitem__)
+        self._remove_entry(self._flatten_key(key, "delete"), self._entries.__delitem__)
 
-    def _remove(self, at: object, remove: Callable[[Any], Any]) -> None:
-        if (place := self._place(at)) is None:
-            remove(at)
+    def _remove_entry(self, flat_key: object, remove: Callable[[Any], Any]) -> None:
+        if (place := self._locate_entry(flat_key)) is None:
+            remove(flat_key)
         else:
-            place.put(None, partial(remove, at))
+            place.put(None, partial(remove, flat_key))
 
     def has(self, key: object) -> Any:
         """Return `key in self` without a branch."""
-        return self._entries.has(self._flat(key, "look for"))
+        return self._entries.has(self._flatten_key(key, "look for"))
 
     __contains__ = has
 
@@ -352,51 +369,57 @@ class FormedMap:
             inner = self[key]
             inner._is_from_get = True
             return inner
-        at, of = self._flat(key, "look for"), self._of
+        flat_key, declaration = self._flatten_key(key, "look for"), self._of
         is_number = type(default) is not bool and isinstance(default, int | Number)
-        if is_number and not of.record and issubclass(of.values[0], Number):
-            return self._entries.get(at, default)
-        return runs.branch(self.has(key), partial(self.__getitem__, key), partial(_same, default))
+        if is_number and not declaration.record and issubclass(declaration.values[0], Number):
+            return self._entries.get(flat_key, default)
+        return runs.run_branch(
+            self.has(key), partial(self.__getitem__, key), partial(_identity, default)
+        )
 
     def setdefault(self, key: object, default: Any = None) -> Any:
         """Store `default` if the key is absent, and return the key's value."""
         if self._has_maps and type(default) in {dict, set} and not default:
             return self[key]
-        runs.branch(self.has(key), _same, partial(self.__setitem__, key, default))
+        runs.run_branch(self.has(key), _identity, partial(self.__setitem__, key, default))
         return self[key]
 
     def pop(self, key: object, *default: Any) -> Any:
-        """Remove a key, and return its value. Without a `default`, a missing key is refused."""
-        at = self._flat(key, "delete")
+        """Remove a key, and return its value. Without a `default`, a missing key is rejected."""
+        flat_key = self._flatten_key(key, "delete")
         value = self.get(key, *default) if default else self[key]
         self.has(key)  # tells the map that keys must leave
-        self._remove(at, self._entries.__delitem__ if default else self._entries.pop)
+        self._remove_entry(flat_key, self._entries.__delitem__ if default else self._entries.pop)
         return value
 
-    def _whole(self) -> Any:
-        """Return the flat map, for what needs all keys."""
+    def _get_flat_map(self) -> Any:
+        """Return the underlying flat map, for an operation on all keys."""
         if len(self._of.shape.levels) > 1:
-            self._refuse("count, compare, search or loop over")
+            self._reject_inner_map_use("count, compare, search or loop over")
         return self._entries
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
         if name in {"add", "discard", "remove"}:
-            return lambda key: getattr(self._entries, name)(self._flat(key, name))
-        return getattr(self._whole(), name)
+            return lambda key: getattr(self._entries, name)(self._flatten_key(key, name))
+        return getattr(self._get_flat_map(), name)
 
-    def _all(self, *_: object) -> Any:
-        return iter(self._whole())  # raises
+    def _reject_whole_map_use(self, *_: object) -> Any:
+        return iter(self._get_flat_map())  # raises
 
-    __iter__ = __reversed__ = __len__ = __bool__ = __eq__ = __ne__ = __hash__ = __reduce_ex__ = _all
+    __iter__ = __reversed__ = __len__ = __bool__ = __eq__ = __ne__ = __hash__ = __reduce_ex__ = (
+        _reject_whole_map_use
+    )
 
     def __repr__(self) -> str:
-        return f"{self._of.shape.name}{[*self._outer]}" if self._outer else repr(self._entries)
+        return (
+            f"{self._of.shape.name}{[*self._outer_key]}" if self._outer_key else repr(self._entries)
+        )
 
 
-def _same(value: object = None) -> Any:
+def _identity(value: object = None) -> Any:
     return value
 
 
-Wrapper = PackedField | ListField | MapField
+FieldWrapper = PackedField | PackedListField | MapField

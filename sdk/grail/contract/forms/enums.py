@@ -22,8 +22,8 @@ from grail.contract.abi.defined import MAX_MEMBERS, EnumType, FlagType
 from grail.contract.action_spec import FieldType
 from grail.contract.forms import runs
 from grail.contract.language.public_names import described
-from grail.contract.language.running import guard, merging
-from grail.contract.language.texts import formatted
+from grail.contract.language.running import current_flow, get_branch_guard
+from grail.contract.language.texts import format_symbolic
 from grail.contract.values import Condition, Id, Number, as_number, mark_used, misused, state_that
 from grail.errors import InvalidInput
 from grail.zk.circuit import Field, circuit_of, enforce_zero
@@ -32,22 +32,22 @@ from grail.zk.gadgets.bits import Bool, equal, to_bits
 _ZERO = Field.constant(0)
 
 
-def no_member(enum: str) -> str:
+def format_no_member(enum: str) -> str:
     """Return the message for a value that is no member of this enum."""
     return f"the value is no member of {enum}"
 
 
-def missing_member(error: Exception) -> str:
-    """Return that message if the error comes from a call such as `Stage(9)`, and else ""."""
+def explain_missing_member(error: Exception) -> str:
+    """Return the no-member message if a call such as `Stage(9)` raised the error; else ""."""
     if not isinstance(error, ValueError) or isinstance(error, InvalidInput):
         return ""  # the compiler's own errors, such as `NeedsValue`, are `ValueError`s too
-    steps = traceback.walk_tb(error.__traceback__)
-    calls = (frame for frame, _ in steps if frame.f_code is type(Enum).__call__.__code__)
-    return next((no_member(frame.f_locals["cls"].__name__) for frame in calls), "")
+    frames = traceback.walk_tb(error.__traceback__)
+    calls = (frame for frame, _ in frames if frame.f_code is type(Enum).__call__.__code__)
+    return next((format_no_member(frame.f_locals["cls"].__name__) for frame in calls), "")
 
 
 class Choice(Id):
-    """A member of `ENUM`. `choice_of` makes a subclass for each enum."""
+    """A symbolic member of `ENUM`. `get_enum_class` makes a subclass for each enum."""
 
     TYPE: ClassVar[FieldType] = "u64"
     ENUM: ClassVar[Any]
@@ -82,14 +82,17 @@ class Choice(Id):
     def read(cls, field: Field) -> Self:
         """Return a value that the transaction provides, with the rule that it is a member."""
         if (circuit := circuit_of(field)) is not None:
-            with circuit.typing(), circuit.statement(no_member(cls.ABI.written), value=field):
-                cls._check(field)
+            with (
+                circuit.typing(),
+                circuit.statement(format_no_member(cls.ABI.written), value=field),
+            ):
+                cls._constrain_membership(field)
         return cls(field)
 
     @classmethod
-    def _check(cls, field: Field) -> None:
+    def _constrain_membership(cls, field: Field) -> None:
         product = reduce(operator.mul, (field - n for n in cls.stored_numbers()))
-        enforce_zero(product, no_member(cls.ABI.written))
+        enforce_zero(product, format_no_member(cls.ABI.written))
 
     @classmethod
     def assigned(cls, value: object) -> Self:
@@ -100,46 +103,48 @@ class Choice(Id):
 
     @classmethod
     def with_value(cls, value: Any) -> Self:
-        """`ENUM(value)` for a number or a text of the app."""
+        """Return `ENUM(value)` for a symbolic number or string."""
         if isinstance(value, Choice):
             return cls.assigned(value)
         if overrides_method(cls.ENUM, "_missing_"):
             misused(f"{cls.ABI.written} has its own `_missing_`", "compare the value with `==`")
         tests = {n: (value == cls.member_at(n).value).element for n in cls.stored_numbers()}
-        state_that(Condition(Bool(sum(tests.values(), _ZERO))), no_member(cls.ABI.written))
+        state_that(Condition(Bool(sum(tests.values(), _ZERO))), format_no_member(cls.ABI.written))
         return cls(sum((test * n for n, test in tests.items()), _ZERO))
 
-    def _is(self, number: Field | int) -> Condition:
+    def _has_number(self, number: Field | int) -> Condition:
         test = Condition(equal(self.field, number))
         mark_used(test.element)
         return test
 
     def _cases(self, compute: Callable[[Any], Any]) -> Any:
-        """Return `compute(member)`."""
-        if self.field.is_constant or (flow := merging.get()) is None:
+        """Return `compute(member)`, with a merged branch for each possible member."""
+        if self.field.is_constant or (flow := current_flow.get()) is None:
             return compute(self._member())
-        *first, last = self.stored_numbers()
+        *leading, last = self.stored_numbers()
 
-        def leave(number: int) -> None:
+        def return_case(number: int) -> None:
             flow.jump("member", compute(self.member_at(number)))
 
-        def search() -> Any:
-            for number in first:
-                runs.branch(self._is(number), partial(leave, number), lambda: None)
+        def try_members() -> Any:
+            for number in leading:
+                runs.run_branch(
+                    self._has_number(number), partial(return_case, number), lambda: None
+                )
             return compute(self.member_at(last))
 
-        return flow.scope("member", search)
+        return flow.scope("member", try_members)
 
     def _member(self) -> Any:
-        """Return the member, on an execution path for each."""
+        """Return the concrete member, with one execution path for each possible member."""
         if self.field.is_constant:
             return self.member_at(self.field.value)
         if self._known is None:
-            *first, last = self.stored_numbers()
-            self._known = self.member_at(next((n for n in first if self._is(n)), last))
+            *leading, last = self.stored_numbers()
+            self._known = self.member_at(next((n for n in leading if self._has_number(n)), last))
         return self._known
 
-    def _is_alike(self, other: object) -> bool:
+    def _is_same_enum(self, other: object) -> bool:
         return (other.ENUM if isinstance(other, Choice) else type(other)) is self.ENUM
 
     def _as_number(self) -> Any:
@@ -155,18 +160,18 @@ class Choice(Id):
 
     def __format__(self, spec: str = "") -> str:
         name = self.field.name
-        return formatted(name if name.isidentifier() else f"this {self.ABI.written}")
+        return format_symbolic(name if name.isidentifier() else f"this {self.ABI.written}")
 
     if not TYPE_CHECKING:
         __str__ = __repr__ = __format__
 
         def __eq__(self, other: object) -> Any:
-            if self._is_alike(other):
-                return self._is(self.assigned(other).field)
+            if self._is_same_enum(other):
+                return self._has_number(self.assigned(other).field)
             return other is not None and self._cases(lambda member: member == other)
 
         def __ne__(self, other: object) -> Any:
-            return runs.branch(self == other, lambda: False, lambda: True)
+            return runs.run_branch(self == other, lambda: False, lambda: True)
 
         def __bool__(self) -> bool:
             return bool(self._truth())
@@ -186,7 +191,7 @@ class Choice(Id):
             return self._cases(operator.attrgetter(name))
 
 
-def _for_each_member(name: str, *, is_reflected: bool = False) -> Callable[..., Any]:
+def _make_member_operator(name: str, *, is_reflected: bool = False) -> Callable[..., Any]:
     apply = getattr(operator, f"__{name}__")
     if is_reflected:
         return lambda self, other: self._cases(partial(apply, other))
@@ -196,26 +201,28 @@ def _for_each_member(name: str, *, is_reflected: bool = False) -> Callable[..., 
 def _add_operators() -> None:
     binary = "add", "sub", "mul", "floordiv", "mod", "pow", "lshift", "rshift", "and", "or", "xor"
     for name in (*binary, "lt", "le", "gt", "ge", "neg", "pos", "abs", "invert"):
-        setattr(Choice, f"__{name}__", _for_each_member(name))
+        setattr(Choice, f"__{name}__", _make_member_operator(name))
     for name in binary:
-        setattr(Choice, f"__r{name}__", _for_each_member(name, is_reflected=True))
+        setattr(Choice, f"__r{name}__", _make_member_operator(name, is_reflected=True))
 
 
 _add_operators()
 
 
-def _of_bits(name: str, combine: Callable[[Field, Field], Field]) -> Callable[..., Any]:
-    """`combine` gets the sum of both sides, and the bits that they share."""
+def _make_flag_operator(name: str, combine: Callable[[Field, Field], Field]) -> Callable[..., Any]:
+    """Build a bitwise operator. `combine` gets the operands' sum and their shared bits."""
 
-    def apply(self: Flags, other: object) -> Any:
-        if not self._is_alike(other):
-            return _for_each_member(name)(self, other)
+    def apply_operator(self: Flags, other: object) -> Any:
+        if not self._is_same_enum(other):
+            return _make_member_operator(name)(self, other)
         right = self.assigned(other)
-        pairs = enumerate(zip(self._bits(self.field), self._bits(right.field), strict=True))
-        shared = sum((a * b * (1 << at) for at, (a, b) in pairs), _ZERO)
+        pairs = enumerate(
+            zip(self._split_bits(self.field), self._split_bits(right.field), strict=True)
+        )
+        shared = sum((a * b * (1 << index) for index, (a, b) in pairs), _ZERO)
         return type(self)(combine(self.field + right.field, shared))
 
-    return apply
+    return apply_operator
 
 
 class Flags(Choice):
@@ -242,17 +249,19 @@ class Flags(Choice):
         return numbers
 
     @classmethod
-    def _bits(cls, field: Field) -> list[Field]:
+    def _split_bits(cls, field: Field) -> list[Field]:
         count = cls.ABI.mask.bit_length()
         if (circuit := circuit_of(field)) is None:
-            return [each.field for each in to_bits(field, count)]
+            return [bit.field for bit in to_bits(field, count)]
         with circuit.guarded(None):  # flags are valid also on a side that the call does not take
-            return [each.field for each in to_bits(field, count)]
+            return [bit.field for bit in to_bits(field, count)]
 
     @classmethod
-    def _check(cls, field: Field) -> None:
-        unnamed = (bit for at, bit in enumerate(cls._bits(field)) if not cls.ABI.mask >> at & 1)
-        enforce_zero(sum(unnamed, _ZERO), no_member(cls.ABI.written))
+    def _constrain_membership(cls, field: Field) -> None:
+        unnamed = (
+            bit for index, bit in enumerate(cls._split_bits(field)) if not cls.ABI.mask >> index & 1
+        )
+        enforce_zero(sum(unnamed, _ZERO), format_no_member(cls.ABI.written))
 
     @classmethod
     def with_value(cls, value: Any) -> Self:
@@ -262,15 +271,17 @@ class Flags(Choice):
         if getattr(cls.ENUM._boundary_, "name", "") != "STRICT":
             misused(f"{cls.ABI.written} takes any number", "take the flags as a parameter")
         bits = as_number(value) & cls.ABI.mask
-        state_that(bits == value, no_member(cls.ABI.written))
-        return cls(bits.element if (when := guard()) is None else when * bits.element)
+        state_that(bits == value, format_no_member(cls.ABI.written))
+        return cls(
+            bits.element if (condition := get_branch_guard()) is None else condition * bits.element
+        )
 
     def _truth(self) -> Any:
-        return ~self._is(0)
+        return ~self._has_number(0)
 
-    __and__ = __rand__ = _of_bits("and", lambda _, shared: shared)
-    __or__ = __ror__ = _of_bits("or", operator.sub)
-    __xor__ = __rxor__ = _of_bits("xor", lambda both, shared: both - 2 * shared)
+    __and__ = __rand__ = _make_flag_operator("and", lambda _, shared: shared)
+    __or__ = __ror__ = _make_flag_operator("or", operator.sub)
+    __xor__ = __rxor__ = _make_flag_operator("xor", lambda both, shared: both - 2 * shared)
 
     def __invert__(self) -> Self:
         if (~self.ENUM(0)).value != self.ABI.mask:
@@ -287,10 +298,10 @@ class Flags(Choice):
 def overrides_method(enum: type[Enum], name: str) -> bool:
     """Return whether the author of an enum has defined this method."""
     method = getattr(enum, name, None)
-    return is_authors_method(getattr(method, "__func__", method))
+    return is_user_method(getattr(method, "__func__", method))
 
 
-def is_authors_method(attribute: object) -> bool:
+def is_user_method(attribute: object) -> bool:
     """Return whether an attribute of an enum is a function that its author wrote.
 
     A simulation adds operators to an `IntFlag`. If they counted, it would change the app's id.
@@ -300,41 +311,47 @@ def is_authors_method(attribute: object) -> bool:
     return attribute.__module__ not in {"enum", "grail.contract.plain.numbers"}
 
 
-def _stable_text(value: object) -> str:
-    """Return a text that is the same in every process: without addresses, and unsorted sets."""
+def _make_stable_repr(value: object) -> str:
+    """Return a `repr` that is the same in every process: without addresses or set order."""
     text = repr(value)
     return type(value).__name__ if " at 0x" in text or "{" in text else text
 
 
-def choice_of(enum: type[Enum]) -> type[Choice]:
+def get_enum_class(enum: type[Enum]) -> type[Choice]:
     """Return the class of an enum's values in a circuit. Raises `InvalidInput`."""
-    choice = _choice(enum, tuple(enum.__members__))
+    choice = _build_enum_class(enum, tuple(enum.__members__))
     defined.enum_classes[choice.__name__] = enum
     return choice
 
 
 @cache
-def _choice(enum: type[Enum], names: tuple[str, ...]) -> type[Choice]:
-    def refuse(what: str, hint: str) -> NoReturn:
-        raise InvalidInput(f"the enum {enum.__name__} {what}", hint=hint)
+def _build_enum_class(enum: type[Enum], names: tuple[str, ...]) -> type[Choice]:
+    def reject_enum(problem: str, hint: str) -> NoReturn:
+        raise InvalidInput(f"the enum {enum.__name__} {problem}", hint=hint)
 
     is_flag, members = issubclass(enum, Flag), [*enum]
-    if not members or len(names) > MAX_MEMBERS or not defined.are_names([enum.__name__, *names]):
-        refuse(f"needs 1 to {MAX_MEMBERS} members, with identifiers as names", "or use a U64")
-    of_flags = "and", "or", "xor", "invert", "contains", "bool", "iter"
-    for name in ("eq", "ne", *(of_flags if is_flag else ())):
+    if (
+        not members
+        or len(names) > MAX_MEMBERS
+        or not defined.are_valid_names([enum.__name__, *names])
+    ):
+        reject_enum(f"needs 1 to {MAX_MEMBERS} members, with identifiers as names", "or use a U64")
+    flag_operators = "and", "or", "xor", "invert", "contains", "bool", "iter"
+    for name in ("eq", "ne", *(flag_operators if is_flag else ())):
         if overrides_method(enum, f"__{name}__"):
-            refuse(f"defines __{name}__", "give that method an ordinary name")
+            reject_enum(f"defines __{name}__", "give that method an ordinary name")
     for name in {*dir(Flags), "field", "ref", "ENUM", "ABI"}.difference(names):
         if name[0] != "_" and hasattr(members[0], name):
-            refuse(f"has an attribute {name!r}, which the compiler needs", "choose another name")
-    values = [enum.__qualname__.rpartition(">.")[2], *(each.value for each in members)]
-    text = json.dumps(values, skipkeys=True, default=_stable_text)
+            reject_enum(
+                f"has an attribute {name!r}, which the compiler needs", "choose another name"
+            )
+    values = [enum.__qualname__.rpartition(">.")[2], *(member.value for member in members)]
+    text = json.dumps(values, skipkeys=True, default=_make_stable_repr)
     digest = hashlib.sha256(text.encode()).hexdigest()[:16]
-    zeros = [0] if is_flag else [at for at, each in enumerate(members) if each.value == 0]
+    zeros = [0] if is_flag else [index for index, member in enumerate(members) if member.value == 0]
     numbers = {n: enum[n].value if is_flag else members.index(enum[n]) for n in names}
     abi = (FlagType if is_flag else EnumType)(enum.__name__, numbers, digest, bool(zeros))
     if isinstance(abi, FlagType) and (abi.mask != sum(n.value for n in members) or abi.mask >> 64):
-        refuse("has a bit without a name, or more than 64 bits", "give each flag auto()")
-    about = {"ENUM": enum, "ABI": abi, "ZERO": sum(zeros), "__module__": __name__}
-    return type(abi.name, (Flags if is_flag else Choice,), about)
+        reject_enum("has a bit without a name, or more than 64 bits", "give each flag auto()")
+    namespace = {"ENUM": enum, "ABI": abi, "ZERO": sum(zeros), "__module__": __name__}
+    return type(abi.name, (Flags if is_flag else Choice,), namespace)

@@ -1,4 +1,4 @@
-"""Gives the classes of coins their fields with records, `X | None` and nested maps."""
+"""Wraps the fields of coins that hold records, `X | None` or nested maps."""
 
 from __future__ import annotations
 
@@ -8,7 +8,13 @@ from typing import Any
 
 from grail.contract.bytes32.traced import Split
 from grail.contract.declarations.app_values import AppId
-from grail.contract.forms.containers import ListField, MapField, PackedField, Wrapper, raw
+from grail.contract.forms.containers import (
+    FieldWrapper,
+    MapField,
+    PackedField,
+    PackedListField,
+    get_raw_attribute,
+)
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed
 from grail.contract.list_fields import Several
@@ -16,10 +22,10 @@ from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import Hash
 from grail.contract.values import Id, Owner, Text, Token, misused
 
-Wrappers = Mapping[str, Wrapper]
+Wrappers = Mapping[str, FieldWrapper]
 
 
-def wrappers(
+def build_wrappers(
     fields: Mapping[str, Any],
     lists: Mapping[str, Several],
     maps: Mapping[str, Declared],
@@ -27,54 +33,61 @@ def wrappers(
 ) -> Wrappers:
     """Return the fields that need a wrapper. `check` is `check_changeable` for their class."""
 
-    def check_part(name: str, form: Any, part: str) -> None:
-        record = form if form.RECORD else form.PARTS["value"]
+    def check_part(name: str, field_class: Any, part: str) -> None:
+        record = field_class if field_class.RECORD else field_class.PARTS["value"]
         check(f"{name}.{part}", record.PARTS[part])
 
-    list_of = {item: name for name, several in lists.items() for item in several.names}
-    result: dict[str, Wrapper] = {}
-    for name, form in fields.items():
-        if issubclass(form, Packed) and name in list_of:
-            result[list_of[name]] = ListField(list_of[name], form)
-        elif issubclass(form, Packed):
-            result[name] = PackedField(name, form, partial(check_part, name, form))
-    for name, of in maps.items():
+    list_by_item = {item: name for name, list_field in lists.items() for item in list_field.names}
+    result: dict[str, FieldWrapper] = {}
+    for name, field_class in fields.items():
+        if issubclass(field_class, Packed) and name in list_by_item:
+            result[list_by_item[name]] = PackedListField(list_by_item[name], field_class)
+        elif issubclass(field_class, Packed):
+            result[name] = PackedField(name, field_class, partial(check_part, name, field_class))
+    for name, declaration in maps.items():
         if (
-            of.form
-            or of.without_zero
-            or len(of.shape.levels) > 1
-            or issubclass(of.values[0], Packed)
+            declaration.form
+            or declaration.without_zero
+            or len(declaration.shape.levels) > 1
+            or issubclass(declaration.values[0], Packed)
         ):
-            result[name] = MapField(of)
+            result[name] = MapField(declaration)
     return result
 
 
-def token_fields(name: str, form: Any) -> dict[str, str]:
+def get_record_token_fields(name: str, field_class: Any) -> dict[str, str]:
     """Return the fields that repeat the tokens in a coin's record, each with its part.
 
     A coin can hold only the tokens that whole fields name.
     """
-    parts = form.PARTS.items() if getattr(form, "RECORD", None) else ()
+    parts = field_class.PARTS.items() if getattr(field_class, "RECORD", None) else ()
     return {f"{name}_{part}": part for part, type_ in parts if type_ is Token}
 
 
-def construct(
-    coin: object, own: Wrappers, given: dict[str, Any], fill: Callable[..., None]
+def construct_coin(
+    coin: object, field_wrappers: Wrappers, arguments: dict[str, Any], fill: Callable[..., None]
 ) -> None:
     """Let `fill` give a new coin its fields. The coin then refers to the records among them."""
-    wrapped = {n: each for n, each in own.items() if n in given and not isinstance(each, MapField)}
-    stored = given | {name: each.stored(given[name]) for name, each in wrapped.items()}
-    for name, each in wrapped.items():
-        if isinstance(each, PackedField) and each.form.parts_of(given[name]):
+    wrapped = {
+        n: wrapper
+        for n, wrapper in field_wrappers.items()
+        if n in arguments and not isinstance(wrapper, MapField)
+    }
+    stored = arguments | {
+        name: wrapper.stored(arguments[name]) for name, wrapper in wrapped.items()
+    }
+    for name, wrapper in wrapped.items():
+        if isinstance(wrapper, PackedField) and wrapper.form.parts_of(arguments[name]):
             stored |= {
-                n: raw(given[name], part) for n, part in token_fields(name, each.form).items()
+                n: get_raw_attribute(arguments[name], part)
+                for n, part in get_record_token_fields(name, wrapper.form).items()
             }
     fill(coin, stored)
-    for name, each in wrapped.items():
-        each.adopt(coin, given[name])
+    for name, wrapper in wrapped.items():
+        wrapper.track_argument(coin, arguments[name])
 
 
-def is_owner(type_: Any) -> bool:
+def is_owner_type(type_: Any) -> bool:
     """Return whether a field is an `Owner`, or an `Owner | None`."""
     is_optional = issubclass(type_, Packed) and type_.RECORD is None
     return (type_.PARTS["value"] if is_optional else type_) is Owner
@@ -88,15 +101,15 @@ def check_changeable(held: str, name: str, type_: Any, is_pool: bool) -> None:
         return
     if (type_ is Owner or issubclass(type_, AppId)) and is_pool:
         return
-    instead = "close the coin and open another"
+    hint = "close the coin and open another"
     if is_pool:
-        instead = "keep it in a guarded coin, which an action can close and open again"
+        hint = "keep it in a guarded coin, which an action can close and open again"
     elif type_ is Owner and name.isidentifier():
-        instead = f"transfer the coin with tx.give(coin, {name}=..)"
+        hint = f"transfer the coin with tx.give(coin, {name}=..)"
     if not is_pool:
-        instead += "; in an `__init__`, pass it to super().__init__(..). A coin needs no @dataclass"
+        hint += "; in an `__init__`, pass it to super().__init__(..). A coin needs no @dataclass"
     misused(
         f"{held}.{name} is fixed when its coin is made, because anybody who could change it "
         "could take what the coin holds",
-        instead,
+        hint,
     )

@@ -1,4 +1,4 @@
-"""A record or an `X | None` as one stored value. A method sees only what `unpacked` returns.
+"""A record or an `X | None` as one stored value. Methods see it through `unpack_value`.
 
 `is None` cannot be overloaded. So reading an `X | None` is a branch, whose sides get the real None
 and the X.
@@ -19,20 +19,25 @@ from types import NoneType, UnionType
 from typing import Any, ClassVar, NoReturn, Self, cast
 from weakref import WeakKeyDictionary
 
-from grail.contract.abi.defined import MAX_WORDS, Compound, OptionalType, RecordType, words_of
-from grail.contract.abi.scalars import scalar
+from grail.contract.abi.defined import MAX_WORDS, Compound, OptionalType, RecordType, count_words
+from grail.contract.abi.scalars import get_scalar
 from grail.contract.bytes32.halves import PIECE_BITS
 from grail.contract.bytes32.traced import Split
 from grail.contract.declarations.app_values import AppId
-from grail.contract.declarations.stored_names import stored_name
-from grail.contract.declarations.type_hints import type_hints
+from grail.contract.declarations.stored_names import get_stored_type_name
+from grail.contract.declarations.type_hints import resolve_type_hints
 from grail.contract.forms import runs
-from grail.contract.forms.enums import Choice, choice_of
+from grail.contract.forms.enums import Choice, get_enum_class
 from grail.contract.language.public_names import described
-from grail.contract.language.running import guard, in_python, merging, running
-from grail.contract.maps.hashes import checked_elements
+from grail.contract.language.running import (
+    current_flow,
+    current_plain_call,
+    current_traced_call,
+    get_branch_guard,
+)
+from grail.contract.maps.hashes import to_checked_elements
 from grail.contract.maps.journal import ID_BITS
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.values import Condition, Id, Text, misused
 from grail.errors import InvalidInput
 from grail.zk import location
@@ -41,7 +46,7 @@ from grail.zk.gadgets.bits import Bool, decompose_whole
 
 
 class Packed(Split):
-    """Such a value in a circuit. Its pieces are valid also on a side that the call does not take.
+    """A packed value in a circuit. Its pieces are valid even in a branch that is not taken.
 
     `RECORD` is the author's class, or None for `X | None`. `ROW` is a tuple of the stored parts.
     """
@@ -59,23 +64,23 @@ class Packed(Split):
 
     @classmethod
     def parts_of(cls, value: object) -> list[Any] | None:
-        """Return the parts of what a method gives, unconverted. Raises `InvalidInput`."""
+        """Return the unconverted parts of a method's value. Raises `InvalidInput`."""
         if cls.RECORD is None:
             return None if value is None else [True, value]
         if not runs.is_instance(value, cls.RECORD):
             misused(f"got {described(value)}", f"give {cls.ABI.expected}")
         for name in sorted(getattr(value, "__dict__", {}).keys() - cls.PARTS.keys()):
-            what = f"{cls.ABI.written}.{name} is not a field, so it would not be stored"
-            misused(what, f"give it a type in the class: `{name}: U64 = 0`")
+            message = f"{cls.ABI.written}.{name} is not a field, so it would not be stored"
+            misused(message, f"give it a type in the class: `{name}: U64 = 0`")
         return [object.__getattribute__(value, name) for name in cls.PARTS]
 
     @classmethod
     def record(cls, parts: Iterable[Any]) -> Any:
         """Return a record with these parts. Its constructor does not run, as for a pickle."""
-        kind = runs.in_this_run(cls.RECORD)
-        if issubclass(kind, tuple):
-            return tuple.__new__(kind, parts)
-        record = object.__new__(kind)
+        record_class = runs.get_class_for_run(cls.RECORD)
+        if issubclass(record_class, tuple):
+            return tuple.__new__(record_class, parts)
+        record = object.__new__(record_class)
         for name, part in zip(cls.PARTS, parts, strict=True):
             object.__setattr__(record, name, part)
         return record
@@ -93,162 +98,180 @@ class Packed(Split):
     @classmethod
     def argument(cls, name: str, private: Callable[[str], Field]) -> Any:
         """Read a parameter."""
-        return unpacked(cls._from_inputs(name, private), name, is_argument=True)
+        return unpack_value(cls._from_inputs(name, private), name, is_argument=True)
 
-    def _groups(self) -> dict[str, list[Field]]:
+    def _group_words_by_part(self) -> dict[str, list[Field]]:
         rest = iter(self.pieces)
-        return {name: [*islice(rest, words_of(part))] for name, part in self.ABI.parts.items()}
+        return {name: [*islice(rest, count_words(part))] for name, part in self.ABI.parts.items()}
 
     def read_parts(self, name: str = "") -> list[Any]:
         """Return the parts, as fields of their types have them. Errors show the `name`."""
         return [
-            _part(self.PARTS[part], words, _name(self, name, part))
-            for part, words in self._groups().items()
+            _read_part(self.PARTS[part], words, _format_part_name(self, name, part))
+            for part, words in self._group_words_by_part().items()
         ]
 
     def with_part(self, name: str, value: object) -> Self:
         """Return a copy in which one part has another value, which has been converted."""
-        groups = self._groups() | {name: _words(value)}
+        groups = self._group_words_by_part() | {name: _words(value)}
         return self.proven(*(word for words in groups.values() for word in words))
 
     def is_none(self) -> bool:
         """Branch on whether an `X | None` is None; once on an execution path."""
-        is_set, flow = Condition(Bool(self.pieces[0])), merging.get()
+        is_set, flow = Condition(Bool(self.pieces[0])), current_flow.get()
         if flow is None or is_set.element.is_constant:
-            return not _once(is_set.element, "is set", lambda: bool(is_set))
-        why = f"a {self.ABI.written}, unlike a value such as 0, NOBODY or a member EMPTY"
-        return not _once(is_set.element, "is set", lambda: flow.decide(is_set, why))
+            return not _compute_once(is_set.element, "is set", lambda: bool(is_set))
+        reason = f"a {self.ABI.written}, unlike a value such as 0, NOBODY or a member EMPTY"
+        return not _compute_once(is_set.element, "is set", lambda: flow.decide(is_set, reason))
 
     def check(self) -> None:
-        """Prove that each part of a value that a deployer gives fits its type."""
+        """Constrain each part of a value from the deployer to fit its type."""
         for part in self.read_parts():
             if isinstance(part, Packed):
                 part.check()
-            checked_elements([part])
+            to_checked_elements([part])
 
 
 @dataclasses.dataclass(frozen=True, slots=True, repr=False)
 class PlainPacked:
-    """Such a value in a plain run. A member of an enum has this form too when it leaves a run."""
+    """A packed value in concrete execution; also an enum's member that leaves a run."""
 
     form: Any
     number: int
 
     def read_parts(self, _name: str = "") -> list[Any]:
-        """As for `Packed`."""
-        types, numbers = in_python.get().types, self.form.ABI.numbers(self.number)
+        """Return the parts, as `Packed.read_parts` does."""
+        types, numbers = current_plain_call.get().types, self.form.ABI.numbers(self.number)
         return [types[t].read(n) for t, n in zip(self.form.PARTS.values(), numbers, strict=True)]
 
     def with_part(self, name: str, value: object) -> PlainPacked:
-        """As for `Packed`."""
-        form = self.form
-        numbers = dict(zip(form.PARTS, form.ABI.numbers(self.number), strict=True))
-        [numbers[name]] = runs.elements([form.PARTS[name]], [value])
-        return PlainPacked(form, form.ABI.joined(numbers.values()))
+        """Return a copy in which one part has another value."""
+        packed_class = self.form
+        numbers = dict(zip(packed_class.PARTS, packed_class.ABI.numbers(self.number), strict=True))
+        [numbers[name]] = runs.to_stored_elements([packed_class.PARTS[name]], [value])
+        return PlainPacked(packed_class, packed_class.ABI.joined(numbers.values()))
 
     def is_none(self) -> bool:
-        """As for `Packed`."""
+        """Return whether an `X | None` is None."""
         return not self.form.ABI.numbers(self.number)[0]
 
     def __repr__(self) -> str:
         return str(self.form.ABI.brief(self.number, lambda *_: ""))
 
 
-def unpacked(value: Any, name: str = "", *, is_argument: bool = False) -> Any:
+def unpack_value(value: Any, name: str = "", *, is_argument: bool = False) -> Any:
     """Return a stored value as Python has it. An argument must pass its `__post_init__`."""
     if not isinstance(value, Packed | PlainPacked):
         return value
-    form = value.form
-    if issubclass(form, Choice):
-        return in_python.get().types[form].read(cast(PlainPacked, value).number)
-    if form.RECORD is None and value.is_none():
+    packed_class = value.form
+    if issubclass(packed_class, Choice):
+        return current_plain_call.get().types[packed_class].read(cast(PlainPacked, value).number)
+    if packed_class.RECORD is None and value.is_none():
         return None
-    pairs = zip(form.PARTS, value.read_parts(name), strict=True)
-    parts = [unpacked(each, _name(form, name, n), is_argument=is_argument) for n, each in pairs]
-    if form.RECORD is None:
+    pairs = zip(packed_class.PARTS, value.read_parts(name), strict=True)
+    parts = [
+        unpack_value(
+            part, _format_part_name(packed_class, name, part_name), is_argument=is_argument
+        )
+        for part_name, part in pairs
+    ]
+    if packed_class.RECORD is None:
         if isinstance(inner := parts[1], Id) and not isinstance(inner, Text | Choice):
             vars(inner)["_is_true"] = True  # for `if self.leader:`
         return inner
-    record = form.record(parts)
+    record = packed_class.record(parts)
     if is_argument and hasattr(record, "__post_init__"):
-        _validate(form, record)
+        _run_post_init(packed_class, record)
     return record
 
 
-def _validate(form: Any, record: Any) -> None:
+def _run_post_init(packed_class: Any, record: Any) -> None:
     """Run `__post_init__`. It has also run for the caller, so it must change nothing."""
-    before, check = form.parts_of(record), record.__post_init__
-    if in_python.get() is None:
-        running.get().invoke(running.get().plan, check)
+    before, post_init = packed_class.parts_of(record), record.__post_init__
+    if current_plain_call.get() is None:
+        current_traced_call.get().invoke(current_traced_call.get().plan, post_init)
     else:
-        check()
-    if not all(map(operator.is_, before, form.parts_of(record))):
-        at = location.place(check.__code__.co_filename, check.__code__.co_firstlineno)
-        raise InvalidInput(f"{at}: __post_init__ of an argument sets a part", hint=_ONLY_CHECK)
+        post_init()
+    if not all(map(operator.is_, before, packed_class.parts_of(record))):
+        position = location.place(post_init.__code__.co_filename, post_init.__code__.co_firstlineno)
+        raise InvalidInput(
+            f"{position}: __post_init__ of an argument sets a part", hint=_POST_INIT_HINT
+        )
 
 
-_ONLY_CHECK = "only check the parts in __post_init__, and compute others in properties"
+_POST_INIT_HINT = "only check the parts in __post_init__, and compute others in properties"
 
 
-def validate_given(value: Packed | PlainPacked) -> None:
+def validate_initial_value(value: Packed | PlainPacked) -> None:
     """Run each `__post_init__` of a field that the deployer gives, as for an argument."""
-    if any(hasattr(getattr(n, "RECORD", None), "__post_init__") for n in with_parts([value.form])):
-        check_parameter([value.form])
-        unpacked(value, is_argument=True)
+    if any(
+        hasattr(getattr(type_, "RECORD", None), "__post_init__")
+        for type_ in iter_nested_types([value.form])
+    ):
+        check_record_constructors([value.form])
+        unpack_value(value, is_argument=True)
 
 
-def _name(form: Any, whole: str, part: str) -> str:
-    return whole if form.RECORD is None else f"{whole}.{part}".removeprefix(".")
+def _format_part_name(packed_class: Any, prefix: str, part: str) -> str:
+    return prefix if packed_class.RECORD is None else f"{prefix}.{part}".removeprefix(".")
 
 
-_computed: WeakKeyDictionary[Circuit, dict[object, Any]] = WeakKeyDictionary()
+_circuit_cache: WeakKeyDictionary[Circuit, dict[object, Any]] = WeakKeyDictionary()
 
 
-def _once(value: Field, what: object, compute: Callable[[], Any]) -> Any:
-    """Compute something of a value once in a circuit. The result must not refer to the circuit."""
+def _compute_once(value: Field, tag: object, compute: Callable[[], Any]) -> Any:
+    """Cache a result for a value, per circuit. The result must not refer to the circuit."""
     circuit = circuit_of(value)
-    known = {} if circuit is None else _computed.setdefault(circuit, {})
-    if (key := (what, runs.wires(value))) not in known:
-        known[key] = compute()
-    return known[key]
+    results = {} if circuit is None else _circuit_cache.setdefault(circuit, {})
+    if (key := (tag, runs.make_wire_key(value))) not in results:
+        results[key] = compute()
+    return results[key]
 
 
 def _words(value: Any) -> list[Field]:
     """Return the words of a part. They are the same each time, so that a map sees one key."""
-    elements = checked_elements([value])
+    elements = to_checked_elements([value])
     if value.TYPE == "id":
-        [whole] = elements
+        [identifier] = elements
 
-        def split() -> list[Any]:
-            bits = decompose_whole(whole)
+        def split_id() -> list[Any]:
+            bits = decompose_whole(identifier)
             spans = (ID_BITS, ID_BITS + 1), (PIECE_BITS, ID_BITS), (0, PIECE_BITS)
-            return [_one_wire(bits.number(*span)).terms for span in spans]
+            return [_materialise_unguarded(bits.number(*span)).terms for span in spans]
 
-        above, *words = (Field(each, whole.circuit) for each in _once(whole, "words", split))
-        enforce_zero(above, f"the value does not fit {ID_BITS} bits")
+        overflow, *words = (
+            Field(terms, identifier.circuit)
+            for terms in _compute_once(identifier, "words", split_id)
+        )
+        enforce_zero(overflow, f"the value does not fit {ID_BITS} bits")
         return words
-    when = guard()
-    if when is None or isinstance(value, Choice | Packed):
+    condition = get_branch_guard()
+    if condition is None or isinstance(value, Choice | Packed):
         return elements
-    return [each if each.is_constant else _masked(each, when) for each in elements]
+    return [
+        element if element.is_constant else _zero_unless(element, condition) for element in elements
+    ]
 
 
-def _one_wire(value: Field) -> Field:
+def _materialise_unguarded(value: Field) -> Field:
     if (circuit := circuit_of(value)) is None:
         return value
     with circuit.guarded(None):
         return circuit.materialise(value)
 
 
-def _masked(value: Field, when: Field) -> Field:
-    return Field(_once(value, runs.wires(when), lambda: (when * value).terms), value.circuit)
+def _zero_unless(value: Field, condition: Field) -> Field:
+    return Field(
+        _compute_once(value, runs.make_wire_key(condition), lambda: (condition * value).terms),
+        value.circuit,
+    )
 
 
-def _part(type_: Any, words: Sequence[Field], name: str) -> Any:
+def _read_part(type_: Any, words: Sequence[Field], name: str) -> Any:
     if issubclass(type_, Split):
         return type_.of(*words)
-    whole = words[0] * (1 << PIECE_BITS) + words[1] if words[1:] else words[0]
-    return type_.read(whole.named(name))
+    element = words[0] * (1 << PIECE_BITS) + words[1] if words[1:] else words[0]
+    return type_.read(element.named(name))
 
 
 # ---- reading types
@@ -258,58 +281,67 @@ def is_record(hint: object) -> bool:
     """Return whether a type is a dataclass or a `NamedTuple` of an author."""
     if not isinstance(hint, type):
         return False
-    is_one = dataclasses.is_dataclass(hint) or (
+    has_fields = dataclasses.is_dataclass(hint) or (
         issubclass(hint, tuple) and hasattr(hint, "_fields")
     )
-    return is_one and not any(each.__module__.startswith(_OURS) for each in hint.__mro__)
+    return has_fields and not any(
+        base.__module__.startswith(_SDK_PACKAGES) for base in hint.__mro__
+    )
 
 
-_OURS = "grail.contract.", "grail.protocol."
+_SDK_PACKAGES = "grail.contract.", "grail.protocol."
 
 
-def is_form(hint: object) -> bool:
+def is_structured_type(hint: object) -> bool:
     """Return whether a type is an enum, a record or an `X | None`, or the class for one."""
     if isinstance(hint, type):
         return issubclass(hint, Enum | Choice | Packed) or is_record(hint)
     is_union = typing.get_origin(hint) in {typing.Union, UnionType}
-    return is_union and len(sides := typing.get_args(hint)) == 2 and NoneType in sides
+    return is_union and len(members := typing.get_args(hint)) == 2 and NoneType in members
 
 
-_reading: ContextVar[tuple[type, ...]] = ContextVar("records", default=())
+_records_in_progress: ContextVar[tuple[type, ...]] = ContextVar("records", default=())
 
 
-def form_of(hint: Any, classes: Mapping[object, Any]) -> Any:
-    """Return the class for a type that `is_form`. Raises `InvalidInput`."""
+def resolve_structured_type(hint: Any, classes: Mapping[object, Any]) -> Any:
+    """Return the circuit class of an enum, a record or an `X | None`. Raises `InvalidInput`."""
     if not isinstance(hint, type):
         [inner] = {*typing.get_args(hint)} - {NoneType}
-        return _packed(None, (("is_set", Condition), ("value", _inner("X | None", inner, classes))))
+        return _build_packed_class(
+            None, (("is_set", Condition), ("value", _resolve_part_type("X | None", inner, classes)))
+        )
     if issubclass(hint, Choice | Packed | Enum):
-        return choice_of(hint) if issubclass(hint, Enum) else hint
-    return _record(hint, classes)
+        return get_enum_class(hint) if issubclass(hint, Enum) else hint
+    return _resolve_record_type(hint, classes)
 
 
-def _record(hint: Any, classes: Mapping[object, Any]) -> type[Packed]:
-    if hint in _reading.get():
+def _resolve_record_type(hint: Any, classes: Mapping[object, Any]) -> type[Packed]:
+    if hint in _records_in_progress.get():
         raise InvalidInput(f"a {hint.__name__} contains itself", hint="keep a key of a map instead")
-    names = getattr(hint, "_fields", None) or [each.name for each in dataclasses.fields(hint)]
-    hints, token = type_hints(hint), _reading.set((*_reading.get(), hint))
+    names = getattr(hint, "_fields", None) or [field.name for field in dataclasses.fields(hint)]
+    hints, token = (
+        resolve_type_hints(hint),
+        _records_in_progress.set((*_records_in_progress.get(), hint)),
+    )
     try:
-        parts = {n: _inner(f"{hint.__name__}.{n}", hints.get(n), classes) for n in names}
+        parts = {
+            n: _resolve_part_type(f"{hint.__name__}.{n}", hints.get(n), classes) for n in names
+        }
     finally:
-        _reading.reset(token)
-    for name in (name for name, part in parts.items() if mutable_in(part)):
+        _records_in_progress.reset(token)
+    for name in (name for name, part in parts.items() if find_mutable_record(part)):
         raise InvalidInput(
             f"{hint.__name__}.{name}: a record inside a record cannot be changed in place",
             hint="declare the inner one with @dataclass(frozen=True), or as a NamedTuple",
         )
-    return _packed(hint, tuple(parts.items()))
+    return _build_packed_class(hint, tuple(parts.items()))
 
 
-def _inner(what: str, hint: object, classes: Mapping[object, Any]) -> Any:
+def _resolve_part_type(label: str, hint: object, classes: Mapping[object, Any]) -> Any:
     if hint not in classes or issubclass(part := classes[hint], AppId):
-        got = "value without a type" if hint is None else getattr(hint, "__name__", hint)
+        type_name = "value without a type" if hint is None else getattr(hint, "__name__", hint)
         raise InvalidInput(
-            f"{what} cannot hold a {got}",
+            f"{label} cannot hold a {type_name}",
             hint="use numbers, bool, str, Owner, Token, Hash, Bytes32, enums and frozen records; "
             "keep a list, a map or an app in a field of its own, and write grail.NOBODY for no app",
         )
@@ -317,8 +349,8 @@ def _inner(what: str, hint: object, classes: Mapping[object, Any]) -> Any:
 
 
 @cache
-def _packed(record: Any, parts: tuple[tuple[str, Any], ...]) -> type[Packed]:
-    types = {name: scalar(stored_name(part)) for name, part in parts}
+def _build_packed_class(record: Any, parts: tuple[tuple[str, Any], ...]) -> type[Packed]:
+    types = {name: get_scalar(get_stored_type_name(part)) for name, part in parts}
     abi = OptionalType("", types) if record is None else RecordType(record.__name__, types)
     if not 0 < abi.pieces <= MAX_WORDS:
         raise InvalidInput(
@@ -331,51 +363,55 @@ def _packed(record: Any, parts: tuple[tuple[str, Any], ...]) -> type[Packed]:
         if getattr(record, name) is not getattr(object, name):
             raise InvalidInput(f"the record {abi.written} defines {name}", hint="use a property")
     if options and record.__eq__ is object.__eq__:
-        what = f"the record {abi.written} compares identity, which a chain does not store"
-        raise InvalidInput(what, hint="leave out eq=False")
+        message = f"the record {abi.written} compares identity, which a chain does not store"
+        raise InvalidInput(message, hint="leave out eq=False")
     if options and any(isinstance(getattr(record, n, None), cached_property) for n in dir(record)):
         raise InvalidInput(f"the record {abi.written} has a cached_property", hint="use a property")
     row = namedtuple("Row", [*types], rename=True)  # type: ignore[misc]  # noqa: PYI024
-    about = {"ABI": abi, "PARTS": dict(parts), "RECORD": record, "ROW": row}
-    about |= {"IS_MUTABLE": is_mutable, "COUNT": abi.pieces, "BITS": abi.bits}
-    return type(abi.name, (Packed,), {"__module__": __name__, **about})
+    namespace = {"ABI": abi, "PARTS": dict(parts), "RECORD": record, "ROW": row}
+    namespace |= {"IS_MUTABLE": is_mutable, "COUNT": abi.pieces, "BITS": abi.bits}
+    return type(abi.name, (Packed,), {"__module__": __name__, **namespace})
 
 
-def mutable_in(type_: Any) -> type[Packed] | None:
+def find_mutable_record(type_: Any) -> type[Packed] | None:
     """Return the type itself, or the X of an `X | None`, if that is a dataclass that can change."""
     if not issubclass(type_, Packed):
         return None
     if type_.RECORD is None:
-        return mutable_in(type_.PARTS["value"])
+        return find_mutable_record(type_.PARTS["value"])
     return type_ if type_.IS_MUTABLE else None
 
 
-def with_parts(types: Iterable[Any]) -> Iterator[Any]:
+def iter_nested_types(types: Iterable[Any]) -> Iterator[Any]:
     """Yield these types, and those of their parts at any depth."""
-    for each in types:
-        yield each
-        if isinstance(each, type) and issubclass(each, Packed):
-            yield from with_parts(each.PARTS.values())
+    for type_ in types:
+        yield type_
+        if isinstance(type_, type) and issubclass(type_, Packed):
+            yield from iter_nested_types(type_.PARTS.values())
 
 
-def check_parameter(types: Iterable[Any]) -> None:
-    """Raise `InvalidInput` for a record whose constructor does what a caller could leave out."""
+def check_record_constructors(types: Iterable[Any]) -> None:
+    """Raise `InvalidInput` if a record's constructor has logic that a caller could skip."""
 
-    def refuse(what: str) -> NoReturn:
-        raise InvalidInput(f"a caller need not run {what}", hint=_ONLY_CHECK)
+    def reject_constructor(label: str) -> NoReturn:
+        raise InvalidInput(f"a caller need not run {label}", hint=_POST_INIT_HINT)
 
-    for record in filter(None, (getattr(each, "RECORD", None) for each in with_parts(types))):
+    for record in filter(
+        None, (getattr(type_, "RECORD", None) for type_ in iter_nested_types(types))
+    ):
         for name in ("__new__", "__init__"):
             code = getattr(getattr(record, name), "__code__", None)
             if code is not None and code.co_qualname.rpartition(".")[0].endswith(
-                tuple(each.__name__ for each in record.__mro__)
+                tuple(base.__name__ for base in record.__mro__)
             ):
-                refuse(f"{record.__name__}.{name}")
-        if check := getattr(record, "__post_init__", None):
-            used = summary(check.__code__)
-            stores = "STORE_ATTR" in used.opnames or {"setattr", "__setattr__"} & {*used.names}
-            if stores or check.__code__.co_argcount > 1:
-                refuse(f"{record.__name__}.__post_init__, which sets a part")
+                reject_constructor(f"{record.__name__}.{name}")
+        if post_init := getattr(record, "__post_init__", None):
+            bytecode = summarize_bytecode(post_init.__code__)
+            stores = "STORE_ATTR" in bytecode.opnames or {"setattr", "__setattr__"} & {
+                *bytecode.names
+            }
+            if stores or post_init.__code__.co_argcount > 1:
+                reject_constructor(f"{record.__name__}.__post_init__, which sets a part")
         fields = dataclasses.fields(record) if dataclasses.is_dataclass(record) else ()
-        for each in (each for each in fields if not each.init):
-            refuse(f"the constructor, which sets {record.__name__}.{each.name}")
+        for field in (field for field in fields if not field.init):
+            reject_constructor(f"the constructor, which sets {record.__name__}.{field.name}")

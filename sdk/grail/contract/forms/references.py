@@ -17,9 +17,15 @@ from typing import Any, Protocol
 
 from grail.contract.bytes32.traced import Split
 from grail.contract.forms import runs
-from grail.contract.forms.packed import Packed, unpacked
-from grail.contract.language.running import fork, guard, in_python, merging, running
-from grail.contract.maps.hashes import checked_elements
+from grail.contract.forms.packed import Packed, unpack_value
+from grail.contract.language.running import (
+    current_flow,
+    current_plain_call,
+    current_traced_call,
+    get_branch_guard,
+    require_fork,
+)
+from grail.contract.maps.hashes import to_checked_elements
 from grail.contract.values import Condition, mark_used, misused
 from grail.zk.circuit import Field, as_field
 from grail.zk.gadgets.bits import Bool, choose, equal
@@ -28,7 +34,7 @@ Value = Field | int
 """A value of the circuit, or one that is known. A plain run has only the latter."""
 
 
-class Place(Protocol):
+class RecordLocation(Protocol):
     """A field, a list's item or a map's entry. `key` tells it from others of its `container`."""
 
     container: Hashable
@@ -43,9 +49,9 @@ class Place(Protocol):
 
 @dataclass(eq=False)
 class _Slot:
-    """A place that has held a record since a line under the guard `since`, while `is_kept`."""
+    """A location that holds a record under the guard `since`, for as long as `is_kept`."""
 
-    place: Place
+    place: RecordLocation
     form: type[Packed]
     identity: Value
     since: Any
@@ -55,114 +61,155 @@ class _Slot:
 
     @property
     def is_reached(self) -> bool:
-        return self.since is None or ((flow := merging.get()) and flow.holds(self.since)) is True
+        return (
+            self.since is None or ((flow := current_flow.get()) and flow.holds(self.since)) is True
+        )
 
     @property
     def holds(self) -> Value:
-        return self.is_kept if self.is_reached else _both(self.is_kept, self.since.field)
+        return self.is_kept if self.is_reached else _logical_and(self.is_kept, self.since.field)
 
 
 @dataclass(eq=False)
-class _Tracked:
+class _TrackedRecord:
     record: Any
     form: type[Packed]
     slot: _Slot
 
 
-class References:
+class RecordTracker:
     """The stored dataclasses of one run."""
 
     def __init__(self) -> None:
         self._slots: list[_Slot] = []
-        self._tracked: dict[int, _Tracked] = {}
+        self._tracked: dict[int, _TrackedRecord] = {}
         self._borrowed: list[tuple[Any, type, dict[str, Any]]] = []
 
-    def read(self, place: Place, form: type[Packed]) -> Any:
-        """Return the record in a place."""
-        for each in self._tracked.values():
-            if _is_at(each.slot, place):
-                return each.record
+    def read_record(self, place: RecordLocation, packed_class: type[Packed]) -> Any:
+        """Return the record at a location."""
+        for tracked in self._tracked.values():
+            if _is_certainly_at(tracked.slot, place):
+                return tracked.record
         identity: Value = len(self._slots)
-        for slot in self._beside(place):
-            is_one = _both(slot.holds, _equal(slot.place.key, place.key))
-            identity = _chosen(is_one, slot.identity, identity)
-        return self._track(form.record(place.load()), form, self._add(place, form, identity))
+        for slot in self._list_sibling_slots(place):
+            is_alias = _logical_and(slot.holds, _are_keys_equal(slot.place.key, place.key))
+            identity = _select_element(is_alias, slot.identity, identity)
+        return self._track_record(
+            packed_class.record(place.load()),
+            packed_class,
+            self._add_slot(place, packed_class, identity),
+        )
 
-    def put(self, place: Place, form: type[Packed], record: Any, write: Callable[[], None]) -> None:
-        """Let `write` put a record into a place; or with None, empty it."""
-        tracked, flow = self._tracked.get(id(record)), merging.get()
-        if flow is not None and record is not None and tracked is None and flow.may_have(record):
-            fork("a dataclass that is made before a condition, and stored under it")
+    def put(
+        self,
+        place: RecordLocation,
+        packed_class: type[Packed],
+        record: Any,
+        write: Callable[[], None],
+    ) -> None:
+        """Store a record at a location by calling `write`. With None, empty the location."""
+        tracked, flow = self._tracked.get(id(record)), current_flow.get()
+        if (
+            flow is not None
+            and record is not None
+            and tracked is None
+            and flow.may_reference(record)
+        ):
+            require_fork("a dataclass that is made before a condition, and stored under it")
         write()
-        if tracked is not None and _is_at(tracked.slot, place):
+        if tracked is not None and _is_certainly_at(tracked.slot, place):
             return
-        for slot in self._beside(place):
-            is_replaced = _both(_now(), _equal(slot.place.key, place.key))
-            slot.is_kept = _both(slot.is_kept, 1 - is_replaced)
+        for slot in self._list_sibling_slots(place):
+            is_replaced = _logical_and(
+                _get_current_guard(), _are_keys_equal(slot.place.key, place.key)
+            )
+            slot.is_kept = _logical_and(slot.is_kept, 1 - is_replaced)
         if tracked is not None:
-            tracked.slot.is_shared = self._add(place, form, tracked.slot.identity).is_shared = True
+            tracked.slot.is_shared = self._add_slot(
+                place, packed_class, tracked.slot.identity
+            ).is_shared = True
         elif record is not None:
-            parts = {name: object.__getattribute__(record, name) for name in form.PARTS}
+            parts = {name: object.__getattribute__(record, name) for name in packed_class.PARTS}
             self._borrowed.append((record, type(record), parts))
-            _fill(record, dict(zip(form.PARTS, place.load(), strict=True)))
-            self._track(record, form, self._add(place, form, len(self._slots)))
+            _set_raw_attributes(record, dict(zip(packed_class.PARTS, place.load(), strict=True)))
+            self._track_record(
+                record, packed_class, self._add_slot(place, packed_class, len(self._slots))
+            )
 
-    def change(self, record: Any, name: str, value: object) -> None:
-        """`record.name = value`."""
-        own = self._tracked.get(id(record))
+    def set_attribute(self, record: Any, name: str, value: object) -> None:
+        """Execute `record.name = value`, also on the record's aliases and stored copies."""
+        tracked = self._tracked.get(id(record))
         has_setter = hasattr(getattr_static(type(record), name, None), "fset")
-        if own is None or has_setter:
+        if tracked is None or has_setter:
             object.__setattr__(record, name, value)
             return
-        if (type_ := own.form.PARTS.get(name)) is None:
-            what = f"{own.form.ABI.written}.{name} is not a field"
-            misused(what, f"use one of {', '.join(own.form.PARTS)}, or declare it in the class")
-        value, identity = runs.assigned(type_, value), [own.slot.identity]
-        for each in self._tracked.values():
-            if each.form.ABI == own.form.ABI:
-                when = _both(_now(), _equal([each.slot.identity], identity))
-                old = object.__getattribute__(each.record, name)
-                object.__setattr__(each.record, name, _either(type_, when, value, old))
-        if (flow := merging.get()) is not None:
+        if (type_ := tracked.form.PARTS.get(name)) is None:
+            message = f"{tracked.form.ABI.written}.{name} is not a field"
+            misused(
+                message, f"use one of {', '.join(tracked.form.PARTS)}, or declare it in the class"
+            )
+        value, identity = runs.convert_for_field(type_, value), [tracked.slot.identity]
+        for other in self._tracked.values():
+            if other.form.ABI == tracked.form.ABI:
+                condition = _logical_and(
+                    _get_current_guard(), _are_keys_equal([other.slot.identity], identity)
+                )
+                old = object.__getattribute__(other.record, name)
+                object.__setattr__(
+                    other.record, name, _select_typed_value(type_, condition, value, old)
+                )
+        if (flow := current_flow.get()) is not None:
             flow.log.writes += 1
-        shared = [each for each in self._slots if each.is_shared and each.form.ABI == own.form.ABI]
-        for slot in dict.fromkeys([own.slot, *shared]):
-            is_own = slot is own.slot
-            holds = slot.is_kept if is_own else _both(slot.holds, _equal([slot.identity], identity))
+        shared = [
+            slot for slot in self._slots if slot.is_shared and slot.form.ABI == tracked.form.ABI
+        ]
+        for slot in dict.fromkeys([tracked.slot, *shared]):
+            is_own = slot is tracked.slot
+            holds = (
+                slot.is_kept
+                if is_own
+                else _logical_and(slot.holds, _are_keys_equal([slot.identity], identity))
+            )
             test = holds if isinstance(holds, int) else Condition(Bool(holds))
-            runs.branch(test, partial(slot.place.store, record, name), lambda: None)
+            runs.run_branch(test, partial(slot.place.store, record, name), lambda: None)
 
     def release(self) -> None:
-        """End the run. A record that the method has stored may be a constant, which must stay."""
-        for record, kind, parts in self._borrowed:
-            _fill(record, {"__class__": kind, **parts})
+        """End the run, and restore the records that it stored: they may be shared constants."""
+        for record, record_class, parts in self._borrowed:
+            _set_raw_attributes(record, {"__class__": record_class, **parts})
 
-    def _beside(self, place: Place) -> list[_Slot]:
-        return [each for each in self._slots if each.place.container == place.container]
+    def _list_sibling_slots(self, place: RecordLocation) -> list[_Slot]:
+        return [slot for slot in self._slots if slot.place.container == place.container]
 
-    def _add(self, place: Place, form: type[Packed], identity: Value) -> _Slot:
-        flow = merging.get()
-        self._slots.append(_Slot(place, form, identity, None if flow is None else flow.guard))
+    def _add_slot(
+        self, place: RecordLocation, packed_class: type[Packed], identity: Value
+    ) -> _Slot:
+        flow = current_flow.get()
+        self._slots.append(
+            _Slot(place, packed_class, identity, None if flow is None else flow.guard)
+        )
         return self._slots[-1]
 
-    def _track(self, record: Any, form: Any, slot: _Slot) -> Any:
-        object.__setattr__(record, "__class__", _tracking(record.__class__, form))
-        self._tracked[id(record)] = _Tracked(record, form, slot)
+    def _track_record(self, record: Any, packed_class: Any, slot: _Slot) -> Any:
+        object.__setattr__(
+            record, "__class__", _make_tracking_class(record.__class__, packed_class)
+        )
+        self._tracked[id(record)] = _TrackedRecord(record, packed_class, slot)
         return record
 
 
-def references() -> References:
-    """Return those of the running method."""
-    run = in_python.get() or running.get()
-    own = run._references = getattr(run, "_references", None) or References()  # noqa: SLF001
-    return own
+def get_record_tracker() -> RecordTracker:
+    """Return the running method's `RecordTracker`."""
+    run = current_plain_call.get() or current_traced_call.get()
+    tracker = run._references = getattr(run, "_references", None) or RecordTracker()  # noqa: SLF001
+    return tracker
 
 
-def release(run: object) -> None:
+def release_records(run: object) -> None:
     """End a run's references, if it has any."""
-    if (own := getattr(run, "_references", None)) is not None:
+    if (tracker := getattr(run, "_references", None)) is not None:
         delattr(run, "_references")
-        own.release()
+        tracker.release()
 
 
 def is_tracked(value: object) -> bool:
@@ -171,87 +218,95 @@ def is_tracked(value: object) -> bool:
 
 
 @lru_cache(256)
-def _tracking(kind: type, form: type[Packed]) -> type:
+def _make_tracking_class(record_class: type, packed_class: type[Packed]) -> type:
     """Return the subclass whose objects report their changes. It passes for the class itself."""
 
-    def get(record: Any, name: str) -> Any:
+    def get_attribute(record: Any, name: str) -> Any:
         if name == "__class__":
-            return kind
+            return record_class
         value = object.__getattribute__(record, name)
-        return unpacked(value, name) if name in form.PARTS and _is_running() else value
+        return (
+            unpack_value(value, name)
+            if name in packed_class.PARTS and _is_method_running()
+            else value
+        )
 
-    def new(_: type, /, *given: object, **named: object) -> object:
-        return kind(*given, **named)  # the result of `type(self)(..)` is not stored yet
+    def create_untracked(_: type, /, *args: object, **kwargs: object) -> object:
+        return record_class(*args, **kwargs)  # the result of `type(self)(..)` is not stored yet
 
-    def copy(record: Any, _memo: object = None) -> Any:
-        return form.record(getattr(record, name) for name in form.PARTS)
+    def copy_record(record: Any, _memo: object = None) -> Any:
+        return packed_class.record(getattr(record, name) for name in packed_class.PARTS)
 
     members = {
-        "__getattribute__": get,
-        "__setattr__": _assign,
-        "__new__": new,
-        "__copy__": copy,
-        "__deepcopy__": copy,
+        "__getattribute__": get_attribute,
+        "__setattr__": _set_tracked_attribute,
+        "__new__": create_untracked,
+        "__copy__": copy_record,
+        "__deepcopy__": copy_record,
         "__slots__": (),
         "__module__": __name__,
-        runs.ORIGINAL: runs.original(kind),
+        runs.ORIGINAL_CLASS_ATTRIBUTE: runs.get_original_class(record_class),
     }
-    return type(kind.__name__, (kind,), members)
+    return type(record_class.__name__, (record_class,), members)
 
 
-def _assign(record: object, name: str, value: object) -> None:
-    references().change(record, name, value)
+def _set_tracked_attribute(record: object, name: str, value: object) -> None:
+    get_record_tracker().set_attribute(record, name, value)
 
 
-def _is_running() -> bool:
-    return (in_python.get() or running.get(None)) is not None
+def _is_method_running() -> bool:
+    return (current_plain_call.get() or current_traced_call.get(None)) is not None
 
 
-def _fill(record: object, parts: dict[str, Any]) -> None:
+def _set_raw_attributes(record: object, parts: dict[str, Any]) -> None:
     for name, value in parts.items():
         object.__setattr__(record, name, value)
 
 
-def _is_at(slot: _Slot, place: Place) -> bool:
-    """Return whether a slot is this place and holds its record, in all calls that get here."""
+def _is_certainly_at(slot: _Slot, place: RecordLocation) -> bool:
+    """Return whether a slot is this location and holds its record, in every call here."""
     if slot.place.container != place.container or not isinstance(slot.is_kept, int):
         return False
-    steps = (_known(a - b) for a, b in zip(slot.place.key, place.key, strict=True))
-    is_same = all(isinstance(each, int) and not each for each in steps)
+    differences = (_fold_constant(a - b) for a, b in zip(slot.place.key, place.key, strict=True))
+    is_same = all(isinstance(difference, int) and not difference for difference in differences)
     return bool(slot.is_kept) and is_same and slot.is_reached
 
 
-def _known(value: Value) -> Value:
+def _fold_constant(value: Value) -> Value:
     return value.value if isinstance(value, Field) and value.is_constant else value
 
 
-def _now() -> Value:
-    return 1 if (when := guard()) is None else when
+def _get_current_guard() -> Value:
+    return 1 if (condition := get_branch_guard()) is None else condition
 
 
-def _both(a: Value, b: Value) -> Value:
-    return _known(a * b)
+def _logical_and(a: Value, b: Value) -> Value:
+    return _fold_constant(a * b)
 
 
-def _equal(left: Sequence[Value], right: Sequence[Value]) -> Value:
+def _are_keys_equal(left: Sequence[Value], right: Sequence[Value]) -> Value:
     result: Value = 1
     for a, b in zip(left, right, strict=True):
-        if isinstance(step := _known(a - b), int):
-            result = _both(result, int(not step))
+        if isinstance(difference := _fold_constant(a - b), int):
+            result = _logical_and(result, int(not difference))
         else:
             mark_used(test := equal(a, b).field)
-            result = _both(result, test)
+            result = _logical_and(result, test)
     return result
 
 
-def _chosen(when: Value, new: Value, old: Value) -> Value:
-    if isinstance(when, int):
-        return new if when else old
-    return choose(Bool(when), as_field(new), as_field(old))
+def _select_element(condition: Value, new: Value, old: Value) -> Value:
+    if isinstance(condition, int):
+        return new if condition else old
+    return choose(Bool(condition), as_field(new), as_field(old))
 
 
-def _either(type_: Any, when: Value, new: Any, old: Any) -> Any:
-    if isinstance(when, int):
-        return new if when else old
-    chosen = [*map(partial(choose, Bool(when)), checked_elements([new]), checked_elements([old]))]
-    return type_.of(*chosen) if issubclass(type_, Split) else type_.read(*chosen)
+def _select_typed_value(type_: Any, condition: Value, new: Any, old: Any) -> Any:
+    if isinstance(condition, int):
+        return new if condition else old
+    elements = [
+        *map(
+            partial(choose, Bool(condition)), to_checked_elements([new]), to_checked_elements([old])
+        )
+    ]
+    return type_.of(*elements) if issubclass(type_, Split) else type_.read(*elements)

@@ -1,4 +1,4 @@
-"""The few operations of `forms` that differ between a traced run and a plain one."""
+"""The few operations of this package that differ between tracing and concrete execution."""
 
 from __future__ import annotations
 
@@ -6,24 +6,24 @@ from collections.abc import Callable, Iterable
 from enum import Enum, Flag
 from typing import Any
 
-from grail.contract.language.running import in_python, merging
-from grail.contract.maps.hashes import checked_elements
+from grail.contract.language.running import current_flow, current_plain_call
+from grail.contract.maps.hashes import to_checked_elements
 from grail.contract.values import Condition
 from grail.zk.circuit import Field
 
-ORIGINAL = "__original__"
+ORIGINAL_CLASS_ATTRIBUTE = "__original__"
 """In a class that the SDK has derived or copied from an author's: the author's class."""
 
 
-def original(kind: type) -> Any:
+def get_original_class(class_: type) -> Any:
     """Return the class that the author wrote."""
-    return vars(kind).get(ORIGINAL, kind)
+    return vars(class_).get(ORIGINAL_CLASS_ATTRIBUTE, class_)
 
 
-def in_this_run(kind: type) -> Any:
-    """Return an author's class as the running method knows it. A plain run has a copy."""
-    plain = in_python.get()
-    return kind if plain is None else plain.types.copy_of(kind)
+def get_class_for_run(class_: type) -> Any:
+    """Return a user's class as the running method sees it. Concrete execution has a copy."""
+    plain = current_plain_call.get()
+    return class_ if plain is None else plain.types.copy_of(class_)
 
 
 def member_in(enum: Any, member: Enum) -> Any:
@@ -31,33 +31,38 @@ def member_in(enum: Any, member: Enum) -> Any:
     return enum(member.value) if isinstance(member, Flag) else enum[member._name_]
 
 
-def is_instance(value: object, kind: type) -> bool:
+def is_instance(value: object, class_: type) -> bool:
     """Return whether a value has this class, or a copy or an earlier definition of it."""
-    own = original(type(value))
-    return own is kind or (own.__module__, own.__qualname__) == (kind.__module__, kind.__qualname__)
+    actual = get_original_class(type(value))
+    return actual is class_ or (actual.__module__, actual.__qualname__) == (
+        class_.__module__,
+        class_.__qualname__,
+    )
 
 
-def assigned(type_: Any, value: object) -> Any:
+def convert_for_field(type_: Any, value: object) -> Any:
     """Convert a value as a field of this type does."""
-    plain = in_python.get()
+    plain = current_plain_call.get()
     return (type_ if plain is None else plain.types[type_]).assigned(value)
 
 
-def elements(types: Iterable[Any], values: Iterable[Any]) -> list[Any]:
-    """Return what is stored for results of `assigned`: integers, or values of a circuit."""
-    if (plain := in_python.get()) is None:
-        return checked_elements(values)
+def to_stored_elements(types: Iterable[Any], values: Iterable[Any]) -> list[Any]:
+    """Return the integers, or circuit values, that store results of `convert_for_field`."""
+    if (plain := current_plain_call.get()) is None:
+        return to_checked_elements(values)
     return [plain.types[type_].stored(value) for type_, value in zip(types, values, strict=True)]
 
 
-def branch(test: Any, then: Callable[[], Any], otherwise: Callable[[], Any]) -> Any:
+def run_branch(test: Any, then: Callable[[], Any], otherwise: Callable[[], Any]) -> Any:
     """`then() if test else otherwise()`, merged if the method's branches merge."""
-    is_open = isinstance(test, Condition) and test.answer is None and not test.element.is_constant
-    if is_open and (flow := merging.get()) is not None:
+    is_undecided = (
+        isinstance(test, Condition) and test.answer is None and not test.element.is_constant
+    )
+    if is_undecided and (flow := current_flow.get()) is not None:
         return flow.branch(test, then, otherwise)
     return then() if test else otherwise()
 
 
-def wires(value: Field) -> frozenset[tuple[int, int]]:
+def make_wire_key(value: Field) -> frozenset[tuple[int, int]]:
     """Return a key that two values share if they are the same sum of wires."""
     return frozenset(value.terms.items())

@@ -1,4 +1,4 @@
-"""`exp`, `ln` and powers of fixed-point numbers: whole numbers in which 10^18 stands for 1.
+"""`exp`, `ln` and powers of fixed-point numbers: integers in which 10^18 stands for 1.
 
 The functions give the same results in a circuit, in a simulation, and outside an app.
 """
@@ -9,7 +9,7 @@ from collections.abc import Callable
 from numbers import Integral
 from typing import cast
 
-from grail.contract.language.running import answering, in_python
+from grail.contract.language.running import branch_decider, current_plain_call
 from grail.contract.plain import numbers
 from grail.contract.plain.refusal import Refusal
 from grail.contract.values import I64, U128, Number, Signed, as_signed, misused
@@ -26,7 +26,7 @@ def fixed_exp(x: I64, *, round_up: bool = False) -> U128:
 
     The error is less than 1 + result / 10^22. Refuses x above 47 * 10^18 or below -10^38.
     """
-    return _computed(exponential.exp, [x], round_up, is_signed=False)
+    return _apply_fixed_point(exponential.exp, [x], round_up, is_signed=False)
 
 
 def fixed_ln(x: U128, *, round_up: bool = False) -> I64:
@@ -35,7 +35,7 @@ def fixed_ln(x: U128, *, round_up: bool = False) -> I64:
     The result is a signed number, and its error is less than 1.000001. Refuses x below 1 or above
     2^128 - 1.
     """
-    return _computed(exponential.ln, [x], round_up, is_signed=True)
+    return _apply_fixed_point(exponential.ln, [x], round_up, is_signed=True)
 
 
 def fixed_pow(base: U128, exponent: I64, *, round_up: bool = False) -> U128:
@@ -44,22 +44,25 @@ def fixed_pow(base: U128, exponent: I64, *, round_up: bool = False) -> U128:
     The error is less than 1 + result / 10^22. Refuses a negative base, a base or a result above
     2^128 - 1, an exponent above 10^27 in size, and a negative power of 0.
     """
-    return _computed(exponential.power, [base, exponent], round_up, is_signed=False)
+    return _apply_fixed_point(exponential.power, [base, exponent], round_up, is_signed=False)
 
 
-def _computed(
-    function: Callable[..., Value], given: list[object], round_up: object, *, is_signed: bool
+def _apply_fixed_point(
+    function: Callable[..., Value], arguments: list[object], round_up: object, *, is_signed: bool
 ) -> int:
     """Apply a function, and return the kind of number that the running code computes with."""
     if type(round_up) is not bool:
         misused("round_up must be True or False", "for a condition, choose a result with where()")
-    for each in given:
-        if isinstance(each, float):
+    for argument in arguments:
+        if isinstance(argument, float):
             misused(
-                f"{each} is a float", "give a whole number, with 18 decimals: 0.5 is 5 * 10**17"
+                f"{argument} is a float", "give a whole number, with 18 decimals: 0.5 is 5 * 10**17"
             )
-    is_plain = in_python.get() is not None
-    operands = [int(numbers.signed(each)) if is_plain else _operand(each) for each in given]
+    is_plain = current_plain_call.get() is not None
+    operands = [
+        int(numbers.to_signed(argument)) if is_plain else _convert_operand(argument)
+        for argument in arguments
+    ]
     try:
         result = function(*operands, round_up=round_up)
     except OutOfRange as error:
@@ -68,19 +71,19 @@ def _computed(
         raise location.unsatisfied(error.message, *location.app_line(), error.values) from None
     if is_plain:
         return (numbers.Signed if is_signed else numbers.Unsigned)(cast(int, result))
-    if isinstance(result, int) and answering.get(None) is None:
+    if isinstance(result, int) and branch_decider.get(None) is None:
         return result
-    return cast(int, _traced(result, is_signed=is_signed))
+    return cast(int, _wrap_traced_result(result, is_signed=is_signed))
 
 
-def _operand(value: object) -> Value:
+def _convert_operand(value: object) -> Value:
     if isinstance(value, Integral) and not isinstance(value, bool):  # also NumPy's integers
         value = int(value)
     field = as_signed(value).field
     return location.centered(field.value) if field.is_constant else field
 
 
-def _traced(result: Value, *, is_signed: bool) -> Number:
+def _wrap_traced_result(result: Value, *, is_signed: bool) -> Number:
     if isinstance(result, Field):
         return (
             Signed(SInt(result, -42 * ONE, 48 * ONE)) if is_signed else Number(UInt(result, MOST))

@@ -7,7 +7,7 @@ from typing import Any, SupportsBytes
 
 from grail.contract.bytes32.halves import HexBytes
 from grail.contract.bytes32.traced import Bytes32
-from grail.contract.language.running import answering, in_python
+from grail.contract.language.running import branch_decider, current_plain_call
 from grail.contract.plain.ids import PlainBytes
 from grail.contract.values import misused
 from grail.zk.circuit import Field
@@ -28,19 +28,19 @@ def sha256(*parts: Any) -> Any:
                 "grail.sha256 got a value that is neither a Bytes32 nor bytes",
                 "for numbers, texts and owners, use grail.hash(..)",
             )
-    is_plain = in_python.get() is not None
-    if not is_plain and answering.get(None) is None:
-        return HexBytes(_digest(parts))
+    is_plain = current_plain_call.get() is not None
+    if not is_plain and branch_decider.get(None) is None:
+        return HexBytes(_hash_parts(parts))
     size = sum(len(part) if isinstance(part, bytes) else 32 for part in parts)
     if size > MAX_BYTES:
         misused(f"grail.sha256 got {size:,} bytes", f"give at most {MAX_BYTES}")
     if is_plain:
-        return PlainBytes.assigned(_digest(parts))
+        return PlainBytes.assigned(_hash_parts(parts))
     message: list[Field | bytes] = []
     for part in parts:
         message += part.halves if isinstance(part, Bytes32) else [bytes(part)]
     return Bytes32.of(*gadget.sha256(message))
 
 
-def _digest(parts: tuple[SupportsBytes, ...]) -> bytes:
+def _hash_parts(parts: tuple[SupportsBytes, ...]) -> bytes:
     return hashlib.sha256(b"".join(map(bytes, parts))).digest()

@@ -21,7 +21,7 @@ from grail.contract.maps import entries
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.plain.ids import PlainText
 from grail.contract.plain.numbers import Unsigned
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.values import Number, Text
 from grail.zk.circuit import Field, existing_circuit
 from grail.zk.gadgets.bits import decompose, is_zero
@@ -31,19 +31,19 @@ NO_TEXT = "the number is no text"
 
 
 def length(value: Any, /) -> Any:
-    """As `len`. For a text or a map of the app, the result is a number of the app."""
+    """Replace `len`: for an app's string or map, return one of the app's numbers."""
     if isinstance(value, LongText):
-        counts = (characters(each, PIECE_BITS) for each in value.pieces)
+        counts = (count_traced_characters(piece, PIECE_BITS) for piece in value.pieces)
         return Number(UInt(sum(counts, Field.constant(0)), value.SIZE))
     if isinstance(value, Text):
-        return Number(UInt(characters(value.field), 32))
+        return Number(UInt(count_traced_characters(value.field), 32))
     if isinstance(value, PlainText):
-        return Unsigned(_count(value.number))
-    value = value._whole() if isinstance(value, FormedMap) else value  # noqa: SLF001
-    return entries.count(value) if isinstance(value, entries.Entries) else len(value)
+        return Unsigned(_count_characters(value.number))
+    value = value._get_flat_map() if isinstance(value, FormedMap) else value  # noqa: SLF001
+    return entries.count_keys(value) if isinstance(value, entries.Entries) else len(value)
 
 
-def _count(number: int) -> int:
+def _count_characters(number: int) -> int:
     """Count the bytes that begin a character in UTF-8: all but 0 and 0b10xxxxxx.
 
     So a number that is no text, which only a dishonest prover can give, also has one length.
@@ -53,45 +53,45 @@ def _count(number: int) -> int:
     )
 
 
-def characters(text: Field, width: int = ID_BITS) -> Field:
-    """Return what `_count` does, in a circuit."""
+def count_traced_characters(text: Field, width: int = ID_BITS) -> Field:
+    """Count a string's characters in a circuit, as `_count_characters` does."""
     if text.is_constant:
-        return Field.constant(_count(text.value))
+        return Field.constant(_count_characters(text.value))
     circuit, count = existing_circuit(text), Field.constant(0)
     with circuit.statement(NO_TEXT):
         bits = decompose(text, width)
-        for at in range(0, width, 8):
-            count += (~is_zero(bits.number(at, at + 8))).field
-            if at + 8 <= width:
-                count -= (bits[at + 7] & ~bits[at + 6]).field
+        for offset in range(0, width, 8):
+            count += (~is_zero(bits.number(offset, offset + 8))).field
+            if offset + 8 <= width:
+                count -= (bits[offset + 7] & ~bits[offset + 6]).field
         return circuit.materialise(count).named(f"len({text.name})" if text.name else "")
 
 
 _lock = threading.Lock()
-_users = Counter[int]()
+_patch_counts = Counter[int]()
 """By the `id` of a module's globals, the number of runs that need `length` in them."""
 
 _scopes: WeakKeyDictionary[Layout, list[dict[str, Any]]] = WeakKeyDictionary()
 
 
 @contextmanager
-def as_len(layout: Layout) -> Iterator[None]:
-    """Let `len` be `length` in the modules of an app's functions, unless they have their own."""
+def patch_len(layout: Layout) -> Iterator[None]:
+    """Bind `len` to `length` in the modules of an app's functions, unless they define it."""
     if layout not in _scopes:
         _scopes[layout] = [
             function.__globals__
             for function in layout.code.reachable
-            if "len" in summary(function.__code__).globals
+            if "len" in summarize_bytecode(function.__code__).globals
         ]
     with _lock:
-        scopes = [each for each in _scopes[layout] if each.setdefault("len", length) is length]
-        _users.update(map(id, scopes))
+        scopes = [scope for scope in _scopes[layout] if scope.setdefault("len", length) is length]
+        _patch_counts.update(map(id, scopes))
     try:
         yield
     finally:
         with _lock:
-            for each in scopes:
-                _users[id(each)] -= 1
-                if not _users[id(each)]:
-                    del _users[id(each)]
-                    each.pop("len", None)
+            for scope in scopes:
+                _patch_counts[id(scope)] -= 1
+                if not _patch_counts[id(scope)]:
+                    del _patch_counts[id(scope)]
+                    scope.pop("len", None)

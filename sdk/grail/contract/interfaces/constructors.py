@@ -1,4 +1,4 @@
-"""Reads the first values of an app that a wallet or a factory deploys."""
+"""Reads the initial field values of an app that a wallet or a factory deploys."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import is_dataclass
 
 from grail.calls import user_warnings
 from grail.contract import source
-from grail.contract.declarations.type_hints import type_hints
+from grail.contract.declarations.type_hints import resolve_type_hints
 from grail.contract.held import Pooled, defaults_of
 from grail.contract.language.edition import Correction
 from grail.contract.list_fields import Several
@@ -16,40 +16,42 @@ from grail.errors import InvalidInput
 
 
 def given_to(app: Pooled) -> dict[str, object]:
-    """Return the values that the user, or his `__init__`, gave to an app's class, by name.
+    """Return the initial values that the caller or `__init__` set on an app, by name.
 
     Raises `InvalidInput` if `__init__` has assigned a field whose first value the class fixes.
     """
-    given, held = dict(vars(app).get("_given", {})), type(app)
+    values, app_class = dict(vars(app).get("_given", {})), type(app)
     for name, value in vars(app).items() if Correction.WHOLE_CLASS.applies else ():
-        default = inspect.getattr_static(held, name, ABSENT)
+        default = inspect.getattr_static(app_class, name, ABSENT)
         default = [*default.start] if isinstance(default, Several) else default
-        is_fixed = name in defaults_of(held) or (isinstance(default, list) and ... not in default)
-        is_field = name in type_hints(held)
+        is_fixed = name in defaults_of(app_class) or (
+            isinstance(default, list) and ... not in default
+        )
+        is_field = name in resolve_type_hints(app_class)
         is_same = value is default or (type(value) is type(default) and (value == default) is True)
         if is_same or not (is_field or isinstance(default, int | str | tuple)):
             continue
         if is_fixed or not is_field:
             raise InvalidInput(
-                f"{held.__name__}.{name} is assigned before the deploy, but an app always "
+                f"{app_class.__name__}.{name} is assigned before the deploy, but an app always "
                 f"begins with the value in its class, {default!r:.30}",
                 hint=f"declare a field {name} without a value, or assign that field in `start`",
             )
-        given[name] = value
-    return given
+        values[name] = value
+    return values
 
 
-def first_values(app: object) -> dict[str, object] | None:
+def get_initial_values(app: object) -> dict[str, object] | None:
     """Return `given_to` for an instance of an app's class, and None for the class itself."""
     if isinstance(app, type) and issubclass(app, Pooled):
-        _warn_of_constructor(app)
+        _warn_of_skipped_constructor(app)
     return given_to(app) if isinstance(app, Pooled) else None
 
 
-def _warn_of_constructor(app: type[Pooled]) -> None:
+def _warn_of_skipped_constructor(app: type[Pooled]) -> None:
     """Warn if a class is deployed as it is, so that its own constructor does not run."""
     for name in ("__init__", "__post_init__")[: 1 + is_dataclass(app)]:
-        method = source.function_in(source.vars_of(app, name))
+        method = source.unwrap_function(source.get_static_attribute(app, name))
         if method and source.is_outside_sdk(method) and not source.is_generated(method):
-            what = f"{app.__name__}.{name} does not run, because deploy got the class itself"
-            user_warnings.warn(UserWarning(f"{what}. Hint: write deploy({app.__name__}(..))"))
+            message = f"{app.__name__}.{name} does not run, because deploy got the class itself"
+            user_warnings.warn(UserWarning(f"{message}. Hint: write deploy({app.__name__}(..))"))

@@ -10,31 +10,31 @@ from typing import Any, NamedTuple
 
 from grail.contract import source
 from grail.contract.bytes32.traced import Split
-from grail.contract.declarations.app_code import TX, AppCode
+from grail.contract.declarations.app_code import TX_POSITION, AppCode
 from grail.contract.declarations.app_values import AppId, has_interface
-from grail.contract.declarations.stored_names import stored_name
-from grail.contract.declarations.type_hints import type_hints
-from grail.contract.forms.packed import is_form
+from grail.contract.declarations.stored_names import get_stored_type_name
+from grail.contract.declarations.type_hints import resolve_type_hints
+from grail.contract.forms.packed import is_structured_type
 from grail.contract.held import (
     FIELD_CLASSES,
     Held,
     Layout,
     Pooled,
     actions_of,
-    apps_of,
     attributes_of,
-    code_of,
     coins_in,
+    collect_app_code,
     fields_of,
+    get_app_fields,
+    get_own_tokens,
     maps_of,
-    own_tokens_of,
     parameters,
     place,
     questions_of,
 )
 from grail.contract.language import public_names
-from grail.contract.list_fields import annotations_of
-from grail.contract.reflection.instructions import summary
+from grail.contract.list_fields import get_own_annotations
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.values import misused
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
@@ -43,10 +43,10 @@ from grail.protocol.charms.fact_list import MAX_CHILDREN
 MAX_VALUES = 14
 """Maximum number of field elements in the arguments and results of one call: one Poseidon hash."""
 
-_RESERVED = frozenset({"assigned", "element", "field", "number", "own_token", "ref", "token"})
+_RESERVED_NAMES = frozenset({"assigned", "element", "field", "number", "own_token", "ref", "token"})
 
 
-class Signature(NamedTuple):
+class ActionSignature(NamedTuple):
     """An action of an interface. `shape` is None for at most one result, else a tuple's type."""
 
     name: str
@@ -56,32 +56,32 @@ class Signature(NamedTuple):
 
     @property
     def text(self) -> str:
-        """What the caller and the callee must agree on, such as `on_swap(Number)Number`."""
-        given, results = (
-            ",".join(stored_name(each) for each in types)
+        """The canonical signature for caller and callee, such as `on_swap(Number)Number`."""
+        arguments, results = (
+            ",".join(get_stored_type_name(type_) for type_ in types)
             for types in (self.parameters.values(), self.results)
         )
-        return f"{self.name}({given}){results}"
+        return f"{self.name}({arguments}){results}"
 
     @property
     def written(self) -> str:
         """The action with the types that authors write, such as `on_swap(U64, bool) -> U64`."""
-        given, results = (
+        arguments, results = (
             ", ".join(map(public_names.type_name, types))
             for types in (self.parameters.values(), self.results)
         )
-        return f"{self.name}({given})" + f" -> {results}" * bool(results)
+        return f"{self.name}({arguments})" + f" -> {results}" * bool(results)
 
     def values(self, result: object) -> Sequence[Any]:
         """Return the single values of what a method has returned. Raises `InvalidInput`."""
-        found = () if result is None else result if isinstance(result, tuple) else (result,)
-        if len(found) != len(self.results):
+        values = () if result is None else result if isinstance(result, tuple) else (result,)
+        if len(values) != len(self.results):
             raise InvalidInput(
-                f"{self.name} returns {len(found)} values, but its interface declares "
+                f"{self.name} returns {len(values)} values, but its interface declares "
                 f"{len(self.results)}",
                 hint="return what the interface declares, on every path",
             )
-        return found
+        return values
 
     def explain_swapped_results(self, app: type, returned: type) -> str:
         """Return a warning if a `NamedTuple` has a declared result in another place, or else ""."""
@@ -97,192 +97,217 @@ class Signature(NamedTuple):
         return ""
 
     def result(self, values: Sequence[Any]) -> Any:
-        """The reverse of `values`."""
+        """Build the result that the caller sees from its single values."""
         return next(iter(values), None) if self.shape is None else tuple.__new__(self.shape, values)
 
 
-def offered_by(declared: type) -> dict[str, Signature]:
+def get_interface_actions(declared: type) -> dict[str, ActionSignature]:
     """Return the actions of an interface, or of the interfaces from which an app's class derives.
 
     Raises `InvalidInput` for a faulty interface, and for a class that does not implement one.
     """
-    found: dict[str, Signature] = {}
-    bases: Any = (b for b in declared.__mro__ if has_interface(b) and not issubclass(b, Held))
+    signatures: dict[str, ActionSignature] = {}
+    bases: Any = (
+        base for base in declared.__mro__ if has_interface(base) and not issubclass(base, Held)
+    )
     for interface in bases:
-        if fields := annotations_of(interface):
+        if fields := get_own_annotations(interface):
             raise InvalidInput(
                 f"{interface.__name__}.{min(fields)}: an interface has only actions, and no fields",
                 hint="let an action return the value",
             )
         for name, method in actions_of(interface).items():
-            wanted = found[name] = _signature(interface, method)
+            expected = signatures[name] = _read_signature(interface, method)
             if issubclass(declared, Held):
-                _check_implements(declared, interface, wanted)
-    return found
+                _check_implements(declared, interface, expected)
+    return signatures
 
 
-def _signature(declared: Any, method: Callable[..., object]) -> Signature:
-    name, given = method.__name__, dict(parameters(method, declared))
-    hint = SimpleNamespace(__annotations__={"return": annotations_of(method).get("return")})
-    outer = inspect.unwrap(method).__globals__
-    result = type_hints(hint, outer, {declared.__name__: declared, **attributes_of(declared)})
-    parts, shape = _parts(result["return"])
-    results = tuple(FIELD_CLASSES.get(each) for each in parts)
-    what = f"{place(method)}: {declared.__name__}.{name}"
-    is_value = all(each in FIELD_CLASSES for each in given.values())
-    is_value = is_value and not any(map(is_form, (*given.values(), *parts)))
-    if not is_value or any(each is None or issubclass(each, Split) for each in results):
+def _read_signature(declared: Any, method: Callable[..., object]) -> ActionSignature:
+    name, parameter_hints = method.__name__, dict(parameters(method, declared))
+    hint = SimpleNamespace(__annotations__={"return": get_own_annotations(method).get("return")})
+    namespace = inspect.unwrap(method).__globals__
+    result = resolve_type_hints(
+        hint, namespace, {declared.__name__: declared, **attributes_of(declared)}
+    )
+    parts, shape = _split_return_type(result["return"])
+    results = tuple(FIELD_CLASSES.get(type_) for type_ in parts)
+    label = f"{place(method)}: {declared.__name__}.{name}"
+    is_value = all(type_ in FIELD_CLASSES for type_ in parameter_hints.values())
+    is_value = is_value and not any(map(is_structured_type, (*parameter_hints.values(), *parts)))
+    if not is_value or any(type_ is None or issubclass(type_, Split) for type_ in results):
         raise InvalidInput(
-            f"{what} takes or returns something that no call through an interface can pass",
+            f"{label} takes or returns something that no call through an interface can pass",
             hint="use single values, such as U64, bool, str, Owner, Token or an app; a result may "
             "be a tuple of them, without a Bytes32 or a long text",
         )
-    types = {each: FIELD_CLASSES[hint] for each, hint in given.items()}
-    count = sum(getattr(each, "COUNT", 1) for each in types.values()) + len(results)
+    types = {parameter: FIELD_CLASSES[hint] for parameter, hint in parameter_hints.items()}
+    count = sum(getattr(type_, "COUNT", 1) for type_ in types.values()) + len(results)
     if count > MAX_VALUES:
         raise InvalidInput(
-            f"{what} takes and returns {count} values, expected at most {MAX_VALUES}",
+            f"{label} takes and returns {count} values, expected at most {MAX_VALUES}",
             hint="pass fewer; a Bytes32 counts twice",
         )
-    if name in _RESERVED:
+    if name in _RESERVED_NAMES:
         raise InvalidInput(
-            f"{what}: an app as a value has this name already", hint="choose another"
+            f"{label}: an app as a value has this name already", hint="choose another"
         )
-    return Signature(name, types, results, shape)
+    return ActionSignature(name, types, results, shape)
 
 
-def annotated_shape(app: type, name: str) -> Any:
+def get_result_tuple_class(app: type, name: str) -> Any:
     """Return the tuple class that an app's own external action is annotated to return, or None."""
-    return _signature(app, getattr(app, name)).shape
+    return _read_signature(app, getattr(app, name)).shape
 
 
-def _parts(hint: Any) -> tuple[Sequence[Any], Any]:
+def _split_return_type(hint: Any) -> tuple[Sequence[Any], Any]:
     if typing.get_origin(hint) is tuple:
         return typing.get_args(hint), tuple
     if isinstance(hint, type) and hasattr(hint, "_fields"):
-        return [*type_hints(hint).values()], hint
+        return [*resolve_type_hints(hint).values()], hint
     return ((), None) if hint is NoneType else ((hint,), None)
 
 
-def _check_implements(app: Any, interface: type, wanted: Signature) -> None:
-    method, what = getattr(app, wanted.name), f"{interface.__name__}.{wanted.name}"
-    if method is getattr(interface, wanted.name) or wanted.name not in actions_of(app):
+def _check_implements(app: Any, interface: type, expected: ActionSignature) -> None:
+    method, label = getattr(app, expected.name), f"{interface.__name__}.{expected.name}"
+    if method is getattr(interface, expected.name) or expected.name not in actions_of(app):
         raise InvalidInput(
-            f"{app.__name__} does not implement {what}",
+            f"{app.__name__} does not implement {label}",
             hint=f"write it under @action, and name the interface last: (PooledApp, "
             f"{interface.__name__})",
         )
-    own = _signature(app, method)._replace(name=wanted.name)
-    if "return" not in annotations_of(method):
-        own = own._replace(results=wanted.results)
-    if own.text != wanted.text:
+    actual = _read_signature(app, method)._replace(name=expected.name)
+    if "return" not in get_own_annotations(method):
+        actual = actual._replace(results=expected.results)
+    if actual.text != expected.text:
         raise InvalidInput(
-            f"{place(method)}: {app.__name__} has {own.written}, but {what} is {wanted.written}",
+            f"{place(method)}: {app.__name__} has {actual.written}, but {label} is {expected.written}",
             hint="give both the same types, in the same order",
         )
 
 
-def signature_of(declared: type, name: str) -> Signature:
+def get_action_signature(declared: type, name: str) -> ActionSignature:
     """Return an action that can be called on an app value. Raises `InvalidInput`."""
-    if (found := offered_by(declared).get(name)) is None:
+    if (signature := get_interface_actions(declared).get(name)) is None:
         misused(
             f"{declared.__name__}.{name} is in no interface, and only such an action can be "
             "called on an app that is not fixed at the deploy",
             f"declare it in a grail.Interface, and let {declared.__name__} derive from that",
         )
-    return found
+    return signature
 
 
-def children_of(app: type[Pooled], code: AppCode | None = None) -> list[type[Pooled]]:
+def find_child_classes(app: type[Pooled], code: AppCode | None = None) -> list[type[Pooled]]:
     """Return the classes that an app may deploy: those of other apps that its code names."""
-    code = code or code_of(app)
-    is_named = any("deploy" in summary(each.__code__).names for each in code.named)
-    if not is_named and not code.may_read(TX, "deploy"):
+    code = code or collect_app_code(app)
+    mentions_deploy = any(
+        "deploy" in summarize_bytecode(function.__code__).names for function in code.named
+    )
+    if not mentions_deploy and not code.may_read_attribute(TX_POSITION, "deploy"):
         return []
-    named = [
+    referenced = [
         *attributes_of(app).values(),
-        *(v for each in code.named for v in source.used_by(each)),
+        *(v for function in code.named for v in source.iter_referenced_values(function)),
     ]
-    named += code.other_apps if code.may_read(TX, "deploy") else ()
-    classes = (each for each in named if isinstance(each, type) and issubclass(each, Pooled))
-    return [each for each in dict.fromkeys(classes) if each not in app.__mro__]
+    referenced += code.other_apps if code.may_read_attribute(TX_POSITION, "deploy") else ()
+    classes = (
+        value for value in referenced if isinstance(value, type) and issubclass(value, Pooled)
+    )
+    return [child for child in dict.fromkeys(classes) if child not in app.__mro__]
 
 
-def app_fields_of(app: type[Pooled]) -> dict[str, type]:
-    """Return the pool's fields whose values are apps, each with its class or interface."""
+def get_app_value_fields(app: type[Pooled]) -> dict[str, type]:
+    """Return the main UTXO's fields that hold app values, each with its class or interface."""
     return {name: type_.OF for name, type_ in fields_of(app).items() if issubclass(type_, AppId)}
 
 
-def interface_in(written_as: object) -> type | None:
+def as_interface(class_: object) -> type | None:
     """Return the second argument of `net.app` if it is an interface. Raises `InvalidInput`."""
-    if written_as is None or (isinstance(written_as, type) and issubclass(written_as, Pooled)):
+    if class_ is None or (isinstance(class_, type) and issubclass(class_, Pooled)):
         return None
-    if not (isinstance(written_as, type) and has_interface(written_as)):
+    if not (isinstance(class_, type) and has_interface(class_)):
         raise InvalidInput(
-            f"got {as_given(written_as, 60)}, expected a class of an app, or an interface",
+            f"got {as_given(class_, 60)}, expected a class of an app, or an interface",
             hint='give the class itself: net.app("FUND", Fund)',
         )
-    return written_as
+    return class_
 
 
-def check_offers(what: str, declared: type, name: str, offers: Collection[str] | None) -> None:
+def check_app_offers(label: str, declared: type, name: str, offers: Collection[str] | None) -> None:
     """Raise `InvalidInput` unless an app has a type's actions. `offers` is None for a token."""
     if offers is None:
         raise InvalidInput(
-            f"{what}: got the token {name}, expected an app",
+            f"{label}: got the token {name}, expected an app",
             hint=f"deploy an app of {declared.__name__} first, and give the result",
         )
-    if lacks := [each.written for each in offered_by(declared).values() if each.text not in offers]:
+    if missing := [
+        signature.written
+        for signature in get_interface_actions(declared).values()
+        if signature.text not in offers
+    ]:
         raise InvalidInput(
-            f"{what}: {name} does not offer {', '.join(lacks)}",
+            f"{label}: {name} does not offer {', '.join(missing)}",
             hint=f"give an app whose class derives from {declared.__name__}",
         )
 
 
-def is_open(app: type[Pooled], code: AppCode | None = None) -> bool:
+def uses_app_values(app: type[Pooled], code: AppCode | None = None) -> bool:
     """Return whether a method of an app can get hold of an app as a value."""
     methods = (app.start, *actions_of(app).values(), *questions_of(app).values())
     hints = [hint for method in methods for _, hint in parameters(method, app)]
     hints += [part for hint in hints for part in getattr(hint, "parts", ())]
-    hints += [type_ for held in (app, *coins_in(app)) for type_ in fields_of(held).values()]
-    hints += [part for each in maps_of(app).values() for part in (*each.keys, *each.values)]
-    has_value = any(isinstance(each, type) and issubclass(each, AppId) for each in hints)
-    return has_value or bool(children_of(app, code)) or any(map(is_open, apps_of(app).values()))
+    hints += [
+        type_ for coin_class in (app, *coins_in(app)) for type_ in fields_of(coin_class).values()
+    ]
+    hints += [
+        part
+        for declared_map in maps_of(app).values()
+        for part in (*declared_map.keys, *declared_map.values)
+    ]
+    has_value = any(isinstance(hint, type) and issubclass(hint, AppId) for hint in hints)
+    return (
+        has_value
+        or bool(find_child_classes(app, code))
+        or any(map(uses_app_values, get_app_fields(app).values()))
+    )
 
 
-def read_into(layout: Layout) -> None:
-    """Tell a layout what its app offers and deploys. Raises `InvalidInput`."""
-    if children_of(layout.app, layout.code):
+def add_interfaces_to_layout(layout: Layout) -> None:
+    """Record in a layout what its app offers and deploys. Raises `InvalidInput`."""
+    if find_child_classes(layout.app, layout.code):
         check_children(layout.app)
-    layout.offers, layout.is_open = offered_by(layout.app), is_open(layout.app, layout.code)
+    layout.offers, layout.is_open = (
+        get_interface_actions(layout.app),
+        uses_app_values(layout.app, layout.code),
+    )
     layout.any_token |= layout.is_open
 
 
-def check_children(app: type[Pooled], above: tuple[type[Pooled], ...] = ()) -> None:
+def check_children(app: type[Pooled], ancestors: tuple[type[Pooled], ...] = ()) -> None:
     """Raise `InvalidInput` if classes deploy each other in a cycle, or if they are too many."""
-    if len(children := children_of(app)) > MAX_CHILDREN:
+    if len(children := find_child_classes(app)) > MAX_CHILDREN:
         raise InvalidInput(
             f"{app.__name__} deploys {len(children)} classes, expected at most {MAX_CHILDREN}",
             hint="split it into two factories",
         )
     for child in children:
-        if child in above:
+        if child in ancestors:
             raise InvalidInput(
                 f"{app.__name__} and {child.__name__} deploy each other, so the id of each would "
                 "have to contain the other's",
                 hint="let only one of them deploy",
             )
-        check_children(child, (*above, app))
+        check_children(child, (*ancestors, app))
 
 
-def check_child(child: type[Pooled]) -> None:
+def check_deployable_child(child: type[Pooled]) -> None:
     """Raise `InvalidInput` for a class whose deploy needs more than one transaction can give."""
-    if own_tokens_of(child):
+    if get_own_tokens(child):
         misused(
             f"{child.__name__} has a grail.OwnToken(), whose deploy takes several transactions",
             "deploy it from a wallet, and give it to this app",
         )
-    for name in (name for name, of in maps_of(child).items() if of.is_given):
+    for name in (name for name, declared_map in maps_of(child).items() if declared_map.is_given):
         misused(
             f"{child.__name__}.{name} takes first entries, which would give each child other rules",
             "write `= {}`, and fill it in `start`",

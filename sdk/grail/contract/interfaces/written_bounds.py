@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from types import FunctionType
 
 from grail.contract import source
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 
 
 def count_bounds(functions: Iterable[FunctionType]) -> dict[tuple[str, int], int]:
@@ -18,15 +18,17 @@ def count_bounds(functions: Iterable[FunctionType]) -> dict[tuple[str, int], int
     counts: dict[tuple[str, int], int] = {}
     for function in functions:
         code = function.__code__
-        tree = source.tree_of(function) if "call" in summary(code).names else None
+        tree = source.parse_function(function) if "call" in summarize_bytecode(code).names else None
         for node in ast.walk(tree) if tree else ():
             match node:
                 case ast.Call(ast.Attribute(attr="call"), keywords=keywords):
-                    dicts = (each.value for each in keywords if each.arg in {"pay", "get"})
+                    dicts = (keyword.value for keyword in keywords if keyword.arg in {"pay", "get"})
                     count = sum(map(_count_items, dicts))
                     for line in range(node.lineno, (node.end_lineno or node.lineno) + 1):
-                        place = code.co_filename, line
-                        counts[place] = min(count, counts.get(place, count))  # two may share a line
+                        position = code.co_filename, line
+                        counts[position] = min(
+                            count, counts.get(position, count)
+                        )  # two may share a line
     return counts
 
 
@@ -37,7 +39,7 @@ def _count_items(node: ast.expr) -> int:
             pairs = zip(keys, values, strict=True)
             return sum(_count_items(value) if key is None else 1 for key, value in pairs)
         case ast.Tuple(items) | ast.List(items):
-            return sum(not isinstance(each, ast.Starred) for each in items)
+            return sum(not isinstance(item, ast.Starred) for item in items)
         case ast.DictComp(generators=[ast.comprehension(iter=iterable, ifs=[])]):
             return _count_items(iterable)
     return 0

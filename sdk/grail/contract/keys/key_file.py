@@ -22,13 +22,13 @@ DEVNET_SETUP = b"grail devnet setup 1"
 """The seed of the devnet's keys. Everybody knows this seed and can forge proofs with it. Never use
 these keys for real money."""
 
-Source = Callable[[bytes], bytes | None]
+KeySource = Callable[[bytes], bytes | None]
 """Returns the file with a SHA-256, or None if it is missing."""
 
-_NEW_KEYS = "the app's author must hold a ceremony for exactly this app: `grail keys new`"
+_NEW_KEYS_HINT = "the app's author must hold a ceremony for exactly this app: `grail keys new`"
 
 
-def seed_setup(seed: bytes = DEVNET_SETUP) -> Setup:
+def make_seed_setup(seed: bytes = DEVNET_SETUP) -> Setup:
     """Return the setup of keys from a seed. It has no files, so the seed gives both hashes."""
     return Setup(
         ptau=tagged_hash("grail/setup/ptau", seed),
@@ -37,30 +37,30 @@ def seed_setup(seed: bytes = DEVNET_SETUP) -> Setup:
     )
 
 
-def is_seeded(bundle: Bundle) -> bool:
+def has_seeded_keys(bundle: Bundle) -> bool:
     """Whether a bundle says that its keys come from the public seed."""
-    return bundle.setup == seed_setup()
+    return bundle.setup == make_seed_setup()
 
 
-def zkey_hashes(bundle: Bundle) -> dict[str, bytes]:
+def get_zkey_hashes(bundle: Bundle) -> dict[str, bytes]:
     """Return the SHA-256 of each action's `.zkey`. Empty if the bundle names no such files."""
-    named = bundle.setup.contributions
-    if len(named) != len(bundle.actions) or bundle.setup.ptau == seed_setup().ptau:
+    hashes = bundle.setup.contributions
+    if len(hashes) != len(bundle.actions) or bundle.setup.ptau == make_seed_setup().ptau:
         return {}
     actions = (action.name for _, action in sorted(bundle.actions.items()))
-    return dict(zip(actions, named, strict=True))
+    return dict(zip(actions, hashes, strict=True))
 
 
-def key_file(bundle: Bundle, action: str, source: Source | None = None) -> KeyFile | None:
+def get_key_file(bundle: Bundle, action: str, source: KeySource | None = None) -> KeyFile | None:
     """Return an action's key file, or None if its key comes from the public seed."""
-    if is_seeded(bundle):
+    if has_seeded_keys(bundle):
         return None
-    return KeyFile(action, zkey_hashes(bundle).get(action), bundle.action(action).vk, source)
+    return KeyFile(action, get_zkey_hashes(bundle).get(action), bundle.action(action).vk, source)
 
 
 @dataclass(frozen=True)
 class KeyFile:
-    """Where an action's proving key is found, and what it must be.
+    """The source of an action's proving key, and the hash and verifying key it must match.
 
     `digest` is None if the bundle names no file. The default `source` is the user's cache.
     """
@@ -68,7 +68,7 @@ class KeyFile:
     action: str
     digest: bytes | None
     vk: bytes
-    source: Source | None = None
+    source: KeySource | None = None
 
     def named(self) -> bytes:
         """Return the file's SHA-256. Raises `Incorrect` if the bundle names no file."""
@@ -76,7 +76,7 @@ class KeyFile:
             raise Incorrect(
                 f"{self.action}: the app's keys are not the public seed's, and its bundle does not "
                 "name one proving key for each action",
-                hint=_NEW_KEYS,
+                hint=_NEW_KEYS_HINT,
             )
         return self.digest
 
@@ -96,18 +96,18 @@ class KeyFile:
 
     def prover(self, raw: bytes, r1cs: bytes, program: bytes) -> ZkeyProver:
         """Check a file against the bundle and the circuit. Raises `Incorrect` or `DecodeError`."""
-        if (got := hashlib.sha256(raw).digest()) != self.named():
+        if (actual := hashlib.sha256(raw).digest()) != self.named():
             raise Incorrect(
-                f"{self.action}: the proving key has SHA-256 {got.hex()}, expected "
+                f"{self.action}: the proving key has SHA-256 {actual.hex()}, expected "
                 f"{self.named().hex()}"
             )
-        made = ZkeyProver(self.action, raw, r1cs, program)
-        if made.vk != self.vk:
+        prover = ZkeyProver(self.action, raw, r1cs, program)
+        if prover.vk != self.vk:
             raise Incorrect(
                 f"{self.action}: the proving key does not belong to the bundle's verifying key",
-                hint=_NEW_KEYS,
+                hint=_NEW_KEYS_HINT,
             )
-        return made
+        return prover
 
 
 class ZkeyProver:
@@ -121,12 +121,12 @@ class ZkeyProver:
         self._action, self._r1cs, self._program = action, r1cs, program
         self._key, info = Zkey(raw), native.r1cs_info(r1cs)
         self.vk = self._key.vk
-        got, expected = (self._key.wires, self._key.publics), (info.wires, info.publics)
-        if got != expected or self._key.domain <= info.constraints:
+        actual, expected = (self._key.wires, self._key.publics), (info.wires, info.publics)
+        if actual != expected or self._key.domain <= info.constraints:
             raise Incorrect(
                 f"{action}: got a {self._key}, expected one for this circuit, which has "
                 f"{info.wires} wires ({info.publics} public) and {info.constraints} constraints",
-                hint=_NEW_KEYS,
+                hint=_NEW_KEYS_HINT,
             )
 
     def witness(self, inputs: Sequence[int]) -> bytes:
@@ -147,5 +147,5 @@ class ZkeyProver:
             raise Incorrect(
                 f"{self._action}: the proving key is damaged, or is for another circuit: its proof "
                 "of a true statement does not verify",
-                hint=_NEW_KEYS,
+                hint=_NEW_KEYS_HINT,
             ) from exc

@@ -11,11 +11,11 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from grail.contract.compiler import CompiledApp
-from grail.contract.keys.key_file import Source, ZkeyProver, key_file, zkey_hashes
+from grail.contract.keys.key_file import KeySource, ZkeyProver, get_key_file, get_zkey_hashes
 from grail.errors import Incorrect, InvalidInput
 from grail.protocol.charms.bundle import Bundle, Setup
 
-__all__ = ["is_same_app", "rekeyed", "with_bundle", "with_zkeys", "zkey_hashes"]
+__all__ = ["get_zkey_hashes", "is_same_app", "rekey_app", "with_bundle_keys", "with_zkeys"]
 
 
 def with_zkeys(
@@ -30,16 +30,24 @@ def with_zkeys(
         raise InvalidInput(
             f"{app.name}: got keys for {sorted(zkeys)}, expected keys for {sorted(app.circuits)}"
         )
-    provers = {n: ZkeyProver(n, zkeys[n], c.r1cs, c.program) for n, c in app.circuits.items()}
-    actions = {n: replace(a, vk=provers[a.name].vk) for n, a in sorted(app.bundle.actions.items())}
+    provers = {
+        n: ZkeyProver(n, zkeys[n], circuit.r1cs, circuit.program)
+        for n, circuit in app.circuits.items()
+    }
+    actions = {
+        n: replace(action, vk=provers[action.name].vk)
+        for n, action in sorted(app.bundle.actions.items())
+    }
     files = [zkeys[action.name] for action in actions.values()]
     hashes = tuple(hashlib.sha256(raw).digest() for raw in files)
     bundle = replace(app.bundle, actions=actions, setup=Setup(ptau, hashes, single_party))
     source = dict(zip(hashes, files, strict=True)).get
-    return with_bundle(app, Bundle.parse(bundle.serialize()), source)
+    return with_bundle_keys(app, Bundle.parse(bundle.serialize()), source)
 
 
-def with_bundle(app: CompiledApp, bundle: Bundle, source: Source | None = None) -> CompiledApp:
+def with_bundle_keys(
+    app: CompiledApp, bundle: Bundle, source: KeySource | None = None
+) -> CompiledApp:
     """Return the app with a bundle's keys. Each is read from `source` before its first proof.
 
     The default source is the user's cache. Raises `Incorrect` if the bundle differs from the app's
@@ -50,17 +58,19 @@ def with_bundle(app: CompiledApp, bundle: Bundle, source: Source | None = None) 
             f"the bundle {bundle.vk.hex()} is not {app.name} with other keys: its actions, states "
             "or description differ"
         )
-    return replace(rekeyed(app, bundle, source), bundle=bundle)
+    return replace(rekey_app(app, bundle, source), bundle=bundle)
 
 
-def rekeyed(app: CompiledApp, other: Bundle, source: Source | None = None) -> CompiledApp:
+def rekey_app(app: CompiledApp, other: Bundle, source: KeySource | None = None) -> CompiledApp:
     """Return the app with the keys of another bundle, or unchanged if that has other actions."""
-    bundle = _with_keys_of(app.bundle, other)
+    bundle = _copy_bundle_keys(app.bundle, other)
     if bundle is None or bundle.vk == app.vk:
         return app
     circuits = {
-        name: replace(each, vk=bundle.action(name).vk, key_file=key_file(bundle, name, source))
-        for name, each in app.circuits.items()
+        name: replace(
+            circuit, vk=bundle.action(name).vk, key_file=get_key_file(bundle, name, source)
+        )
+        for name, circuit in app.circuits.items()
     }
     return replace(app, bundle=bundle, circuits=circuits)
 
@@ -70,15 +80,17 @@ def is_same_app(own: Bundle, other: Bundle) -> bool:
 
     Two bundles with the same setup but different keys are for different circuits.
     """
-    bundle = _with_keys_of(own, other)
+    bundle = _copy_bundle_keys(own, other)
     return bundle is not None and bundle.vk == other.vk
 
 
-def _with_keys_of(own: Bundle, other: Bundle) -> Bundle | None:
+def _copy_bundle_keys(own: Bundle, other: Bundle) -> Bundle | None:
     if own.setup == other.setup:
         return own
     vks = {action.name: action.vk for action in other.actions.values()}
     if vks.keys() != {action.name for action in own.actions.values()}:
         return None
-    actions = {number: replace(each, vk=vks[each.name]) for number, each in own.actions.items()}
+    actions = {
+        number: replace(action, vk=vks[action.name]) for number, action in own.actions.items()
+    }
     return replace(own, actions=actions, setup=other.setup, children=other.children)

@@ -1,4 +1,4 @@
-"""A form that can give a wrong result, where no check can tell whether it does.
+"""Warnings about code that may give a wrong result, where no check can decide.
 
 Released versions compiled such forms, and many are right. So they get a warning, not a refusal.
 """
@@ -12,12 +12,12 @@ from grail.zk import location
 
 
 class Doubt(NamedTuple):
-    """The file and line of a form, what may be wrong with it, and what to write instead."""
+    """A compiler warning: the code's file and line, what may be wrong, and a hint."""
 
     line: tuple[str, int]
     what: str
-    instead: str
+    hint: str
 
-    def refusal(self) -> InvalidInput:
-        """Return the error for this form, once it is known to be wrong."""
-        return InvalidInput(f"{location.place(*self.line)}: {self.what}", hint=self.instead)
+    def make_error(self) -> InvalidInput:
+        """Return the compile error for this code, once it is known to be wrong."""
+        return InvalidInput(f"{location.place(*self.line)}: {self.what}", hint=self.hint)

@@ -2,7 +2,7 @@
 
 A correction gives a class another id, or refuses the class. `net.app(name, Class)` must still
 recognise the apps that a release deployed from that class. So it compiles the class once more
-inside `earlier()`, and compares the ids. Nothing that is compiled this way is deployed.
+inside `use_edition()`, and compares the ids. Nothing that is compiled this way is deployed.
 """
 
 from __future__ import annotations
@@ -77,13 +77,13 @@ class Correction(Enum):
     @property
     def applies(self) -> bool:
         """Whether the edition that is compiling now has this correction."""
-        return compiling() >= self.since
+        return get_active_edition() >= self.since
 
 
 _edition: ContextVar[Edition | Variant] = ContextVar("edition", default=Edition.CURRENT)
 
 
-def compiling() -> Edition:
+def get_active_edition() -> Edition:
     """Return the edition that is compiling now."""
     compiler = _edition.get()
     return compiler.edition if isinstance(compiler, Variant) else compiler
@@ -95,13 +95,13 @@ def get_variant() -> Variant:
     return compiler if isinstance(compiler, Variant) else Variant(compiler)
 
 
-def differing() -> list[Edition]:
+def list_distinct_editions() -> list[Edition]:
     """Return the editions whose results differ from those of the next, the newest first."""
-    return sorted({Edition(each.since - 1) for each in Correction}, reverse=True)
+    return sorted({Edition(correction.since - 1) for correction in Correction}, reverse=True)
 
 
 @contextmanager
-def earlier(edition: Edition | Variant = Edition.SECOND) -> Iterator[None]:
+def use_edition(edition: Edition | Variant = Edition.SECOND) -> Iterator[None]:
     """Compile as an earlier release did."""
     token = _edition.set(edition)
     try:

@@ -10,18 +10,18 @@ from __future__ import annotations
 import ast
 import re
 
-LONGEST = 200
+MAX_FORMULA_LENGTH = 200
 """Maximum number of characters in a name that the compiler makes."""
 
-SIGNS = ("<=", ">=", "==", "!=", "//", "<", ">", "+", "-", "*", "%", "&", "|", "is")
+OPERATORS = ("<=", ">=", "==", "!=", "//", "<", ">", "+", "-", "*", "%", "&", "|", "is")
 
-_BETWEEN = re.compile(rf"( (?:{'|'.join(map(re.escape, SIGNS))}) |, |[()~])")
+_SEPARATORS = re.compile(rf"( (?:{'|'.join(map(re.escape, OPERATORS))}) |, |[()~])")
 
 _SIGN_TEST = re.compile(r"\(0 - -\d{10}")
 """The compiler finds a sign by subtracting the lowest value. Names are part of an app's id."""
 
 
-def as_written(name: str, factor: int = 1) -> str:
+def simplify_formula(name: str, factor: int = 1) -> str:
     """Return the formula that names a value, without unnecessary parentheses.
 
     With `factor`, returns the name without this leading factor. The result is empty if the name
@@ -29,18 +29,20 @@ def as_written(name: str, factor: int = 1) -> str:
     """
     if _SIGN_TEST.search(name):
         return ""
-    if len(name) > LONGEST:
+    if len(name) > MAX_FORMULA_LENGTH:
         return name if factor == 1 else ""
-    parts = _BETWEEN.split(name)  # for Python's parser, `USD in the pool` must become one word
+    parts = _SEPARATORS.split(name)  # for Python's parser, `USD in the pool` must become one word
     words = [f"_{i}" if i % 2 == 0 and part else part for i, part in enumerate(parts)]
     try:
-        found = ast.parse("".join(words), mode="eval").body
+        expression = ast.parse("".join(words), mode="eval").body
     except SyntaxError:
         return name if factor == 1 else ""
     if factor > 1:
-        match found:
-            case ast.BinOp(ast.Name(word), ast.Mult(), rest) if parts[int(word[1:])] == str(factor):
-                found = rest
+        match expression:
+            case ast.BinOp(ast.Name(placeholder), ast.Mult(), rest) if parts[
+                int(placeholder[1:])
+            ] == str(factor):
+                expression = rest
             case _:
                 return ""
-    return re.sub(r"_(\d+)", lambda word: parts[int(word[1])], ast.unparse(found))
+    return re.sub(r"_(\d+)", lambda match: parts[int(match[1])], ast.unparse(expression))

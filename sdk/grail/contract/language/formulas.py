@@ -8,14 +8,14 @@ from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.signed import SInt
 
 
-def named(answer: Bool, written: str, *parts: Bool | UInt | SInt) -> Bool:
+def name_condition(condition: Bool, template: str, *parts: Bool | UInt | SInt) -> Bool:
     """Give a condition a name for errors, unless it is a constant."""
-    if answer.field.is_constant:
-        return answer
-    return Bool(answer.field.named(formula(written, *(part.field for part in parts))))
+    if condition.field.is_constant:
+        return condition
+    return Bool(condition.field.named(format_formula(template, *(part.field for part in parts))))
 
 
-def formula(written: str, *parts: Field) -> str:
+def format_formula(template: str, *parts: Field) -> str:
     """Put the parts' names into the formula. Returns "" if one has no name, or it gets too long."""
-    name = written.format(*(part.name for part in parts))
+    name = template.format(*(part.name for part in parts))
     return name if all(part.name for part in parts) and len(name) <= MAX_NAME else ""

@@ -13,7 +13,7 @@ from grail.contract.language.running import record_error
 from grail.errors import InvalidInput
 from grail.zk import location
 
-MOST = 250
+MAX_EXPONENT = 250
 """The largest exponent or shift. A larger power of two is no signed number of an app."""
 
 SHIFT_BITS = 7
@@ -21,77 +21,88 @@ SHIFT_BITS = 7
 
 Operator = Callable[[Any, Any], Any]
 
-Below = Callable[[Any, int, str], Any]
+RequireBelow = Callable[[Any, int, str], Any]
 """Returns a number as unsigned. Refuses the call with a message unless it is below a limit."""
 
 
-def power(base: Any, exponent: object, modulus: object = None) -> Any:
-    """`base ** exponent`, by squaring. The call is refused if the result has over 252 bits."""
+def raise_to_power(base: Any, exponent: object, modulus: object = None) -> Any:
+    """Compute `base ** exponent` by squaring. A result of over 252 bits rejects the call."""
     if modulus is not None:
-        _refuse("pow() with a modulus does not work in an app", "write base ** exponent % modulus")
-    digits = f"{_constant(exponent, '**'):b}"
+        _raise_compile_error(
+            "pow() with a modulus does not work in an app", "write base ** exponent % modulus"
+        )
+    digits = f"{_require_constant_exponent(exponent, '**'):b}"
     result = base + 0 if exponent else base * 0 + 1
     for digit in digits[1:]:
         result = result * result * base if digit == "1" else result * result
     return result
 
 
-def shifts(below: Below) -> tuple[Operator, Operator, Operator, Operator]:
+def make_shift_operators(
+    require_below: RequireBelow,
+) -> tuple[Operator, Operator, Operator, Operator]:
     """Return `<<` and `>>`, each followed by its reflected form."""
 
-    def left(number: Any, bits: object) -> Any:
-        return number * _power_of_two(bits, "<<", below)
+    def shift_left(number: Any, bits: object) -> Any:
+        return number * _compute_power_of_two(bits, "<<", require_below)
 
-    def right(number: Any, bits: object) -> Any:
+    def shift_right(number: Any, bits: object) -> Any:
         """Unlike the result of `//`, `tx.pay_in` never rounds this up."""
-        return number // _power_of_two(bits, ">>", below) + 0
+        return number // _compute_power_of_two(bits, ">>", require_below) + 0
 
-    return left, lambda bits, n: left(n, bits), right, lambda bits, n: right(n, bits)
+    return (
+        shift_left,
+        lambda bits, n: shift_left(n, bits),
+        shift_right,
+        lambda bits, n: shift_right(n, bits),
+    )
 
 
-def as_exponent(*_: object) -> NoReturn:
-    """Refuse an app's number as an exponent, as in `3 ** n`."""
-    _refuse(
+def reject_symbolic_exponent(*_: object) -> NoReturn:
+    """Reject an app's number as an exponent, as in `3 ** n`."""
+    _raise_compile_error(
         "an exponent must be known when the app is compiled",
         "write 1 << n for 2 ** n; choose among constants: where(n == 1, 3, 9); or use fixed_pow",
     )
 
 
-def _is_fixed(value: object) -> TypeGuard[int]:
+def _is_constant_int(value: object) -> TypeGuard[int]:
     return isinstance(value, int) and not type(value).__module__.startswith("grail.contract.")
 
 
-def _power_of_two(bits: object, operator: str, below: Below) -> Any:
+def _compute_power_of_two(bits: object, operator: str, require_below: RequireBelow) -> Any:
     """Return 2^bits. For a number of the app, it is a product with a factor for each bit."""
-    if _is_fixed(bits) or isinstance(bits, float):
-        return 1 << _constant(bits, operator)
-    rest = below(bits, 1 << SHIFT_BITS, f"the shift of `{operator}` is too large")
+    if _is_constant_int(bits) or isinstance(bits, float):
+        return 1 << _require_constant_exponent(bits, operator)
+    rest = require_below(bits, 1 << SHIFT_BITS, f"the shift of `{operator}` is too large")
     rest, result = rest % (1 << SHIFT_BITS), 1
-    for at in range(SHIFT_BITS):
+    for index in range(SHIFT_BITS):
         rest, bit = divmod(rest, 2)
-        result *= bit * ((1 << (1 << at)) - 1) + 1
+        result *= bit * ((1 << (1 << index)) - 1) + 1
     return result
 
 
-def _constant(value: object, operator: str) -> int:
+def _require_constant_exponent(value: object, operator: str) -> int:
     if isinstance(value, float):
-        _refuse(
+        _raise_compile_error(
             f"`{operator}` takes a whole number, got {value}",
             "for the whole part of a square root, write grail.isqrt(n)",
         )
-    if not _is_fixed(value):
-        as_exponent()
-    if not 0 <= value <= MOST:
-        _refuse(f"`{operator}` got {value}, expected 0 to {MOST}", "to divide, write `//`")
+    if not _is_constant_int(value):
+        reject_symbolic_exponent()
+    if not 0 <= value <= MAX_EXPONENT:
+        _raise_compile_error(
+            f"`{operator}` got {value}, expected 0 to {MAX_EXPONENT}", "to divide, write `//`"
+        )
     return int(value)
 
 
-def _refuse(what: str, instead: str) -> NoReturn:
-    error = InvalidInput(f"{location.place(*location.app_line())}: {what}", hint=instead)
+def _raise_compile_error(message: str, hint: str) -> NoReturn:
+    error = InvalidInput(f"{location.place(*location.app_line())}: {message}", hint=hint)
     raise record_error(error)
 
 
-def for_a_root() -> str:
+def suggest_isqrt() -> str:
     """Return a suggestion if the app's line takes a square root with `math`, or else ""."""
     line = linecache.getline(*location.app_line())
     return "write grail.isqrt(n) for the whole part of a square root" if "sqrt(" in line else ""

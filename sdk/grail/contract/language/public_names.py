@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 
-from grail.contract.language.texts import MARK
+from grail.contract.language.texts import SYMBOLIC_MARK
 from grail.display.user_input import as_given
 
-_CLASSES = {
+_CLASSES_BY_PUBLIC_NAME = {
     "U64": "Size PlainNumber Unsigned Quotient RoundedUp Member",
     "I64": "Signed",
     "bool": "Condition Truth",
@@ -28,10 +28,14 @@ _CLASSES = {
     "coin": "Held PlainHeld",
     "app": "Pooled PlainPool OtherApp AppId PlainAppId",
 }
-_PUBLIC = {own: public for public, classes in _CLASSES.items() for own in classes.split()}
-_IN_PYTHONS_ERRORS = re.compile(r"(?<=')\w+(?=')|^\w+(?=\.\w+\()|(?<=iterable )\w+(?= object)")
+_PUBLIC_NAMES = {
+    internal: public
+    for public, classes in _CLASSES_BY_PUBLIC_NAME.items()
+    for internal in classes.split()
+}
+_CLASS_NAME_IN_ERROR = re.compile(r"(?<=')\w+(?=')|^\w+(?=\.\w+\()|(?<=iterable )\w+(?= object)")
 
-_KINDS = {"U64": "a number", "bool": "a condition", "str": "a text", "list": "a list"}
+_TYPE_PHRASES = {"U64": "a number", "bool": "a condition", "str": "a text", "list": "a list"}
 
 
 def type_name(kind: type) -> str:
@@ -40,31 +44,31 @@ def type_name(kind: type) -> str:
         return "str"
     if hasattr(kind, "ABI"):  # a class for each enum and record
         return str(kind.ABI.written)
-    is_ours = kind.__module__.startswith("grail.contract.")
-    return _PUBLIC.get(kind.__name__, kind.__name__) if is_ours else kind.__name__
+    is_sdk_class = kind.__module__.startswith("grail.contract.")
+    return _PUBLIC_NAMES.get(kind.__name__, kind.__name__) if is_sdk_class else kind.__name__
 
 
-def with_public_names(error: Exception) -> str:
-    """Return the text of one of Python's own errors, with `type_name` for each class in it."""
-    return _IN_PYTHONS_ERRORS.sub(lambda found: _PUBLIC.get(found[0], found[0]), str(error))
+def format_python_error(error: Exception) -> str:
+    """Return the message of a built-in error, with the public name of each class in it."""
+    return _CLASS_NAME_IN_ERROR.sub(lambda match: _PUBLIC_NAMES.get(match[0], match[0]), str(error))
 
 
 def described(value: object) -> str:
-    """Say what a method has given: the kind of an app's value, or else the constant itself."""
-    kind, name = type(value), type_name(type(value))
+    """Describe a value for an error: the type of an app's value, or the constant itself."""
+    class_, name = type(value), type_name(type(value))
     if name == "tx":
         return name
-    if kind.__module__.startswith("grail.contract.") or hasattr(kind, "holds"):
-        return _KINDS.get(name, name)
-    return f"{as_given(value, 40).replace(MARK, '')} ({name})"
+    if class_.__module__.startswith("grail.contract.") or hasattr(class_, "holds"):
+        return _TYPE_PHRASES.get(name, name)
+    return f"{as_given(value, 40).replace(SYMBOLIC_MARK, '')} ({name})"
 
 
 def mistyped(value: object, expected: str) -> tuple[str, str]:
     """Return the message and the hint for a value that stands where another type belongs."""
-    return f"got {described(value)}, expected {expected}", _how_to_give(expected, value)
+    return f"got {described(value)}, expected {expected}", _suggest_conversion(expected, value)
 
 
-def _how_to_give(expected: str, value: object) -> str:
+def _suggest_conversion(expected: str, value: object) -> str:
     match expected, type_name(type(value)):
         case "a number", "bool":
             return "convert it with where(condition, 1, 0)"

@@ -1,4 +1,4 @@
-"""What the values of the language know about the method that is running now."""
+"""Context variables and helpers for the app method that is running now."""
 
 from __future__ import annotations
 
@@ -10,35 +10,35 @@ from grail.errors import InvalidInput
 from grail.zk import location
 from grail.zk.circuit import Field
 
-BRANCH = "the call takes one side of this branch"
+BRANCH_MESSAGE = "the call takes one side of this branch"
 """The message of the constraints of a merged branch. Its two values are the guards of its sides."""
 
 NO_ITEM = "there is no such item"
 """The message of a table that lacks an index or a key."""
 
-answering: ContextVar[Callable[[Any], bool]] = ContextVar("who answers an `if`")
+branch_decider: ContextVar[Callable[[Any], bool]] = ContextVar("who answers an `if`")
 """While a method runs, holds the function that decides which branch an `if` takes on this path."""
 
-running: ContextVar[Any] = ContextVar("running")
+current_traced_call: ContextVar[Any] = ContextVar("running")
 """While a method is traced, holds its `TracedCall`."""
 
-in_python: ContextVar[Any] = ContextVar("in_python", default=None)
+current_plain_call: ContextVar[Any] = ContextVar("in_python", default=None)
 """While a method runs as plain Python, holds its `PlainCall`, which then does the computing."""
 
-any_tokens: ContextVar[Any] = ContextVar("any_tokens", default=None)
+current_any_tokens: ContextVar[Any] = ContextVar("any_tokens", default=None)
 """While a method is traced whose app has coins of any token, holds its `AnyTokens`."""
 
-with_apps: ContextVar[Any] = ContextVar("with_apps", default=None)
+current_open_apps: ContextVar[Any] = ContextVar("with_apps", default=None)
 """While a method is traced, holds its `OpenApps`, if it has any."""
 
-skipping: ContextVar[bool] = ContextVar("skipping", default=False)
+probing_empty_slots: ContextVar[bool] = ContextVar("skipping", default=False)
 """True while `grail.contract.branches` tests whether padding a list of orders with zeros changes
 what a method does. During that test, `x - 0` and `0 // x` add no constraints."""
 
 has_wide: ContextVar[bool] = ContextVar("has_wide", default=False)
 """True while a method runs whose app has a `U128` or an `I64`. `mul_div` then has no limit."""
 
-merging: ContextVar[Any] = ContextVar("merging", default=None)
+current_flow: ContextVar[Any] = ContextVar("merging", default=None)
 """While a method is traced whose branches merge, holds its `Flow`."""
 
 
@@ -48,15 +48,15 @@ class NeedsValue(InvalidInput):
 
 def record_error(error: InvalidInput) -> InvalidInput:
     """Return a compile error to raise. The trace keeps it, to see whether other code catches it."""
-    if (call := running.get(None)) is not None:
+    if (call := current_traced_call.get(None)) is not None:
         call.compile_errors.append(error)
     return error
 
 
-def needs_value(what: str, instead: str) -> NoReturn:
+def raise_needs_value(message: str, hint: str) -> NoReturn:
     """Raise `NeedsValue` with the app's line."""
-    error = InvalidInput if answering.get(None) is None else NeedsValue
-    raise record_error(error(f"{location.place(*location.app_line())}: {what}", hint=instead))
+    error_class = InvalidInput if branch_decider.get(None) is None else NeedsValue
+    raise record_error(error_class(f"{location.place(*location.app_line())}: {message}", hint=hint))
 
 
 def as_owner(value: Any) -> Any:
@@ -65,20 +65,20 @@ def as_owner(value: Any) -> Any:
     return value if convert is None else convert(value)
 
 
-def fork(effect: str) -> None:
+def require_fork(effect: str) -> None:
     """Call this before an effect that cannot merge. Calls with the effect get their own circuit."""
-    if (flow := merging.get()) is not None:
+    if (flow := current_flow.get()) is not None:
         flow.fork(effect)
 
 
-def guard() -> Field | None:
+def get_branch_guard() -> Field | None:
     """Return the value that is 1 if the call reaches the running line, or None if all calls do."""
-    return None if (flow := merging.get()) is None else flow.circuit.guard
+    return None if (flow := current_flow.get()) is None else flow.circuit.guard
 
 
-def by_kind(*operands: Any) -> Callable[..., Any] | None:
-    """If one of these is a merged number of several kinds, return what applies a function."""
-    for each in operands if merging.get() is not None else ():
-        if apply := getattr(type(each), "_by_kind", None):
-            return lambda function, **how: apply(function, *operands, **how)
+def find_kind_dispatcher(*operands: Any) -> Callable[..., Any] | None:
+    """If an operand is a merged number of several kinds, return its per-kind dispatcher."""
+    for operand in operands if current_flow.get() is not None else ():
+        if apply := getattr(type(operand), "_by_kind", None):
+            return lambda function, **options: apply(function, *operands, **options)
     return None

@@ -1,4 +1,4 @@
-"""Texts as the numbers that an app stores."""
+"""Encodes strings as the numbers that an app stores."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import NoReturn
 
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import answering, merging, record_error
+from grail.contract.language.running import branch_decider, current_flow, record_error
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -21,7 +21,7 @@ MAX_LONG_TEXT = 256
 
 @dataclass(frozen=True)
 class MaxBytes:
-    """The size of a text in UTF-8, up to 256: `uri: Annotated[str, MaxBytes(93)]`.
+    """A string's maximum size in UTF-8, up to 256: `uri: Annotated[str, MaxBytes(93)]`.
 
     Such a text takes a field, or a word of the journal, for every 16 bytes. A plain `str` has 31.
     """
@@ -30,46 +30,50 @@ class MaxBytes:
 
 
 def too_long(most: int) -> str:
-    """Return the message of the rule that a text fits a smaller type."""
+    """Return the message of the rule that a string fits a smaller type."""
     return f"the text has more than {most} bytes"
 
 
-MARK = "\ufdd0"
+SYMBOLIC_MARK = "\ufdd0"
 """Marks the name of a traced value in a text that a method has formatted. It is no character."""
 
-_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]{8,16}(?=>)")
+_MEMORY_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]{8,16}(?=>)")
 
 
-def formatted(name: str, value: object = None) -> str:
-    """Return what a traced value formats as: its name, with a `MARK` if a method formats it."""
-    asking = sys._getframe(2)  # noqa: SLF001 -- the caller of `__format__`
-    is_method = answering.get(None) is not None and not location.is_of_language(asking)
-    if is_method and (flow := merging.get()) is not None:
-        flow.formats(value)
-    return MARK + name if is_method and Correction.FORMATTED_TEXTS.applies else name
+def format_symbolic(name: str, value: object = None) -> str:
+    """Format a traced value as its name, with `SYMBOLIC_MARK` if a method formats it."""
+    caller = sys._getframe(2)  # noqa: SLF001 -- the caller of `__format__`
+    is_method = branch_decider.get(None) is not None and not location.is_of_language(caller)
+    if is_method and (flow := current_flow.get()) is not None:
+        flow.check_formattable(value)
+    return SYMBOLIC_MARK + name if is_method and Correction.FORMATTED_TEXTS.applies else name
 
 
-def unmarked(message: str) -> str:
-    """Return a rule's message. There, a value of the app may stand by its name.
+def clean_message(message: str) -> str:
+    """Remove the marks from a rule's message, which may show a symbolic value by name.
 
     A message is part of the app's id, so it loses memory addresses, such as pytest's `assert` adds.
     """
-    return _ADDRESS.sub("", message.replace(MARK, "")) if isinstance(message, str) else message
+    return (
+        _MEMORY_ADDRESS.sub("", message.replace(SYMBOLIC_MARK, ""))
+        if isinstance(message, str)
+        else message
+    )
 
 
 def check_fixed(text: str) -> None:
-    """Raise `InvalidInput` with the line if a text was formatted from a value of the app."""
-    if MARK in text:
+    """Raise `InvalidInput` with the line if a string was formatted from a symbolic value."""
+    if SYMBOLIC_MARK in text:
         error = InvalidInput(
-            f"{location.place(*location.app_line())}: {unmarked(text)!r:.60} has the name of a "
+            f"{location.place(*location.app_line())}: {clean_message(text)!r:.60} has the name of a "
             "value, and not the value, which is unknown when the app is compiled",
             hint="use the value itself; a map's key may be a tuple: Map[tuple[str, U64], U64]",
         )
         raise record_error(error)
 
 
-def no_length(_: object) -> NoReturn:
-    """Replaces a text's `__len__`, which runs only where `text_length.as_len` has no effect."""
+def reject_text_length(_: object) -> NoReturn:
+    """Raise in place of `Text.__len__`, where `text_length.patch_len` has no effect."""
     error = InvalidInput(
         f"{location.place(*location.app_line())}: the length of a text cannot be taken here",
         hint="write len(text) in a method of the app, and pass the number on",
@@ -78,7 +82,7 @@ def no_length(_: object) -> NoReturn:
 
 
 def text_number(text: str, most: int = MAX_TEXT) -> int:
-    """Convert a text to a number. Raises `InvalidInput` for a text that does not fit."""
+    """Encode a string as a number. Raises `InvalidInput` if the string does not fit."""
     try:
         raw = text.encode()
     except UnicodeEncodeError:
@@ -96,7 +100,7 @@ def text_number(text: str, most: int = MAX_TEXT) -> int:
 
 
 def text_of(number: int, most: int = MAX_TEXT) -> str:
-    """Convert a number back to its text.
+    """Decode a number back to its string.
 
     A dishonest prover can give a number that is no text. That becomes 64 or more hexadecimal
     digits, too many for a text, so it cannot pass for somebody else's.

@@ -61,7 +61,7 @@ class Trades:
                 "a list of tokens and of one action",
                 hint=f"write {EXAMPLE}",
             )
-        if not _is_fee(fee):
+        if not _is_valid_fee(fee):
             raise InvalidInput(
                 f"fee: got {fee!r:.40}, expected a share below 1, a field with its scale, or the "
                 "name of a method",
@@ -72,7 +72,7 @@ class Trades:
         vars(self).update(first=first, second=second, actions=actions, fee=fee, fee_on=fee_on)
 
 
-def _is_fee(fee: object) -> bool:
+def _is_valid_fee(fee: object) -> bool:
     match fee:
         case None | str():
             return True

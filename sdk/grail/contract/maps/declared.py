@@ -9,12 +9,12 @@ from functools import cache
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
-from grail.contract.abi.results import whole
-from grail.contract.bytes32.halves import width
+from grail.contract.abi.results import join_pieces
+from grail.contract.bytes32.halves import count_elements
 from grail.contract.bytes32.traced import Bytes32, Split
-from grail.contract.declarations.stored_names import stored_name
-from grail.contract.declarations.type_hints import type_hints
-from grail.contract.maps.hashes import checked_elements
+from grail.contract.declarations.stored_names import get_stored_type_name
+from grail.contract.declarations.type_hints import resolve_type_hints
+from grail.contract.maps.hashes import to_checked_elements
 from grail.contract.maps.journal import (
     LEVEL_BITS,
     MAX_DEPTH,
@@ -80,7 +80,7 @@ if TYPE_CHECKING:
             """Return `key in self` without a branch."""
 
         def after(self, key: int, default: int) -> int:
-            """Return the least key above `key`, or `default` if there is none."""
+            """Return the smallest key above `key`, or `default` if there is none."""
 
         def up_to(self, key: int, default: int) -> int:
             """Return the greatest key that is at most `key`, or `default` if there is none."""
@@ -170,34 +170,36 @@ class Declared:
     """An enum in the value that has no empty member. Reading a missing entry is then refused."""
 
     def removing(self) -> Declared:
-        """Return this map as one whose keys can leave."""
-        parts = (getattr(self.shape, each.name) for each in fields(self.shape))
+        """Return this map as one from which keys can be removed."""
+        parts = (getattr(self.shape, field.name) for field in fields(self.shape))
         return replace(self, shape=RemovingShape(*parts))
 
     @property
     def fields(self) -> dict[str, type[Root | Size]]:
-        """The pool's fields that stand for this map."""
+        """The main UTXO's fields for this map's root and size."""
         return {self.shape.root_field: Root, self.shape.size_field: Size}
 
     @property
     def defaults(self) -> dict[str, int]:
         """The values of `fields` at the deployment, unless the deployer gives them."""
-        empty = {self.shape.root_field: _empty_root(self.shape), self.shape.size_field: 0}
+        empty = {self.shape.root_field: _compute_empty_root(self.shape), self.shape.size_field: 0}
         return {} if self.is_given else empty
 
 
 @cache
-def _empty_root(shape: MapShape) -> int:
+def _compute_empty_root(shape: MapShape) -> int:
     return Tree(shape).root
 
 
 def column_of(name: str, type_: Any) -> Column:
     """Describe a part whose values have this class in a method."""
     if issubclass(type_, Split) and type_ is not Bytes32:
-        return Column(name, stored_name(type_), f"text{type_.COUNT}")
+        return Column(name, get_stored_type_name(type_), f"text{type_.COUNT}")
     is_number = not issubclass(type_, Id | Condition)
     zero = type_.assigned(0).element.value if is_number else getattr(type_, "ZERO", 0)
-    return Column(name, stored_name(type_), "bytes32" if type_ is Bytes32 else type_.TYPE, zero)
+    return Column(
+        name, get_stored_type_name(type_), "bytes32" if type_ is Bytes32 else type_.TYPE, zero
+    )
 
 
 def declared(
@@ -215,60 +217,65 @@ def declared(
         )
     if origin not in (Map, Set):
         return None
-    levels, value = _levels(what, hint)
-    keys = [each for level in levels for each in level]
+    levels, value = _split_nested_keys(what, hint)
+    keys = [type_ for level in levels for type_ in level]
     is_set, value = value is None, value or bool
     record = value if isinstance(value, type) and hasattr(value, "_fields") else None
-    values = type_hints(record) if record else {"value": value}
+    values = resolve_type_hints(record) if record else {"value": value}
     if record and [*values] != [*record._fields]:
         raise InvalidInput(f"{what}: a part of {record.__name__} has no type")
-    has_packed = record and any(hasattr(classes.get(each), "ROW") for each in values.values())
-    form = classes.get(value) if has_packed or is_dataclass(value) else None
-    if form is not None:
-        hints = type_hints(value)
-        record, values = form.ROW, {name: hints[name] for name in form.PARTS}
+    has_packed = record and any(hasattr(classes.get(type_), "ROW") for type_ in values.values())
+    packed_class = classes.get(value) if has_packed or is_dataclass(value) else None
+    if packed_class is not None:
+        hints = resolve_type_hints(value)
+        record, values = packed_class.ROW, {name: hints[name] for name in packed_class.PARTS}
     if len(keys) > MAX_PARTS or not 0 < len(values) <= MAX_PARTS:
         raise InvalidInput(f"{what}: expected 1 to {MAX_PARTS} parts in a key and in a value")
-    for each in (*keys, *values.values()):
-        if classes.get(each, OracleKey) is OracleKey:
+    for type_ in (*keys, *values.values()):
+        if classes.get(type_, OracleKey) is OracleKey:
             raise InvalidInput(
-                f"{what}: a map cannot hold a {getattr(each, '__name__', each)}",
+                f"{what}: a map cannot hold a {getattr(type_, '__name__', type_)}",
                 hint="use numbers, bool, str, Owner, Token, Seal, Hash, Bytes32, enums and "
                 "records; a tuple of these as the key; a Map or a Set as the value",
             )
-    for each in keys:
-        _check_key(what, classes[each])
-    columns = tuple(column_of(part, classes[each]) for part, each in values.items())
-    names = (f"key{at or ''}" for at, level in enumerate(levels) for _ in level)
+    for type_ in keys:
+        _check_key_type(what, classes[type_])
+    columns = tuple(column_of(part, classes[type_]) for part, type_ in values.items())
+    names = (f"key{index or ''}" for index, level in enumerate(levels) for _ in level)
     shape = MapShape(
         what.rpartition(".")[2],
-        tuple(column_of(name, classes[each]) for name, each in zip(names, keys, strict=True)),
-        tuple(replace(c, zero=n) for c, n in zip(columns, _zeros(form), strict=True))
-        if form
+        tuple(column_of(name, classes[type_]) for name, type_ in zip(names, keys, strict=True)),
+        tuple(
+            replace(column, zero=zero)
+            for column, zero in zip(columns, _iter_default_parts(packed_class), strict=True)
+        )
+        if packed_class
         else columns,
         is_set,
-        _depth(what, default),
+        _get_tree_depth(what, default),
     )
-    if max(width(shape.keys), width(shape.values)) > MAX_PARTS:
+    if max(count_elements(shape.keys), count_elements(shape.values)) > MAX_PARTS:
         raise InvalidInput(
             f"{what}: expected at most {MAX_PARTS} parts; a Bytes32 counts twice, and a long text "
             "once for every 16 bytes"
         )
-    parts = [tuple(classes[each] for each in types) for types in (keys, values.values())]
+    parts = [tuple(classes[type_] for type_ in types) for types in (keys, values.values())]
     is_given = default is ABSENT or (isinstance(default, _Default) and default.is_given)
-    found = Declared(
+    declaration = Declared(
         shape,
         parts[0],
         parts[1],
         record,
         is_given,
-        form,
-        next(_without_zero(value, dict(zip(values, parts[1], strict=True))), ""),
+        packed_class,
+        next(_find_enums_without_default(value, dict(zip(values, parts[1], strict=True))), ""),
     )
-    return found.removing() if isinstance(default, _Default) and default.removes else found
+    return (
+        declaration.removing() if isinstance(default, _Default) and default.removes else declaration
+    )
 
 
-def _levels(what: str, hint: Any) -> tuple[list[tuple[Any, ...]], Any]:
+def _split_nested_keys(label: str, hint: Any) -> tuple[list[tuple[Any, ...]], Any]:
     """Return the parts of the key of each nested map, and the value's type. A set has None."""
     levels = []
     while typing.get_origin(hint) in (Map, Set):
@@ -276,58 +283,65 @@ def _levels(what: str, hint: Any) -> tuple[list[tuple[Any, ...]], Any]:
         levels.append(typing.get_args(key) if typing.get_origin(key) is tuple else (key,))
         if typing.get_origin(key) is tuple and len(levels[-1]) < 2:
             raise InvalidInput(
-                f"{what}: the key is a tuple of one part", hint="use the part itself"
+                f"{label}: the key is a tuple of one part", hint="use the part itself"
             )
     return levels, hint
 
 
-def _check_key(what: str, type_: Any) -> None:
+def _check_key_type(label: str, type_: Any) -> None:
     """Raise `InvalidInput` for a record that a dict would not compare by all its parts."""
     for part in getattr(type_, "PARTS", {}).values():
-        _check_key(what, part)
+        _check_key_type(label, part)
     if (record := getattr(type_, "RECORD", None)) is not None:
         code = getattr(record.__eq__, "__code__", None)
-        has_own = code is not None and "__create_fn__" not in code.co_qualname
-        skips = is_dataclass(record) and not all(each.compare for each in fields(record))
-        if type_.IS_MUTABLE or has_own or skips:
+        has_custom_eq = code is not None and "__create_fn__" not in code.co_qualname
+        skips_fields = is_dataclass(record) and not all(field.compare for field in fields(record))
+        if type_.IS_MUTABLE or has_custom_eq or skips_fields:
             raise InvalidInput(
-                f"{what}: a {type_.ABI.written} can change or has its own `==`, so it is no key",
+                f"{label}: a {type_.ABI.written} can change or has its own `==`, so it is no key",
                 hint="use a plain NamedTuple, or a plain @dataclass(frozen=True)",
             )
 
 
-def _without_zero(record: Any, parts: Mapping[str, Any]) -> Iterator[str]:
+def _find_enums_without_default(record: Any, parts: Mapping[str, Any]) -> Iterator[str]:
     """Yield the enums among these parts that have neither a member 0 nor a default."""
-    listed = fields(record) if is_dataclass(record) else ()
-    defaults = {n.name for n in listed if not is_missing(n.default) or callable(n.default_factory)}
+    record_fields = fields(record) if is_dataclass(record) else ()
+    defaults = {
+        field.name
+        for field in record_fields
+        if not is_missing(field.default) or callable(field.default_factory)
+    }
     for name, part in parts.items():
         if name not in defaults and hasattr(part, "ENUM") and not part.ABI.has_zero:
             yield part.ABI.written
         elif name not in defaults and getattr(part, "RECORD", None):
-            yield from _without_zero(part.RECORD, part.PARTS)
+            yield from _find_enums_without_default(part.RECORD, part.PARTS)
 
 
-def _zeros(form: Any) -> Iterator[int]:
+def _iter_default_parts(packed_class: Any) -> Iterator[int]:
     """Yield the stored parts of a missing record: a dataclass's defaults, or else empty values."""
-    listed = fields(form.RECORD) if is_dataclass(form.RECORD) else ()
+    record_fields = fields(packed_class.RECORD) if is_dataclass(packed_class.RECORD) else ()
     defaults = {
-        n.name: n.default_factory() if callable(n.default_factory) else n.default for n in listed
+        field.name: field.default_factory() if callable(field.default_factory) else field.default
+        for field in record_fields
     }
-    for name, part in form.PARTS.items():
+    for name, part in packed_class.PARTS.items():
         if not is_missing(defaults.get(name, MISSING)):
-            yield whole(n.value for n in checked_elements([part.assigned(defaults[name])]))
+            yield join_pieces(
+                element.value for element in to_checked_elements([part.assigned(defaults[name])])
+            )
         elif getattr(part, "RECORD", None):
-            yield part.ABI.joined(_zeros(part))
+            yield part.ABI.joined(_iter_default_parts(part))
         else:
             yield column_of(name, part).zero
 
 
-def _depth(what: str, default: object) -> int:
+def _get_tree_depth(label: str, default: object) -> int:
     if isinstance(default, _Default):
         return default.depth
     if default is not ABSENT and (not isinstance(default, dict | set | tuple) or default):
         raise InvalidInput(
-            f"{what}: got {default!r:.40}, but a map starts empty, or is given at the deployment",
+            f"{label}: got {default!r:.40}, but a map starts empty, or is given at the deployment",
             hint="write `= {}` and fill it in `start`; or write no value, and give it to deploy",
         )
     return MAX_DEPTH

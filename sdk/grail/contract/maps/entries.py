@@ -15,15 +15,15 @@ from dataclasses import dataclass
 from itertools import repeat
 from typing import Any, NoReturn, cast
 
-from grail.contract.bytes32.halves import split_row, width
+from grail.contract.bytes32.halves import count_elements, split_row
 from grail.contract.bytes32.traced import Split
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import guard, merging
+from grail.contract.language.running import current_flow, get_branch_guard
 from grail.contract.maps.declared import Declared, Size
-from grail.contract.maps.hashes import checked_elements
+from grail.contract.maps.hashes import to_checked_elements
 from grail.contract.maps.journal import Column
 from grail.contract.maps.recorder import Recorder
-from grail.contract.maps.tree import end_rank
+from grail.contract.maps.tree import get_end_rank
 from grail.contract.values import Condition, Number, Signed, misused, state_that, where
 from grail.zk import location
 from grail.zk.circuit import Field, enforce_zero
@@ -32,31 +32,31 @@ from grail.zk.gadgets.integers import UInt
 
 
 @dataclass
-class Open:
+class OpenEntry:
     """The open entry of a map: its key, whether it was present, two ranks, and its value.
 
-    `low` is the key's own rank if it was present, and else the rank before it. `stays` says whether
+    `low` is the key's own rank if it was present, and else the rank before it. `is_present` says whether
     the key is present after the writes so far.
     """
 
     key: list[Field]
-    found: Bool
+    was_present: Bool
     low: Field
     next: Field
     values: list[Any]
-    stays: Bool
+    is_present: Bool
     at: int
     """The position of the read among the run's accesses."""
-    asked: list[object]
+    requested_key: list[object]
     """The terms of the key that the method gave."""
     mask: Any = None
     """The `Guard` outside which `key` is 0, and not the key that the method gave."""
-    used: Field | None = None
+    use_guard: Field | None = None
     """Not 0 if the call reaches a line that uses the entry. None if all calls do."""
     is_written: bool = False
-    when: Field | None = None
+    write_guard: Field | None = None
     """1 if the call reaches a line that writes the entry. None if all calls do."""
-    has_slot: tuple[Any, ...] = ()
+    slot_guards: tuple[Any, ...] = ()
     """The guards under which a rule has shown that the map has the key, or room for it."""
 
 
@@ -66,98 +66,123 @@ class Entries:
     `fields` are the pool's fields, among them the map's root and size.
     """
 
-    def __init__(self, of: Declared, fields: dict[str, Any], recorder: Recorder) -> None:
-        self._of, self._fields, self._recorder = of, fields, recorder
-        self._shape, self._name = of.shape, of.shape.name
-        self._open: Open | None = None
+    def __init__(self, declaration: Declared, fields: dict[str, Any], recorder: Recorder) -> None:
+        self._of, self._fields, self._recorder = declaration, fields, recorder
+        self._shape, self._name = declaration.shape, declaration.shape.name
+        self._open_entry: OpenEntry | None = None
         self._is_starting = False
         self._written_at: tuple[str, int] | None = None
 
     # ---- for subclasses
 
-    def _read(self, key: list[Field]) -> tuple[Bool, Sequence[Field]]:
+    def _read_leaf(self, key: list[Field]) -> tuple[Bool, Sequence[Field]]:
         """Return whether a key is present, and its leaf: rank, next rank and values."""
-        found, *leaf = self._recorder.access(self._shape, key, 3 + width(self._shape.values))
-        return Bool(found), leaf
+        is_present, *leaf = self._recorder.record_access(
+            self._shape, key, 3 + count_elements(self._shape.values)
+        )
+        return Bool(is_present), leaf
 
-    def _write(self, entry: Open, values: list[Field]) -> Field:
-        """Store the entry that `_read` has opened last. Returns the map's new size."""
+    def _write_leaf(self, entry: OpenEntry, values: list[Field]) -> Field:
+        """Store the entry that `_read_leaf` has opened last. Returns the map's new size."""
         if self._shape.removes:
-            return self._recorder.access(self._shape, self._written(entry, values), 1)[0]
-        self._recorder.access(self._shape, self._written(entry, values), 0)
-        return self._size + entry.stays.field - entry.found.field
+            return self._recorder.record_access(
+                self._shape, self._build_write_row(entry, values), 1
+            )[0]
+        self._recorder.record_access(self._shape, self._build_write_row(entry, values), 0)
+        return self._size + entry.is_present.field - entry.was_present.field
 
-    def _written(self, entry: Open, values: list[Field]) -> list[Field]:
+    def _build_write_row(self, entry: OpenEntry, values: list[Field]) -> list[Field]:
         """Return the numbers of `MapShape.written`."""
-        return [*entry.key, *values, *[entry.stays.field] * self._shape.removes]
+        return [*entry.key, *values, *[entry.is_present.field] * self._shape.removes]
 
     def _store_root(self) -> None:
-        """Put the root after all writes into the pool's field."""
+        """Store the root after all writes in the main UTXO's field."""
 
     # ---- for `Call`, through the functions below: a method must not reach these
 
-    def _write_back(self) -> None:
-        """Prove the open entry's write for all calls: any side may have made it, not only this."""
-        entry, self._open = self._open, None
+    def _flush_open_entry(self) -> None:
+        """Prove the open entry's write without a guard, because any branch may have made it."""
+        entry, self._open_entry = self._open_entry, None
         if entry is not None:
-            self._recorder.only_if(entry.at, entry.used)
+            self._recorder.set_access_condition(entry.at, entry.use_guard)
         if entry is not None and entry.is_written:
-            with _unguarded(), location.on_behalf_of(self._written_at):
-                values = checked_elements(entry.values)
-                size = self._write(entry, values)
-                self._recorder.only_if(-1, entry.when)
-                self._recorder.publish(self._shape, self._written(entry, values), entry.when)
+            with _suspend_guard(), location.on_behalf_of(self._written_at):
+                values = to_checked_elements(entry.values)
+                size = self._write_leaf(entry, values)
+                self._recorder.set_access_condition(-1, entry.write_guard)
+                self._recorder.add_entry(
+                    self._shape, self._build_write_row(entry, values), entry.write_guard
+                )
                 self._fields[self._shape.size_field] = Size.read(size)
 
     @property
     def _size(self) -> Field:
         return cast(Field, self._fields[self._shape.size_field].element)
 
-    def _at(self, key: object) -> Open:
+    def _at(self, key: object) -> OpenEntry:
         types = self._of.keys
         parts = key if isinstance(key, tuple) and len(types) > 1 else (key,)
         if len(parts) != len(types):
             misused(f"{self._name}: got a key of {len(parts)} parts", f"give {len(types)} parts")
-        fields = checked_elements(t.assigned(part) for t, part in zip(types, parts, strict=True))
-        asked: list[object] = [each.terms for each in fields]
-        entry, flow = self._open, merging.get()
-        now = None if flow is None else flow.guard
-        is_open = entry is not None and entry.asked == asked
-        if entry and is_open and (entry.mask is None or (now and now.implies(entry.mask))):
-            if entry.used is not None and not (
-                now and now.field.terms.keys() <= entry.used.terms.keys()
+        fields = to_checked_elements(t.assigned(part) for t, part in zip(types, parts, strict=True))
+        key_terms: list[object] = [element.terms for element in fields]
+        entry, flow = self._open_entry, current_flow.get()
+        branch_guard = None if flow is None else flow.guard
+        is_open = entry is not None and entry.requested_key == key_terms
+        if (
+            entry
+            and is_open
+            and (entry.mask is None or (branch_guard and branch_guard.implies(entry.mask)))
+        ):
+            if entry.use_guard is not None and not (
+                branch_guard and branch_guard.field.terms.keys() <= entry.use_guard.terms.keys()
             ):
-                entry.used = None if now is None else entry.used + now.field
+                entry.use_guard = (
+                    None if branch_guard is None else entry.use_guard + branch_guard.field
+                )
             return entry
         mask = None
-        if now is not None and not all(map(_is_always_valid, parts, types, repeat(flow))):
-            fields, mask = [now.field * each for each in fields], now
-        with _unguarded():
-            self._write_back()
-            at = len(self._recorder.accesses)
-            found, (low, next_, *stored) = self._read(fields)
+        if branch_guard is not None and not all(
+            map(_is_always_in_range, parts, types, repeat(flow))
+        ):
+            fields, mask = [branch_guard.field * element for element in fields], branch_guard
+        with _suspend_guard():
+            self._flush_open_entry()
+            access_index = len(self._recorder.accesses)
+            is_present, (low, next_, *stored) = self._read_leaf(fields)
             name = f"{self._name}[{', '.join(field.name or '..' for field in fields)}]"
             rest, zeros = iter(stored), iter(split_row(self._shape.values, self._shape.zeros))
-            values = self._values(
-                lambda column: select(found, next(rest), next(zeros)).named(
+            values = self._read_value_parts(
+                lambda column: select(is_present, next(rest), next(zeros)).named(
                     f"{name}.{column.name}" if self._of.record else name
                 )
             )
-        used = None if now is None else now.field
-        self._open = Open(fields, found, low, next_, values, found, at, asked, mask, used)
-        return self._open
+        use_guard = None if branch_guard is None else branch_guard.field
+        self._open_entry = OpenEntry(
+            fields,
+            is_present,
+            low,
+            next_,
+            values,
+            is_present,
+            access_index,
+            key_terms,
+            mask,
+            use_guard,
+        )
+        return self._open_entry
 
-    def _values(self, element: Callable[[Column], Field]) -> list[Any]:
-        """Return the parts of a value. `element` gives its field elements, one after the other."""
+    def _read_value_parts(self, next_element: Callable[[Column], Field]) -> list[Any]:
+        """Return the parts of a value. `next_element` gives its field elements in turn."""
         return [
-            type_.of(*map(element, [of] * of.elements))
+            type_.of(*map(next_element, [column] * column.elements))
             if issubclass(type_, Split)
-            else type_.read(element(of))
-            for type_, of in zip(self._of.values, self._shape.values, strict=True)
+            else type_.read(next_element(column))
+            for type_, column in zip(self._of.values, self._shape.values, strict=True)
         ]
 
-    def _check_not_given(self, of: Declared) -> None:
-        if of.is_given:
+    def _check_writable_in_start(self, declaration: Declared) -> None:
+        if declaration.is_given:
             misused(
                 f"{self._name} is given at the deployment, so `start` cannot write it",
                 f"give all entries to deploy, or let it start empty: {self._name}: .. = {{}}",
@@ -165,58 +190,66 @@ class Entries:
 
     def _set(self, key: object, values: Sequence[object], *, stays: bool = True) -> None:
         if self._is_starting:
-            self._check_not_given(self._of)
-        new = [t.assigned(value) for t, value in zip(self._of.values, values, strict=True)]
-        entry, most = self._at(key), self._shape.capacity
+            self._check_writable_in_start(self._of)
+        new_values = [t.assigned(value) for t, value in zip(self._of.values, values, strict=True)]
+        entry, capacity = self._at(key), self._shape.capacity
         if stays and not _is_known_to_fit(entry):
-            is_full = ~entry.found & equal(self._size, most)
-            enforce_zero(is_full.field, f"{self._name} is full: it has room for {most:,} keys")
-            _note_slot(entry)
-        if (flow := merging.get()) is not None:
+            is_full = ~entry.was_present & equal(self._size, capacity)
+            enforce_zero(is_full.field, f"{self._name} is full: it has room for {capacity:,} keys")
+            _record_slot_guard(entry)
+        if (flow := current_flow.get()) is not None:
             flow.log.writes += 1
-        self._recorder.reserve(self._shape, entry.at)
-        if (when := guard()) is None:
-            entry.values, entry.stays, entry.when = new, Bool.constant(stays), None
+        self._recorder.reserve_entry(self._shape, entry.at)
+        if (condition := get_branch_guard()) is None:
+            entry.values, entry.is_present, entry.write_guard = (
+                new_values,
+                Bool.constant(stays),
+                None,
+            )
         else:
-            pairs = zip(checked_elements(new), checked_elements(entry.values), strict=True)
-            entry.values = self._values(lambda _: choose(Bool(when), *next(pairs)))
-            entry.stays = Bool(choose(Bool(when), Field.constant(int(stays)), entry.stays.field))
+            pairs = zip(
+                to_checked_elements(new_values), to_checked_elements(entry.values), strict=True
+            )
+            entry.values = self._read_value_parts(lambda _: choose(Bool(condition), *next(pairs)))
+            entry.is_present = Bool(
+                choose(Bool(condition), Field.constant(int(stays)), entry.is_present.field)
+            )
             if not entry.is_written:
-                entry.when = when
-            elif entry.when is not None:
-                entry.when = choose(Bool(when), Field.constant(1), entry.when)
+                entry.write_guard = condition
+            elif entry.write_guard is not None:
+                entry.write_guard = choose(Bool(condition), Field.constant(1), entry.write_guard)
         entry.is_written = True
         self._written_at = location.app_line()
 
-    def _count(self) -> Any:
+    def _count_keys(self) -> Any:
         if self._shape.removes:  # its field has the next free slot
-            self._has_no_count()
+            self._reject_len()
         self._recorder.counted.add(self._name)
-        size, entry = self._size, self._open
+        size, entry = self._size, self._open_entry
         if entry is not None:
-            size += entry.stays.field - entry.found.field
+            size += entry.is_present.field - entry.was_present.field
         return Number(UInt(size.named(f"len({self._name})"), self._shape.capacity))
 
-    def _has_no_count(self) -> NoReturn:
+    def _reject_len(self) -> NoReturn:
         misused(
             f"len() does not work on {self._name}, because keys can leave it",
             "count its keys in a field",
         )
 
-    def _empty(self, key: object) -> None:
+    def _clear_entry(self, key: object) -> None:
         self._recorder.emptied.add(self._name)
         if not self._shape.removes and not self._shape.is_set:
             self._recorder.deletes.setdefault(self._name, location.app_line())
         rest = iter(split_row(self._shape.values, self._shape.zeros))
-        zeros = self._values(lambda _: Field.constant(next(rest)))
+        zeros = self._read_value_parts(lambda _: Field.constant(next(rest)))
         self._set(key, zeros, stays=not self._shape.removes)
 
-    def _require(self, key: object) -> None:
+    def _require_key(self, key: object) -> None:
         state_that(self.has(key), f"the key is not in {self._name}")
-        if merging.get() is not None:
-            _note_slot(cast(Open, self._open))
+        if current_flow.get() is not None:
+            _record_slot_guard(cast(OpenEntry, self._open_entry))
 
-    def _finds_keys(self) -> None:
+    def _record_key_lookup(self) -> None:
         self._recorder.finds.setdefault(self._name, location.app_line())
 
     # ---- for methods
@@ -226,18 +259,18 @@ class Entries:
         entry = self._at(key)
         if self._shape.is_set:
             return Condition(entry.values[0].yes)
-        self._finds_keys()
-        return Condition(entry.stays)
+        self._record_key_lookup()
+        return Condition(entry.is_present)
 
     __contains__ = has
 
     def __getitem__(self, key: object) -> Any:
-        self._expect("[..]", is_set=False)
+        self._check_supported("[..]", is_set=False)
         values = self._at(key).values
         return self._of.record(*values) if self._of.record else values[0]
 
     def __setitem__(self, key: object, value: Any) -> None:
-        self._expect("[..]", is_set=False)
+        self._check_supported("[..]", is_set=False)
         if self._of.record and not isinstance(value, self._of.record):
             misused(f"{self._name}: got {value!r:.40}", f"give a {self._of.record.__name__}")
         self._set(key, value if self._of.record else [value])
@@ -247,77 +280,79 @@ class Entries:
         if self._shape.is_set:
             self.remove(key)
         else:
-            self._empty(key)
+            self._clear_entry(key)
 
     def get(self, key: object, default: Any = None) -> Any:
         """Return a key's value, or `default` if it is absent. Only numbers need no branch."""
-        self._expect("get()", is_set=False)
+        self._check_supported("get()", is_set=False)
         value = self[key]
         if isinstance(value, Number) and (type(default) is int or isinstance(default, Number)):
             is_zero = type(default) is int and not default  # as a deleted key reads
-            has: Any = Condition(self._at(key).stays) if is_zero else self.has(key)
-            return where(has, value, default)  # type: ignore[call-overload]
+            is_present: Any = Condition(self._at(key).is_present) if is_zero else self.has(key)
+            return where(is_present, value, default)  # type: ignore[call-overload]
         return value if self.has(key) else default
 
     def pop(self, key: object, *default: Any) -> Any:
-        """Remove a key, and return its value. Without a `default`, a missing key is refused."""
-        self._expect("pop()", is_set=False)
+        """Remove a key, and return its value. Without a `default`, a missing key is rejected."""
+        self._check_supported("pop()", is_set=False)
         if not default:
-            self._require(key)
-        self._finds_keys()
+            self._require_key(key)
+        self._record_key_lookup()
         value = self.get(key, *default) if default else self[key]
-        self._empty(key)
+        self._clear_entry(key)
         return value
 
     def after(self, key: object, default: Any) -> Any:
-        """Return the least key above `key` in a map with `U64` or `I64` keys, else `default`."""
-        self._expect_order("after()")
-        return self._key_at(self._at(key).next, end_rank(self._shape), default)
+        """Return the next key above `key` in a map with `U64` or `I64` keys, else `default`."""
+        self._check_ordered("after()")
+        return self._get_key_at_rank(self._at(key).next, get_end_rank(self._shape), default)
 
     def up_to(self, key: object, default: Any) -> Any:
         """Return the greatest key that is at most `key`, else `default`. See `after`."""
-        self._expect_order("up_to()")
+        self._check_ordered("up_to()")
         entry = self._at(key)
         if entry.is_written and self._shape.removes:  # the key may have left: read its neighbour
-            self._write_back()
+            self._flush_open_entry()
             entry = self._at(key)
-        rank = choose(entry.stays, entry.key[0] + 1, entry.low) if entry.is_written else entry.low
-        return self._key_at(rank, 0, default)
+        rank = (
+            choose(entry.is_present, entry.key[0] + 1, entry.low) if entry.is_written else entry.low
+        )
+        return self._get_key_at_rank(rank, 0, default)
 
-    def _key_at(self, rank: Field, end: int, default: Any) -> Any:
-        self._finds_keys()
+    def _get_key_at_rank(self, rank: Field, end: int, default: Any) -> Any:
+        self._record_key_lookup()
         is_end = equal(rank, end)
-        found = self._of.keys[0].read(select(is_end, 0, rank - 1))
-        return where(Condition(is_end), default, found)  # type: ignore[call-overload]
+        key = self._of.keys[0].read(select(is_end, 0, rank - 1))
+        return where(Condition(is_end), default, key)  # type: ignore[call-overload]
 
-    def _expect_order(self, what: str) -> None:
-        self._expect(what, is_set=False)
+    def _check_ordered(self, operation: str) -> None:
+        self._check_supported(operation, is_set=False)
         if not self._shape.is_ordered:
             misused(f"the keys of {self._name} have no order", "use keys of type U64 or I64")
 
     def add(self, key: object) -> None:
         """Add a key to a set."""
-        self._expect("add()", is_set=True)
+        self._check_supported("add()", is_set=True)
         self._set(key, [True])
 
     def discard(self, key: object) -> None:
-        """Take a key out of a set, if it is there. It has a slot then, unless keys can leave."""
-        self._expect("discard()", is_set=True)
-        self._empty(key)
+        """Remove a key from a set, if present. It takes a slot, unless the set removes keys."""
+        self._check_supported("discard()", is_set=True)
+        self._clear_entry(key)
 
     def remove(self, key: object) -> None:
-        """Take a key out of a set. Refuses the call if the key is not there."""
-        self._expect("remove()", is_set=True)
-        self._require(key)
-        self._empty(key)
+        """Remove a key from a set. Rejects the call if the key is absent."""
+        self._check_supported("remove()", is_set=True)
+        self._require_key(key)
+        self._clear_entry(key)
 
-    def _expect(self, what: str, *, is_set: bool) -> None:
+    def _check_supported(self, operation: str, *, is_set: bool) -> None:
         if self._shape.is_set != is_set:
-            self._lacks(what)
+            self._reject_operation(operation)
 
-    def _lacks(self, what: str) -> NoReturn:
+    def _reject_operation(self, operation: str) -> NoReturn:
         misused(
-            f"{what} does not work on {self._name}",
+            f"{operation} does not work on {self._name}",
             "use `in`, add(), discard() and remove()"
             if self._shape.is_set
             else "use map[key], map[key] = value, del map[key], `in`, get() and pop()",
@@ -327,44 +362,48 @@ class Entries:
         if name.startswith("_"):
             raise AttributeError(name)
         if name in {"keys", "values", "items", "copy"}:
-            self._whole()
-        self._lacks(f"{name}()")
+            self._reject_whole_map_use()
+        self._reject_operation(f"{name}()")
 
-    def _whole(self, *_: object) -> NoReturn:
+    def _reject_whole_map_use(self, *_: object) -> NoReturn:
         misused(
             f"a method cannot use all of {self._name} at once",
             "use one key at a time; keep a sum in a field",
         )
 
-    __iter__ = __reversed__ = __len__ = __bool__ = __eq__ = __ne__ = __hash__ = _whole
-    __or__ = __ror__ = __and__ = __rand__ = __sub__ = __rsub__ = __xor__ = __rxor__ = _whole
-    __lt__ = __le__ = __gt__ = __ge__ = __reduce_ex__ = _whole
+    __iter__ = __reversed__ = __len__ = __bool__ = __eq__ = __ne__ = __hash__ = (
+        _reject_whole_map_use
+    )
+    __or__ = __ror__ = __and__ = __rand__ = __sub__ = __rsub__ = __xor__ = __rxor__ = (
+        _reject_whole_map_use
+    )
+    __lt__ = __le__ = __gt__ = __ge__ = __reduce_ex__ = _reject_whole_map_use
 
     def __repr__(self) -> str:
         return self._name
 
 
-def _unguarded() -> AbstractContextManager[None]:
-    return nullcontext() if (flow := merging.get()) is None else flow.circuit.guarded(None)
+def _suspend_guard() -> AbstractContextManager[None]:
+    return nullcontext() if (flow := current_flow.get()) is None else flow.circuit.guarded(None)
 
 
-def _note_slot(entry: Open) -> None:
-    entry.has_slot += (None if (flow := merging.get()) is None else flow.guard,)
+def _record_slot_guard(entry: OpenEntry) -> None:
+    entry.slot_guards += (None if (flow := current_flow.get()) is None else flow.guard,)
 
 
-def _is_known_to_fit(entry: Open) -> bool:
-    """Return whether an earlier write spares the rule that the map is not full."""
-    if not (entry.is_written and entry.when is None and entry.stays.field.terms):
+def _is_known_to_fit(entry: OpenEntry) -> bool:
+    """Return whether an earlier write has already proven that the map is not full."""
+    if not (entry.is_written and entry.write_guard is None and entry.is_present.field.terms):
         return False
-    if entry.stays.field.is_constant or not Correction.EXACT_MERGING.applies:
+    if entry.is_present.field.is_constant or not Correction.EXACT_MERGING.applies:
         return True
-    return any(map(merging.get().holds, entry.has_slot))
+    return any(map(current_flow.get().holds, entry.slot_guards))
 
 
-def _is_always_valid(key: object, type_: Any, flow: Any) -> bool:
-    """Return whether a part of a key is in range even on a side that the call does not take."""
+def _is_always_in_range(key: object, type_: Any, flow: Any) -> bool:
+    """Return whether a part of a key is in range even in a branch that is not taken."""
     if isinstance(key, Number):
-        if not flow.is_certain(key) or isinstance(key, Signed) != (type_ is Signed):
+        if not flow.is_unguarded(key) or isinstance(key, Signed) != (type_ is Signed):
             return False
         low, high = (
             (key.sint.low, key.sint.high) if isinstance(key, Signed) else (0, key.uint.bound)
@@ -377,18 +416,18 @@ def _is_always_valid(key: object, type_: Any, flow: Any) -> bool:
     )
 
 
-def count(entries: Entries) -> Any:
+def count_keys(entries: Entries) -> Any:
     """`len(entries)`, as a number of the app."""
-    return entries._count()  # noqa: SLF001 -- public names belong to the app's methods
+    return entries._count_keys()  # noqa: SLF001 -- public names belong to the app's methods
 
 
-def begin(entries: Entries) -> None:
+def mark_deploying(entries: Entries) -> None:
     """Tell a map that the running method is `start`."""
     entries._is_starting = True  # noqa: SLF001 -- public names belong to the app's methods
 
 
-def finish(entries: Entries) -> None:
+def flush_map(entries: Entries) -> None:
     """Write back a map's open entry and store its root, when the method has ended."""
-    entries._write_back()  # noqa: SLF001
+    entries._flush_open_entry()  # noqa: SLF001
     with location.on_behalf_of(entries._written_at):  # noqa: SLF001
         entries._store_root()  # noqa: SLF001

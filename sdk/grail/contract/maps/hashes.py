@@ -11,7 +11,7 @@ from weakref import WeakKeyDictionary
 from grail.contract.abi.composites import NOTE_PART as NOTE_PART  # noqa: PLC0414 -- exports it
 from grail.contract.abi.scalars import Digest as Digest  # noqa: PLC0414 -- pickles name it here
 from grail.contract.bytes32.halves import halves
-from grail.contract.bytes32.long_texts import LongText, long_number, sized
+from grail.contract.bytes32.long_texts import LongText, encode_long_text, make_text_class
 from grail.contract.bytes32.traced import Bytes32, Split, constant_number
 from grail.contract.language.public_names import described
 from grail.contract.language.running import as_owner
@@ -24,9 +24,9 @@ from grail.contract.values import (
     Number,
     Signed,
     Text,
-    answering,
     as_condition,
-    in_python,
+    branch_decider,
+    current_plain_call,
     misused,
 )
 from grail.crypto.poseidon import MAX_INPUTS
@@ -52,7 +52,7 @@ class Hash(Id):
 
     @classmethod
     def either(cls, condition: Condition, if_true: object, if_false: object) -> Self:
-        """Return `where` of two hashes."""
+        """Select one of two hashes by a condition, as `where` does."""
         return cls(select(condition.yes, cls.assigned(if_true).field, cls.assigned(if_false).field))
 
     if not TYPE_CHECKING:
@@ -73,7 +73,7 @@ class Note(Mapping[str, int]):
     """The id of the app for which a wallet has derived this note."""
 
     def __init__(self, secret: int | None = None) -> None:
-        """Raises `InvalidInput` for a secret that is no whole number of at most 253 bits."""
+        """Raises `InvalidInput` unless the secret is an integer of at most 253 bits."""
         if secret is not None and (type(secret) is not int or not 0 <= secret < 1 << ID_BITS):
             raise InvalidInput(
                 "note: expected a secret of at most 253 bits",
@@ -131,10 +131,12 @@ def checked_element(value: Number | Condition | Id) -> Field:
     return value.element
 
 
-def checked_elements(values: Iterable[Number | Condition | Id]) -> list[Field]:
+def to_checked_elements(values: Iterable[Number | Condition | Id]) -> list[Field]:
     """Return the `checked_element` of each value, and the pieces of a value that has some."""
-    each = (v.pieces if isinstance(v, Split) else [checked_element(v)] for v in values)
-    return [element for elements in each for element in elements]
+    groups = (
+        value.pieces if isinstance(value, Split) else [checked_element(value)] for value in values
+    )
+    return [element for elements in groups for element in elements]
 
 
 def hash(*parts: object) -> Any:  # noqa: A001 -- used as `grail.hash`
@@ -145,57 +147,59 @@ def hash(*parts: object) -> Any:  # noqa: A001 -- used as `grail.hash`
     In a method the result is a `Hash`. Elsewhere it is an int of 253 bits, and an owner is given as
     a wallet. The hash covers values, not types: 1 and True have the same hash.
     """
-    parts = tuple(each for part in parts for each in _split(as_owner(part)))
+    parts = tuple(piece for part in parts for piece in _split_hash_input(as_owner(part)))
     if not 1 <= len(parts) < MAX_INPUTS:
-        most = MAX_INPUTS - 1
-        misused(f"grail.hash got {len(parts)} values", f"give 1 to {most}; a Bytes32 counts twice")
-    if plain := in_python.get():
+        limit = MAX_INPUTS - 1
+        misused(f"grail.hash got {len(parts)} values", f"give 1 to {limit}; a Bytes32 counts twice")
+    if plain := current_plain_call.get():
         return plain.hash(parts)
-    found = _hashed([as_field(_element(part)) for part in parts])
-    return Digest(found.value) if answering.get(None) is None else Hash(found)
+    digest = _hash_cached([as_field(_to_hash_element(part)) for part in parts])
+    return Digest(digest.value) if branch_decider.get(None) is None else Hash(digest)
 
 
-def _split(part: Any) -> Sequence[object]:
+def _split_hash_input(part: Any) -> Sequence[object]:
     if hasattr(type(part), "ENUM"):
         return cast(Sequence[object], part._to_hash())  # noqa: SLF001 -- public names are the author's
     if isinstance(part, Enum) and not isinstance(part, int | str):
         return [part.value if isinstance(part, Flag) else [*type(part)].index(part)]
     if isinstance(part, LongText):
-        return [Id(part.hashed())]
-    if isinstance(part, str) and (number := long_number(part)) is not None:
-        found = sized(MAX_LONG_TEXT).constant(number).hashed()
-        return [Digest(found.value) if in_python.get() else Id(found)]
+        return [Id(part.compute_hash_input())]
+    if isinstance(part, str) and (number := encode_long_text(part)) is not None:
+        element = make_text_class(MAX_LONG_TEXT).constant(number).compute_hash_input()
+        return [Digest(element.value) if current_plain_call.get() else Id(element)]
     if isinstance(part, Bytes32):
         return [*map(Id, part.halves)]
     return halves(constant_number(bytes(part))) if hasattr(part, "__bytes__") else [part]
 
 
-_known: WeakKeyDictionary[Circuit, dict[object, Mapping[int, int]]] = WeakKeyDictionary()
+_hash_cache: WeakKeyDictionary[Circuit, dict[object, Mapping[int, int]]] = WeakKeyDictionary()
 
 
-def _hashed(parts: Sequence[Field]) -> Field:
+def _hash_cached(parts: Sequence[Field]) -> Field:
     """Hash the same values only once in a circuit, so that a map sees both uses as one key."""
     circuit = circuit_of(*parts)
-    known = {} if circuit is None else _known.setdefault(circuit, {})
+    cache = {} if circuit is None else _hash_cache.setdefault(circuit, {})
     key = tuple(frozenset(part.terms.items()) for part in parts)
-    if key not in known:
-        known[key] = low_bits(poseidon([HASHED, *parts]), ID_BITS).terms
-    return Field(known[key], circuit)
+    if key not in cache:
+        cache[key] = low_bits(poseidon([HASHED, *parts]), ID_BITS).terms
+    return Field(cache[key], circuit)
 
 
-def _element(part: Any) -> Field | int:
+def _to_hash_element(part: Any) -> Field | int:
     if isinstance(part, Note):
         secret: Field | int = part._secret  # noqa: SLF001 -- a class of this module
         return secret
     if isinstance(part, bool | Condition):
         return as_condition(part).element
-    if merged := getattr(type(part), "_hashed", None):
-        return cast(Field, merged(part))
+    if convert_merged := getattr(type(part), "_hashed", None):
+        return cast(Field, convert_merged(part))
     if isinstance(part, Number | Id):  # the value counts, not the form in which an `I64` is stored
         return part.sint.field if isinstance(part, Signed) else checked_element(part)
     if isinstance(part, str):
         return Text(part).field
-    if isinstance(part, App) and answering.get(None) is None:  # a method names tokens by fields
+    if (
+        isinstance(part, App) and branch_decider.get(None) is None
+    ):  # a method names tokens by fields
         return part.fe
     if isinstance(getattr(part, "script", None), bytes):
         return script_fe(part.script)

@@ -13,7 +13,7 @@ from itertools import accumulate, groupby, pairwise
 from typing import ClassVar
 
 from grail.contract.abi.defined import Defined
-from grail.contract.abi.scalars import BOOL, I64, U64, scalar
+from grail.contract.abi.scalars import BOOL, I64, U64, get_scalar
 from grail.contract.abi.types import Scalar
 from grail.errors import DecodeError
 
@@ -54,7 +54,7 @@ class Column:
     @property
     def abi(self) -> Scalar:
         """The type that `means` names."""
-        return scalar(self.means)
+        return get_scalar(self.means)
 
     @property
     def is_number(self) -> bool:
@@ -103,10 +103,10 @@ class MapShape:
 
     @property
     def written(self) -> tuple[Column, ...]:
-        """The parts of a write: those of the entry, and if keys can leave, whether it stays."""
+        """The columns of a write: the entry's, and for removable keys whether the key stays."""
         return (*self.columns, STAYS) if self.removes else self.columns
 
-    def write_of(self, row: Numbers) -> Numbers:
+    def decode_write(self, row: Numbers) -> Numbers:
         """Return the key and the value in the parts of a write. A removal has no value."""
         if not self.removes:
             return row
@@ -135,31 +135,35 @@ class MapShape:
 
     @property
     def root_field(self) -> str:
-        """The pool's field with the tree's root."""
+        """The name of the main UTXO's field with the tree's root."""
         return f"_{self.name}_root"
 
     @property
     def size_field(self) -> str:
-        """The pool's field with `Tree.size`."""
+        """The name of the main UTXO's field with `Tree.size`."""
         return f"_{self.name}_size"
 
-    def first_entries(self) -> Iterator[tuple[Numbers, Numbers]]:
+    def iter_initial_entries(self) -> Iterator[tuple[Numbers, Numbers]]:
         """Yield the keys and values in `first`. Raises `DecodeError`."""
-        raw, bits, keys = self.first, [BITS[c.type] for c in self.columns], len(self.keys)
-        *_, width = ends = [*accumulate((c.size for c in self.columns), initial=0)]
+        raw, bits, key_count = (
+            self.first,
+            [BITS[column.type] for column in self.columns],
+            len(self.keys),
+        )
+        *_, width = ends = [*accumulate((column.size for column in self.columns), initial=0)]
         if len(raw) % width or len(raw) // width > self.capacity:
             raise DecodeError(f"{self.name}: the first entries are cut short, or too many")
         spans = [*pairwise(ends)]
-        for at in range(0, len(raw), width):
-            row = [int.from_bytes(raw[at + start : at + end]) for start, end in spans]
-            if any(number >> most for number, most in zip(row, bits, strict=True)):
+        for offset in range(0, len(raw), width):
+            row = [int.from_bytes(raw[offset + start : offset + end]) for start, end in spans]
+            if any(number >> max_bits for number, max_bits in zip(row, bits, strict=True)):
                 raise DecodeError(f"{self.name}: a first entry does not fit its type")
-            yield tuple(row[:keys]), tuple(row[keys:])
+            yield tuple(row[:key_count]), tuple(row[key_count:])
 
 
 @dataclass(frozen=True, slots=True)
 class RemovingShape(MapShape):
-    """A map or a set whose keys can leave, and so free their slots."""
+    """A map or a set whose keys can be removed, which frees their slots."""
 
     removes: ClassVar[bool] = True
 
@@ -168,7 +172,7 @@ def pack_entries(shape: MapShape, entries: Iterable[tuple[Numbers, Numbers]]) ->
     """Return keys and values in the form of `MapShape.first`."""
     sizes = [column.size for column in shape.columns]
     rows = (map(int.to_bytes, (*key, *values), sizes) for key, values in entries)
-    return b"".join(each for row in rows for each in row)
+    return b"".join(cell for row in rows for cell in row)
 
 
 @dataclass(frozen=True, slots=True)
@@ -189,7 +193,7 @@ Shape = MapShape | EventShape
 
 @dataclass(frozen=True)
 class Journal:
-    """What an app's actions can publish. `words` is the most that one action needs."""
+    """The maps and events that an app publishes. `words` is the maximum for one action."""
 
     maps: tuple[MapShape, ...]
     events: tuple[EventShape, ...]
@@ -202,26 +206,26 @@ class Journal:
 
     @property
     def fields(self) -> tuple[str, ...]:
-        """The names of the pool's last fields."""
+        """The names of the journal's fields, which come last in the main UTXO."""
         return ("_journal", *(f"_journal_{i}" for i in range(self.words)))
 
     def read(self, state: Sequence[int]) -> list[tuple[Shape, Numbers]]:
-        """Return the entries in a state of the pool, in order. Raises `DecodeError`.
+        """Return the entries in a state of the main UTXO, in order. Raises `DecodeError`.
 
         The entry that removes a key has only the key.
         """
         kinds, *words = state[-1 - self.words :]
-        found, rest, shapes = [], iter(words), self.shapes
+        entries, rest, shapes = [], iter(words), self.shapes
         for number in kinds.to_bytes(MAX_ENTRIES, "little").rstrip(b"\0"):
             if not 0 < number <= len(shapes):
                 raise DecodeError("the app's journal names a map that its description lacks")
             shape = shapes[number - 1]
-            row = tuple(_number(column, rest) for column in shape.written)
-            found.append((shape, shape.write_of(row) if isinstance(shape, MapShape) else row))
-        return found
+            row = tuple(_read_column(column, rest) for column in shape.written)
+            entries.append((shape, shape.decode_write(row) if isinstance(shape, MapShape) else row))
+        return entries
 
 
-def _number(column: Column, words: Iterator[int]) -> int:
+def _read_column(column: Column, words: Iterator[int]) -> int:
     number = 0
     for _ in range(column.words):
         word = next(words, None)

@@ -1,4 +1,4 @@
-"""The part of an app's description that tells of its maps and events, as plain CBOR values.
+"""Encodes the maps and events of an app's description as plain CBOR values.
 
 Anybody can write a description. So the readers check every size on which a wallet's work depends.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from grail.contract.bytes32.halves import width
+from grail.contract.bytes32.halves import count_elements
 from grail.contract.maps.journal import (
     BITS,
     MAX_DEPTH,
@@ -23,7 +23,7 @@ from grail.contract.maps.journal import (
 from grail.contract.maps.witness import MAX_ACCESSES, Access
 from grail.errors import DecodeError
 
-MAX_FIRST = 16_000_000
+MAX_INITIAL_ENTRY_BYTES = 16_000_000
 """Maximum number of bytes in the first entries of all maps of an app."""
 
 MAX_TERMS = 1_024
@@ -34,62 +34,83 @@ def write_journal(journal: Journal) -> list[Any]:
     """Return `[maps, events, words]`."""
     maps = [
         [
-            m.name,
-            _columns(m.keys),
-            _columns(m.values),
-            m.is_set,
-            m.depth,
-            m.first,
-            *[True] * m.removes,
+            shape.name,
+            _encode_columns(shape.keys),
+            _encode_columns(shape.values),
+            shape.is_set,
+            shape.depth,
+            shape.first,
+            *[True] * shape.removes,
         ]
-        for m in journal.maps
+        for shape in journal.maps
     ]
     return [
         maps,
-        [[event.name, _columns(event.columns)] for event in journal.events],
+        [[event.name, _encode_columns(event.columns)] for event in journal.events],
         journal.words,
     ]
 
 
-def _columns(columns: Sequence[Column]) -> list[Any]:
-    return [[each.name, each.means, each.type, each.zero] for each in columns]
+def _encode_columns(columns: Sequence[Column]) -> list[Any]:
+    return [[column.name, column.means, column.type, column.zero] for column in columns]
 
 
 def read_journal(
-    value: Any, pool: Sequence[tuple[str, str]], name_of: Callable[[Any], str]
+    value: Any, main_fields: Sequence[tuple[str, str]], read_name: Callable[[Any], str]
 ) -> Journal:
-    """Read a journal. `pool` has the pool's fields with their types. Raises `DecodeError`."""
+    """Read a journal. `main_fields` has the main UTXO's typed fields. Raises `DecodeError`."""
     maps, events, words = value
-    _expect(len(maps) + len(events) <= MAX_KINDS, "too many maps and events")
-    _expect(type(words) is int and 0 <= words < len(pool), "a journal beyond the pool's fields")
+    _require_valid(len(maps) + len(events) <= MAX_KINDS, "too many maps and events")
+    _require_valid(
+        type(words) is int and 0 <= words < len(main_fields), "a journal beyond the pool's fields"
+    )
 
-    def columns(listed: Any, least: int, most: int) -> tuple[Column, ...]:
-        _expect(least <= len(listed) <= most, "a key, a value or an event of too many or no parts")
-        for _, _, type_, zero in listed:
-            _expect(type(zero) is int and 0 <= zero < 1 << BITS[type_], "a default beyond its type")
-        found = tuple(Column(name_of(n), name_of(means), t, zero) for n, means, t, zero in listed)
-        _expect(width(found) <= most, "a key, a value or an event of too many elements")
-        return found
+    def read_columns(encoded: Any, minimum: int, maximum: int) -> tuple[Column, ...]:
+        _require_valid(
+            minimum <= len(encoded) <= maximum, "a key, a value or an event of too many or no parts"
+        )
+        for _, _, type_, zero in encoded:
+            _require_valid(
+                type(zero) is int and 0 <= zero < 1 << BITS[type_], "a default beyond its type"
+            )
+        decoded = tuple(
+            Column(read_name(n), read_name(type_name), t, zero) for n, type_name, t, zero in encoded
+        )
+        _require_valid(
+            count_elements(decoded) <= maximum, "a key, a value or an event of too many elements"
+        )
+        return decoded
 
     shapes = []
-    for name, keys, values, is_set, depth, first, *removes in maps:
-        _expect(removes in ([], [True]), "a map of an unknown kind")
-        _expect(type(depth) is int and 1 <= depth <= MAX_DEPTH, "a tree of another depth")
-        _expect(type(first) is bytes, "first entries that are no bytes")
-        parts = columns(keys, 1, MAX_PARTS), columns(values, 1, MAX_PARTS)
-        kind = RemovingShape if removes else MapShape
-        shape = kind(name_of(name), *parts, is_set is True, depth, first)
-        _expect(
-            {(shape.root_field, "id"), (shape.size_field, "u64")} <= {*pool}, "a map without root"
+    for name, keys, values, is_set, depth, initial_entries, *removes in maps:
+        _require_valid(removes in ([], [True]), "a map of an unknown kind")
+        _require_valid(type(depth) is int and 1 <= depth <= MAX_DEPTH, "a tree of another depth")
+        _require_valid(type(initial_entries) is bytes, "first entries that are no bytes")
+        parts = read_columns(keys, 1, MAX_PARTS), read_columns(values, 1, MAX_PARTS)
+        shape_class = RemovingShape if removes else MapShape
+        shape = shape_class(read_name(name), *parts, is_set is True, depth, initial_entries)
+        _require_valid(
+            {(shape.root_field, "id"), (shape.size_field, "u64")} <= {*main_fields},
+            "a map without root",
         )
-        _expect(not shape.is_ordered or shape.keys[0].type == "u64", "ordered keys beyond 64 bits")
+        _require_valid(
+            not shape.is_ordered or shape.keys[0].type == "u64", "ordered keys beyond 64 bits"
+        )
         shapes.append(shape)
-    _expect(len({shape.name for shape in shapes}) == len(shapes), "two maps of one name")
-    _expect(sum(len(shape.first) for shape in shapes) <= MAX_FIRST, "too many first entries")
-    emitted = tuple(EventShape(name_of(name), columns(parts, 0, words)) for name, parts in events)
-    journal = Journal(tuple(shapes), emitted, words)
-    last = [(name, "u128") for name in journal.fields]
-    _expect([*pool[-1 - words :]] == last, "a journal that is not the pool's last fields")
+    _require_valid(len({shape.name for shape in shapes}) == len(shapes), "two maps of one name")
+    _require_valid(
+        sum(len(shape.first) for shape in shapes) <= MAX_INITIAL_ENTRY_BYTES,
+        "too many first entries",
+    )
+    event_shapes = tuple(
+        EventShape(read_name(name), read_columns(parts, 0, words)) for name, parts in events
+    )
+    journal = Journal(tuple(shapes), event_shapes, words)
+    journal_fields = [(name, "u128") for name in journal.fields]
+    _require_valid(
+        [*main_fields[-1 - words :]] == journal_fields,
+        "a journal that is not the pool's last fields",
+    )
     return journal
 
 
@@ -99,19 +120,24 @@ def write_accesses(accesses: Sequence[Access]) -> list[Any]:
 
 
 def read_accesses(
-    value: Any, journal: Journal, terms: Callable[[Any], tuple[tuple[int, int], ...]]
+    value: Any, journal: Journal, read_terms: Callable[[Any], tuple[tuple[int, int], ...]]
 ) -> tuple[Access, ...]:
-    """Read an execution path's accesses. `terms` reads a sum of wires. Raises `DecodeError`."""
-    _expect(len(value) <= MAX_ACCESSES, "too many reads and writes in one call")
+    """Read a path's accesses. `read_terms` reads a sum of wires. Raises `DecodeError`."""
+    _require_valid(len(value) <= MAX_ACCESSES, "too many reads and writes in one call")
     for number, is_write, numbers in value:
-        _expect(type(number) is int and 0 <= number < len(journal.maps), "an unknown map")
+        _require_valid(type(number) is int and 0 <= number < len(journal.maps), "an unknown map")
         shape = journal.maps[number]
         parts = shape.written if is_write is True else shape.keys
-        _expect(len(numbers) - width(parts) in {0, 1}, "a key or a value of another length")
-        _expect(all(len(each) <= MAX_TERMS for each in numbers), "a key of too many wires")
-    return tuple(Access(at, w is True, tuple(map(terms, numbers))) for at, w, numbers in value)
+        _require_valid(
+            len(numbers) - count_elements(parts) in {0, 1}, "a key or a value of another length"
+        )
+        _require_valid(all(len(terms) <= MAX_TERMS for terms in numbers), "a key of too many wires")
+    return tuple(
+        Access(map_index, is_write is True, tuple(map(read_terms, numbers)))
+        for map_index, is_write, numbers in value
+    )
 
 
-def _expect(holds: bool, got: str) -> None:
-    if not holds:
-        raise DecodeError(f"got {got}")
+def _require_valid(condition: bool, problem: str) -> None:
+    if not condition:
+        raise DecodeError(f"got {problem}")

@@ -14,18 +14,18 @@ from collections.abc import Sequence
 
 from grail.contract.bytes32 import halves
 from grail.contract.maps.declared import Root
-from grail.contract.maps.entries import Entries, Open
+from grail.contract.maps.entries import Entries, OpenEntry
 from grail.contract.maps.hashes import low_bits
 from grail.contract.maps.journal import ARITY, ID_BITS, LEVEL_BITS
-from grail.contract.maps.tree import RANK_BITS, RANKED, end_rank
+from grail.contract.maps.tree import RANK_BITS, RANK_DOMAIN, get_end_rank
 from grail.zk.circuit import Field, assert_product, existing_circuit
 from grail.zk.gadgets.bits import Bool, decompose, equal, select, to_bits
 from grail.zk.gadgets.poseidon import poseidon
 
-OFF = "the path does not fit the map"
+INVALID_PATH = "the path does not fit the map"
 
 
-class Path:
+class MerklePath:
     """Proves that `leaf` is in `slot` under `root`. `nodes` has all children on each level."""
 
     def __init__(self, slot: Field, nodes: Sequence[Field], leaf: Field) -> None:
@@ -36,21 +36,23 @@ class Path:
         node = leaf
         for level in range(depth):
             children = nodes[level * ARITY : (level + 1) * ARITY]
-            chosen = [Field.constant(1)]  # becomes 1 for the child on the path, and 0 for the rest
+            selectors = [
+                Field.constant(1)
+            ]  # becomes 1 for the child on the path, and 0 for the rest
             for bit in bits[level * LEVEL_BITS : (level + 1) * LEVEL_BITS]:
-                upper = [each * bit.field for each in chosen]
-                chosen = [*(a - b for a, b in zip(chosen, upper, strict=True)), *upper]
-            for yes, child in zip(chosen, children, strict=True):
-                assert_product(yes, child - node, 0, OFF)
-            self._levels.append((chosen, children, node))
+                upper = [selector * bit.field for selector in selectors]
+                selectors = [*(a - b for a, b in zip(selectors, upper, strict=True)), *upper]
+            for selector, child in zip(selectors, children, strict=True):
+                assert_product(selector, child - node, 0, INVALID_PATH)
+            self._levels.append((selectors, children, node))
             node = poseidon(children)
         self.root = node
 
-    def with_leaf(self, node: Field) -> Field:
+    def compute_root_with_leaf(self, node: Field) -> Field:
         """Return the root of the same tree with another leaf in the slot."""
-        for chosen, children, old in self._levels:
-            pairs = zip(chosen, children, strict=True)
-            node = poseidon([child + yes * (node - old) for yes, child in pairs])
+        for selectors, children, old in self._levels:
+            pairs = zip(selectors, children, strict=True)
+            node = poseidon([child + selector * (node - old) for selector, child in pairs])
         return node
 
 
@@ -62,76 +64,99 @@ class Proven(Entries):
 
     _is_changed = False
 
-    def _read(self, key: list[Field]) -> tuple[Bool, Sequence[Field]]:
-        shape, width = self._shape, 2 + halves.width(self._shape.values)
-        slot, *given = self._recorder.access(shape, key, 1 + width + shape.depth * ARITY)
-        leaf = low, next_, *_ = given[:width]
-        with existing_circuit(slot).statement(f"{self._name}: {OFF}"):
-            path = Path(slot, given[width:], poseidon(leaf))
+    def _read_leaf(self, key: list[Field]) -> tuple[Bool, Sequence[Field]]:
+        shape, width = self._shape, 2 + halves.count_elements(self._shape.values)
+        slot, *inputs = self._recorder.record_access(shape, key, 1 + width + shape.depth * ARITY)
+        leaf = low, next_, *_ = inputs[:width]
+        with existing_circuit(slot).statement(f"{self._name}: {INVALID_PATH}"):
+            path = MerklePath(slot, inputs[width:], poseidon(leaf))
             if self._root is None:  # the pool stores the root without its highest bit
-                off = path.root - self._fields[shape.root_field].field
-                assert_product(off, off - (1 << ID_BITS), 0, OFF)
+                difference = path.root - self._fields[shape.root_field].field
+                assert_product(difference, difference - (1 << ID_BITS), 0, INVALID_PATH)
                 self._root = path.root
             else:
                 path.root.assert_equal(self._root)
-            ranked = key[0] if shape.is_ordered else low_bits(poseidon([RANKED, *key]), RANK_BITS)
-            rank, bits = ranked + 1, end_rank(shape).bit_length()
+            key_rank = (
+                key[0] if shape.is_ordered else low_bits(poseidon([RANK_DOMAIN, *key]), RANK_BITS)
+            )
+            rank, bits = key_rank + 1, get_end_rank(shape).bit_length()
             # All ranks are below 2^251. A negative difference wraps to above 2^251, and fails.
             decompose(rank - low, bits)
             decompose(next_ - rank - 1, bits)
             self._opened = leaf, path, rank
             return equal(low, rank), leaf
 
-    def _write(self, entry: Open, values: list[Field]) -> Field:
+    def _write_leaf(self, entry: OpenEntry, values: list[Field]) -> Field:
         if self._shape.removes:
             return self._write_or_remove(entry, values)
-        ((low, next_, *stored), path, rank), found = self._opened, entry.found
-        nodes = self._recorder.access(self._shape, [*entry.key, *values], self._shape.depth * ARITY)
-        same = found if entry.when is None else Bool(1 - entry.stays.field + found.field)
-        with existing_circuit(path.slot).statement(f"{self._name}: {OFF}"):
-            kept = [select(found, new, old) for new, old in zip(values, stored, strict=True)]
-            changed = poseidon([low, select(same, next_, rank), *kept])
+        ((low, next_, *stored), path, rank), was_present = self._opened, entry.was_present
+        nodes = self._recorder.record_access(
+            self._shape, [*entry.key, *values], self._shape.depth * ARITY
+        )
+        is_same_slot = (
+            was_present
+            if entry.write_guard is None
+            else Bool(1 - entry.is_present.field + was_present.field)
+        )
+        with existing_circuit(path.slot).statement(f"{self._name}: {INVALID_PATH}"):
+            leaf_values = [
+                select(was_present, new, old) for new, old in zip(values, stored, strict=True)
+            ]
+            updated_leaf = poseidon([low, select(is_same_slot, next_, rank), *leaf_values])
             # Unless a key is added, the second path is the first again, and changes nothing.
-            second = Path(select(same, path.slot, self._size + 1), nodes, same.field * changed)
-            second.root.assert_equal(path.with_leaf(changed))
-            self._root = second.with_leaf(select(same, changed, poseidon([rank, next_, *values])))
+            second_path = MerklePath(
+                select(is_same_slot, path.slot, self._size + 1),
+                nodes,
+                is_same_slot.field * updated_leaf,
+            )
+            second_path.root.assert_equal(path.compute_root_with_leaf(updated_leaf))
+            self._root = second_path.compute_root_with_leaf(
+                select(is_same_slot, updated_leaf, poseidon([rank, next_, *values]))
+            )
         self._is_changed = True
-        return self._size + 1 - same.field
+        return self._size + 1 - is_same_slot.field
 
-    def _write_or_remove(self, entry: Open, values: list[Field]) -> Field:
-        """Write to a map whose keys can leave. `Tree.writing` explains the private inputs."""
+    def _write_or_remove(self, entry: OpenEntry, values: list[Field]) -> Field:
+        """Write to a map with removable keys. `Tree.write_with_proof` explains the inputs."""
         ((low, next_, *stored), path, rank), size = self._opened, self._size
         circuit, count = existing_circuit(path.slot), self._shape.depth * ARITY
-        with circuit.statement(f"{self._name}: {OFF}"):
-            updates = entry.found & entry.stays
+        with circuit.statement(f"{self._name}: {INVALID_PATH}"):
+            updates = entry.was_present & entry.is_present
             adds, removes = (
-                Bool(each.field - updates.field) for each in (entry.stays, entry.found)
+                Bool(flag.field - updates.field) for flag in (entry.is_present, entry.was_present)
             )
-            numbers = self._written(entry, values)
-            given = self._recorder.access(self._shape, numbers, count + 3 + len(values))
-            nodes, (skipped, *before) = given[:count], given[count:]
-            assert_product(1 - adds.field, skipped, 0, OFF)
-            for each in before:
-                assert_product(1 - removes.field, each, 0, OFF)
-            slot, other_rank, *other_values = before
+            numbers = self._build_write_row(entry, values)
+            inputs = self._recorder.record_access(self._shape, numbers, count + 3 + len(values))
+            nodes, (skipped, *predecessor) = inputs[:count], inputs[count:]
+            assert_product(1 - adds.field, skipped, 0, INVALID_PATH)
+            for element in predecessor:
+                assert_product(1 - removes.field, element, 0, INVALID_PATH)
+            slot, other_rank, *other_values = predecessor
 
-            kept = [select(updates, new, old) for new, old in zip(values, stored, strict=True)]
-            first = select(
-                removes, size - path.slot, poseidon([low, select(adds, rank, next_), *kept])
+            leaf_values = [
+                select(updates, new, old) for new, old in zip(values, stored, strict=True)
+            ]
+            first_leaf = select(
+                removes, size - path.slot, poseidon([low, select(adds, rank, next_), *leaf_values])
             )
             # For a key that neither comes nor leaves, the second path is the first again.
-            same = Bool(1 - adds.field - removes.field)
-            again = same.field * first
-            old = again + skipped
+            is_same_slot = Bool(1 - adds.field - removes.field)
+            repeated_leaf = is_same_slot.field * first_leaf
+            old = repeated_leaf + skipped
             if removes.field.terms:
                 old += removes.field * poseidon([other_rank, rank, *other_values])
-            second = Path(same.field * path.slot + adds.field * (size + 1) + slot, nodes, old)
-            second.root.assert_equal(path.with_leaf(first))
-            moved = [
+            second_path = MerklePath(
+                is_same_slot.field * path.slot + adds.field * (size + 1) + slot, nodes, old
+            )
+            second_path.root.assert_equal(path.compute_root_with_leaf(first_leaf))
+            second_values = [
                 adds.field * new + other for new, other in zip(values, other_values, strict=True)
             ]
-            new = poseidon([adds.field * rank + other_rank, next_, *moved])
-            self._root, self._is_changed = second.with_leaf(select(same, first, new)), True
+            new = poseidon([adds.field * rank + other_rank, next_, *second_values])
+            self._root, self._is_changed = (
+                second_path.compute_root_with_leaf(select(is_same_slot, first_leaf, new)),
+                True,
+            )
             return select(removes, path.slot - 1, size + adds.field + skipped)
 
     def _store_root(self) -> None:

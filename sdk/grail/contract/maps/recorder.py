@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NoReturn
 
-from grail.contract.bytes32.halves import width
-from grail.contract.bytes32.long_texts import class_for
+from grail.contract.bytes32.halves import count_elements
+from grail.contract.bytes32.long_texts import choose_text_class
 from grail.contract.bytes32.traced import Bytes32
-from grail.contract.language.running import guard
+from grail.contract.language.running import get_branch_guard
 from grail.contract.maps.declared import column_of
-from grail.contract.maps.hashes import Digest, Hash, checked_elements
+from grail.contract.maps.hashes import Digest, Hash, to_checked_elements
 from grail.contract.maps.journal import (
     ID_BITS,
     MAX_ENTRIES,
@@ -23,7 +23,7 @@ from grail.contract.maps.journal import (
     MapShape,
     Shape,
 )
-from grail.contract.maps.witness import MAX_ACCESSES, Access, input_name
+from grail.contract.maps.witness import MAX_ACCESSES, Access, make_access_input_name
 from grail.contract.values import (
     MAX_AMOUNT,
     Condition,
@@ -46,8 +46,8 @@ These are ten writes to a map of full depth."""
 
 
 @dataclass(frozen=True)
-class Usage:
-    """The most entries and words that a call has put into the journal when it gets to some line.
+class JournalUsage:
+    """The maximum entries and words that a call has put into the journal up to some line.
 
     `counted` has the reads whose writes are part of these numbers, by their positions.
     """
@@ -56,10 +56,10 @@ class Usage:
     words: int = 0
     counted: frozenset[int] = frozenset()
 
-    def either(self, other: Usage) -> Usage:
+    def either(self, other: JournalUsage) -> JournalUsage:
         """Return the usage where two sides of a branch meet."""
-        most = max(self.entries, other.entries), max(self.words, other.words)
-        return Usage(*most, self.counted & other.counted)
+        maximums = max(self.entries, other.entries), max(self.words, other.words)
+        return JournalUsage(*maximums, self.counted & other.counted)
 
 
 class Recorder:
@@ -70,7 +70,7 @@ class Recorder:
         self.accesses: list[Access] = []
         self.entries: list[tuple[Shape, list[Field]]] = []
         """The writes and the events, each with its words."""
-        self.usage = Usage()
+        self.usage = JournalUsage()
         self._conditions: list[Field | None] = []
         self._closed: tuple[dict[Shape, Field], list[Field]] | None = None
         self.deletes: dict[str, tuple[str, int]] = {}
@@ -91,49 +91,55 @@ class Recorder:
 
     @property
     def count(self) -> int:
-        """The most entries that a call makes."""
+        """The maximum number of entries that a call makes."""
         return len(self.entries) if self._closed is None else self.usage.entries
 
     @property
-    def levels(self) -> int:
+    def hashed_nodes(self) -> int:
         """The number of nodes that a proof hashes. A read takes one path, a write three more."""
         return sum(self._maps[a.map].depth * (3 if a.is_write else 1) for a in self.accesses)
 
-    def has_room(self, own_fields: int, most: int = MAX_FIELDS) -> bool:
-        """Return whether the entries fit a pool that has this many other fields."""
-        words = most - own_fields - 1
+    def fits_state(self, other_fields: int, max_fields: int = MAX_FIELDS) -> bool:
+        """Return whether the entries fit a main UTXO that has this many other fields."""
+        words = max_fields - other_fields - 1
         return len(self.words) <= words and self.count <= MAX_ENTRIES
 
-    def access(self, shape: MapShape, numbers: Sequence[Field], inputs: int) -> list[Field]:
+    def record_access(
+        self, shape: MapShape, numbers: Sequence[Field], input_count: int
+    ) -> list[Field]:
         """Record a read of a key, or a write of the numbers in `MapShape.written`.
 
         Returns this many private inputs, which `grail.contract.maps.witness` fills in.
         """
-        at, is_write = len(self.accesses), len(numbers) > width(shape.keys)
-        if at == MAX_ACCESSES:
+        index, is_write = len(self.accesses), len(numbers) > count_elements(shape.keys)
+        if index == MAX_ACCESSES:
             misused(
                 f"the method reads and writes maps more than {MAX_ACCESSES} times",
                 "use fewer keys in one call",
             )
-        terms = tuple(tuple(each.terms.items()) for each in numbers)
+        terms = tuple(tuple(number.terms.items()) for number in numbers)
         self.accesses.append(Access(self._maps.index(shape), is_write, terms))
-        return [self._private(input_name(at, i)) for i in range(inputs)]
+        return [self._private(make_access_input_name(index, i)) for i in range(input_count)]
 
-    def only_if(self, at: int, when: Field | None) -> None:
-        """Note that a call makes the access at this position only where `when` is not 0."""
-        if when is not None:
-            access = self.accesses[at]
-            self.accesses[at] = replace(access, numbers=(*access.numbers, (*when.terms.items(),)))
+    def set_access_condition(self, index: int, condition: Field | None) -> None:
+        """Record that a call makes the access at this index only if `condition` is not 0."""
+        if condition is not None:
+            access = self.accesses[index]
+            self.accesses[index] = replace(
+                access, numbers=(*access.numbers, (*condition.terms.items(),))
+            )
 
-    def reserve(self, shape: Shape, read: int | None = None) -> None:
+    def reserve_entry(self, shape: Shape, read: int | None = None) -> None:
         """Count an event, or a write of the entry that the `read` at this position has opened."""
-        if read not in (used := self.usage).counted:
-            words = sum(each.elements * (1 + (each.type == "id")) for each in shape.written)
-            counted = used.counted if read is None else used.counted | {read}
-            self.usage = Usage(used.entries + 1, used.words + words, counted)
+        if read not in (usage := self.usage).counted:
+            words = sum(column.elements * (1 + (column.type == "id")) for column in shape.written)
+            counted = usage.counted if read is None else usage.counted | {read}
+            self.usage = JournalUsage(usage.entries + 1, usage.words + words, counted)
 
-    def publish(self, shape: Shape, numbers: Sequence[Field], when: Field | None = None) -> None:
-        """Add an entry to the journal, for the calls in which `when` is 1.
+    def add_entry(
+        self, shape: Shape, numbers: Sequence[Field], condition: Field | None = None
+    ) -> None:
+        """Add an entry to the journal, for the calls in which `condition` is 1.
 
         The caller has proven the range of all numbers but ids.
         """
@@ -141,36 +147,43 @@ class Recorder:
         columns = (column for column in shape.written for _ in range(column.elements))
         for column, number in zip(columns, numbers, strict=True):
             if column.type == "id":
-                bits = decompose(number if when is None else when * number, ID_BITS)
+                bits = decompose(number if condition is None else condition * number, ID_BITS)
                 words += [bits.number(WORD_BITS), bits.number(0, WORD_BITS)]
             else:
                 words.append(number)
         self.entries.append((shape, words))
-        self._conditions.append(when)
+        self._conditions.append(condition)
 
-    def close_gaps(self) -> None:
+    def compact_entries(self) -> None:
         """Move the entries that a call makes to the front, where readers expect them."""
-        if not (known := [each for each in self._conditions if each is not None]):
+        if not (
+            conditions := [condition for condition in self._conditions if condition is not None]
+        ):
             return
-        circuit, zero = existing_circuit(*known), Field.constant(0)
-        made = [Bool(Field.constant(1) if each is None else each) for each in self._conditions]
-        places: dict[Shape, Field] = {}
-        place = Field.constant(1)  # of the next entry's byte, in the word that lists their kinds
-        for yes, (shape, _) in zip(made, self.entries, strict=True):
-            places[shape] = places.get(shape, zero) + yes.field * place
-            place = choose(yes, 256 * place, place)
+        circuit, zero = existing_circuit(*conditions), Field.constant(0)
+        active_flags = [
+            Bool(Field.constant(1) if condition is None else condition)
+            for condition in self._conditions
+        ]
+        weights: dict[Shape, Field] = {}
+        weight = Field.constant(1)  # of the next entry's byte, in the word that lists their kinds
+        for is_active, (shape, _) in zip(active_flags, self.entries, strict=True):
+            weights[shape] = weights.get(shape, zero) + is_active.field * weight
+            weight = choose(is_active, 256 * weight, weight)
         words = [zero] * self.usage.words
-        for yes, (_, own) in zip(made[::-1], self.entries[::-1], strict=True):
-            words = [choose(yes, *pair) for pair in zip(own + words, words, strict=False)]
-        self._closed = {shape: circuit.materialise(sum_) for shape, sum_ in places.items()}, words
+        for is_active, (_, entry_words) in zip(active_flags[::-1], self.entries[::-1], strict=True):
+            words = [
+                choose(is_active, *pair) for pair in zip(entry_words + words, words, strict=False)
+            ]
+        self._closed = {shape: circuit.materialise(sum_) for shape, sum_ in weights.items()}, words
 
     def emit(self, name: object, values: Mapping[str, object]) -> None:
         """Add an event to the journal. Raises `InvalidInput` with the app's line."""
-        check_names(name, values)
-        parts = {part: _value(part, value) for part, value in values.items()}
+        check_event_names(name, values)
+        parts = {part: _convert_event_value(part, value) for part, value in values.items()}
         columns = tuple(column_of(part, type(value)) for part, value in parts.items())
-        self.reserve(shape := EventShape(str(name), columns))
-        self.publish(shape, checked_elements(parts.values()), guard())
+        self.reserve_entry(shape := EventShape(str(name), columns))
+        self.add_entry(shape, to_checked_elements(parts.values()), get_branch_guard())
 
     def fields(self, journal: Journal) -> list[Field]:
         """Return the values of the journal's fields."""
@@ -178,23 +191,30 @@ class Recorder:
             numbers = bytes(1 + journal.shapes.index(shape) for shape, _ in self.entries)
             kinds = Field.constant(int.from_bytes(numbers, "little"))
         else:
-            each = (at * (1 + journal.shapes.index(of)) for of, at in self._closed[0].items())
-            kinds = sum(each, Field.constant(0))
+            terms = (
+                weight * (1 + journal.shapes.index(shape))
+                for shape, weight in self._closed[0].items()
+            )
+            kinds = sum(terms, Field.constant(0))
         words = [kinds, *self.words]
         return words + [Field.constant(0)] * (1 + journal.words - len(words))
 
 
-def check_names(name: object, values: Iterable[str]) -> None:
+def check_event_names(name: object, values: Iterable[str]) -> None:
     """Raise `InvalidInput` if an event or one of its values cannot have its name."""
-    for each in (name, *values):
-        if not isinstance(each, str) or not each.isidentifier() or each == "holds":
+    for identifier in (name, *values):
+        if (
+            not isinstance(identifier, str)
+            or not identifier.isidentifier()
+            or identifier == "holds"
+        ):
             misused(
-                f"an event or its value cannot have the name {each!r:.40}",
+                f"an event or its value cannot have the name {identifier!r:.40}",
                 'write tx.emit("Voted", who=tx.sender)',
             )
 
 
-def no_value(name: str, value: object) -> NoReturn:
+def reject_event_value(name: str, value: object) -> NoReturn:
     """Raise `InvalidInput` for a value of a type that no event can have."""
     misused(
         f"the event's value {name} is a {type(value).__name__}",
@@ -202,7 +222,7 @@ def no_value(name: str, value: object) -> NoReturn:
     )
 
 
-def _value(name: str, value: Any) -> Any:
+def _convert_event_value(name: str, value: Any) -> Any:
     """Convert an event's value to a class that fields can have."""
     if isinstance(value, Id | Condition):
         return value
@@ -211,36 +231,38 @@ def _value(name: str, value: Any) -> Any:
     if isinstance(value, bytes):
         return Bytes32.assigned(value)
     if isinstance(value, str | Digest):
-        return (class_for(value) if isinstance(value, str) else Hash).assigned(value)
+        return (choose_text_class(value) if isinstance(value, str) else Hash).assigned(value)
     if not isinstance(value, int | Number):
-        no_value(name, value)
+        reject_event_value(name, value)
     number = any_number(value)
     if isinstance(number, Signed):
         return Signed.assigned(number)
     return (Wide if number.uint.bound > MAX_AMOUNT else Number).assigned(number)
 
 
-def fits(runs: Sequence[Recorder], own_fields: int) -> bool:
+def can_fit_runs(runs: Sequence[Recorder], other_fields: int) -> bool:
     """Return whether an action with a list of escrows can have all these runs."""
-    fit = all(run.has_room(own_fields) for run in runs if run.entries)
-    return fit and sum(run.levels for run in runs) <= MAX_LEVELS
+    all_fit = all(run.fits_state(other_fields) for run in runs if run.entries)
+    return all_fit and sum(run.hashed_nodes for run in runs) <= MAX_LEVELS
 
 
-def still_found(name: str, deleted: tuple[str, int], found: tuple[str, int]) -> InvalidInput:
+def make_deleted_key_error(
+    name: str, delete_line: tuple[str, int], lookup_line: tuple[str, int]
+) -> InvalidInput:
     """Return the error for a line that would find a key of a map, which another has deleted."""
     return InvalidInput(
-        f"{location.place(*deleted)}: `del` empties a value, but its key stays in {name}, so "
-        f"{location.place(*found)} would still find it",
+        f"{location.place(*delete_line)}: `del` empties a value, but its key stays in {name}, so "
+        f"{location.place(*lookup_line)} would still find it",
         hint=f"declare the map as {name}: Map[..] = Map(removes=True)",
     )
 
 
-def journal_for(
-    maps: Sequence[MapShape], runs: Sequence[tuple[str, Recorder]], own_fields: int
+def build_journal(
+    maps: Sequence[MapShape], runs: Sequence[tuple[str, Recorder]], other_fields: int
 ) -> Journal | None:
-    """Return the journal that has room for each of these runs, or None if the app needs none.
+    """Return a journal that is large enough for each run, or None if the app needs none.
 
-    Each run comes with the place and name of its action. `own_fields` counts the pool's other
+    Each run comes with the place and name of its action. `other_fields` counts the pool's other
     fields. Raises `InvalidInput` if the pool has too little room.
     """
     shapes = [shape for _, run in runs for shape, _ in run.entries]
@@ -249,13 +271,15 @@ def journal_for(
         return None
     if len(maps) + len(events) > MAX_KINDS:
         raise InvalidInput(f"the app has more than {MAX_KINDS} maps and events")
-    if full := [each for each in runs if not each[1].has_room(own_fields, MAX_FIELDS_V3)]:
-        action, run = max(full, key=lambda each: (len(each[1].words), each[1].count))
+    if overflowing := [
+        entry for entry in runs if not entry[1].fits_state(other_fields, MAX_FIELDS_V3)
+    ]:
+        action, run = max(overflowing, key=lambda entry: (len(entry[1].words), entry[1].count))
         sizes = Counter((shape.name, len(words)) for shape, words in run.entries)
         parts = ", ".join(f"{name}: {n} x {words} words" for (name, words), n in sizes.items())
         raise InvalidInput(
             f"{action} publishes {len(run.words)} words in {run.count} writes and events "
-            f"({parts}), but the pool has room for {MAX_FIELDS_V3 - own_fields - 1} words in "
+            f"({parts}), but the pool has room for {MAX_FIELDS_V3 - other_fields - 1} words in "
             f"{MAX_ENTRIES}",
             hint="write and emit less in one action; shorten a list with Annotated[list[..], "
             "grail.Length(1, 4)]. A number or a bool takes one word; an owner, a text, a hash or a "

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from grail.contract.bytes32.halves import whole_row, width
+from grail.contract.bytes32.halves import count_elements, join_row
 from grail.contract.maps.journal import MapShape, Numbers
 from grail.contract.maps.tree import Tree
 from grail.errors import InvalidInput
@@ -15,7 +15,7 @@ from grail.zk.r1cs import MODULUS
 MAX_ACCESSES = 64
 """Maximum number of reads and writes on one execution path."""
 
-Run = tuple[Sequence[int], int | None]
+CircuitRun = tuple[Sequence[int], int | None]
 """The wires of a circuit, and the first constraint that fails."""
 
 
@@ -31,22 +31,22 @@ class Access:
     is_write: bool
     numbers: tuple[tuple[tuple[int, int], ...], ...]
 
-    def conditions(self, shape: MapShape) -> int:
+    def count_conditions(self, shape: MapShape) -> int:
         """Return how many numbers follow the key and the value. Valid accesses have 0 or 1.
 
         An access inside merged branches has a condition. Where that is 0, the call does not make
         the access: a write changes nothing, and nothing depends on a read.
         """
-        return len(self.numbers) - width(shape.written if self.is_write else shape.keys)
+        return len(self.numbers) - count_elements(shape.written if self.is_write else shape.keys)
 
-    def is_made(self, shape: MapShape, value: Callable[[Any], int]) -> bool:
-        """Return whether a call makes this access. `value` computes a sum of the call's wires."""
-        return not self.conditions(shape) or value(self.numbers[-1]) != 0
+    def is_executed(self, shape: MapShape, evaluate: Callable[[Any], int]) -> bool:
+        """Return whether a call makes this access. `evaluate` computes a sum of its wires."""
+        return not self.count_conditions(shape) or evaluate(self.numbers[-1]) != 0
 
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """What a call does to one key. `old` is None if it was absent, `new` is () if it leaves."""
+    """A call's change to one key. `old` is None if it was absent; `new` is () if removed."""
 
     shape: MapShape
     key: Numbers
@@ -55,7 +55,7 @@ class Write:
 
 
 @dataclass(frozen=True, slots=True)
-class OfOther:
+class OtherAppAccesses:
     """The accesses to another app's maps, with its trees. `prefix` begins their inputs' names."""
 
     prefix: str
@@ -63,21 +63,21 @@ class OfOther:
     trees: Sequence[Tree]
 
 
-def input_name(access: int, i: int) -> str:
+def make_access_input_name(access: int, i: int) -> str:
     """Return the name of an access's private input. No parameter can have such a name."""
     return f"#{access}#{i}"
 
 
-def solve(
+def solve_map_inputs(
     accesses: Sequence[Access],
     trees: Sequence[Tree],
-    run: Callable[[Mapping[str, int]], Run],
+    run: Callable[[Mapping[str, int]], CircuitRun],
     *,
     proven: bool,
     paths: bool = True,
     guess: Sequence[int] | None = None,
-    others: Sequence[OfOther] = (),
-) -> tuple[Run, dict[str, int], tuple[Write, ...]]:
+    others: Sequence[OtherAppAccesses] = (),
+) -> tuple[CircuitRun, dict[str, int], tuple[Write, ...]]:
     """Run a circuit with the private inputs of its accesses. The trees are left as they were.
 
     A key or a value may depend on an earlier read. So the circuit runs again until all of them stay
@@ -87,41 +87,51 @@ def solve(
 
     Returns the last run, the inputs, and the writes to `trees`. Raises `InvalidInput`.
     """
-    every = [*accesses, *(access for each in others for access in each.accesses)]
+    all_accesses = [*accesses, *(access for other in others for access in other.accesses)]
 
-    def replay(numbers: Sequence[Numbers]) -> tuple[dict[str, int], tuple[Write, ...]]:
-        at = len(accesses)
-        inputs, writes = _replay(accesses, numbers[:at], trees, proven=proven, paths=paths)
-        for each in others:
-            rows, at = numbers[at : at + len(each.accesses)], at + len(each.accesses)
-            found, _ = _replay(each.accesses, rows, each.trees, proven=proven, paths=paths)
-            inputs |= {each.prefix + name: value for name, value in found.items()}
+    def replay_all(numbers: Sequence[Numbers]) -> tuple[dict[str, int], tuple[Write, ...]]:
+        offset = len(accesses)
+        inputs, writes = _replay_accesses(
+            accesses, numbers[:offset], trees, proven=proven, paths=paths
+        )
+        for other in others:
+            rows, offset = (
+                numbers[offset : offset + len(other.accesses)],
+                offset + len(other.accesses),
+            )
+            other_inputs, _ = _replay_accesses(
+                other.accesses, rows, other.trees, proven=proven, paths=paths
+            )
+            inputs |= {other.prefix + name: value for name, value in other_inputs.items()}
         return inputs, writes
 
     inputs: dict[str, int] = {}
     writes: tuple[Write, ...] = ()
-    used: list[Numbers] = []
+    previous: list[Numbers] = []
     if guess is not None:
-        used = _numbers(every, guess)
-        inputs, writes = replay(used)
-    for _ in range(len(every) + 2):  # each run settles at least one more access
+        previous = _evaluate_accesses(all_accesses, guess)
+        inputs, writes = replay_all(previous)
+    for _ in range(len(all_accesses) + 2):  # each run settles at least one more access
         wires, _ = result = run(inputs)
-        numbers = _numbers(every, wires)
-        if numbers == used:
+        numbers = _evaluate_accesses(all_accesses, wires)
+        if numbers == previous:
             return result, inputs, writes
-        used = numbers
-        inputs, writes = replay(numbers)
+        previous = numbers
+        inputs, writes = replay_all(numbers)
     raise InvalidInput("the app's description contradicts itself: a key depends on its own value")
 
 
-def _numbers(accesses: Sequence[Access], wires: Sequence[int]) -> list[Numbers]:
+def _evaluate_accesses(accesses: Sequence[Access], wires: Sequence[int]) -> list[Numbers]:
     return [
-        tuple(sum(wires[wire] * by for wire, by in terms) % MODULUS for terms in each.numbers)
-        for each in accesses
+        tuple(
+            sum(wires[wire] * factor for wire, factor in terms) % MODULUS
+            for terms in access.numbers
+        )
+        for access in accesses
     ]
 
 
-def _replay(
+def _replay_accesses(
     accesses: Sequence[Access],
     numbers: Sequence[Numbers],
     trees: Sequence[Tree],
@@ -131,34 +141,44 @@ def _replay(
 ) -> tuple[dict[str, int], tuple[Write, ...]]:
     inputs: dict[str, int] = {}
     writes: dict[tuple[int, Numbers], Write] = {}
-    in_order: list[Write] = []  # the slots of a map that removes keys depend on every write
-    marks = [tree.mark for tree in trees]
+    ordered_writes: list[Write] = []  # the slots of a map that removes keys depend on every write
+    checkpoints = [tree.mark for tree in trees]
     try:
-        for at, (access, elements) in enumerate(zip(accesses, numbers, strict=True)):
+        for index, (access, elements) in enumerate(zip(accesses, numbers, strict=True)):
             tree = trees[access.map]
-            conditions = access.conditions(tree.shape)
-            row = whole_row(tree.shape.written, elements[: len(elements) - conditions])
-            row = tree.shape.write_of(row) if access.is_write else row
+            conditions = access.count_conditions(tree.shape)
+            row = join_row(tree.shape.written, elements[: len(elements) - conditions])
+            row = tree.shape.decode_write(row) if access.is_write else row
             key, values = row[: len(tree.shape.keys)], row[len(tree.shape.keys) :]
             if access.is_write and conditions and not elements[-1]:
                 if not proven:
-                    found = [tree.size] * tree.shape.removes
+                    witness = [tree.size] * tree.shape.removes
                 else:  # the circuit proves the opened path again
-                    found = tree.opening(key)[3 + width(tree.shape.values) :] if paths else []
+                    witness = (
+                        tree.build_read_proof(key)[3 + count_elements(tree.shape.values) :]
+                        if paths
+                        else []
+                    )
             elif access.is_write:
                 earlier = writes.get((access.map, key))
                 old = tree.entries.get(key) if earlier is None else earlier.old
                 writes[access.map, key] = write = Write(tree.shape, key, old, values)
-                in_order += [write] * tree.shape.removes
+                ordered_writes += [write] * tree.shape.removes
                 if proven and paths:
-                    found = tree.writing(key, values)
+                    witness = tree.write_with_proof(key, values)
                 else:
                     tree.put(key, values)
-                    found = [tree.size] if tree.shape.removes and not proven else []
+                    witness = [tree.size] if tree.shape.removes and not proven else []
             else:
-                found = tree.opening(key, path=paths) if proven else tree.look(key)
-            inputs |= {input_name(at, i): number % MODULUS for i, number in enumerate(found)}
+                witness = tree.build_read_proof(key, path=paths) if proven else tree.look(key)
+            inputs |= {
+                make_access_input_name(index, i): number % MODULUS
+                for i, number in enumerate(witness)
+            }
     finally:
-        for tree, mark in zip(trees, marks, strict=True):
-            tree.rewind(mark)
-    return inputs, (*(each for each in writes.values() if not each.shape.removes), *in_order)
+        for tree, checkpoint in zip(trees, checkpoints, strict=True):
+            tree.rewind(checkpoint)
+    return inputs, (
+        *(write for write in writes.values() if not write.shape.removes),
+        *ordered_writes,
+    )

@@ -13,10 +13,10 @@ from typing import Any
 from grail.contract.call import DEPLOY
 from grail.contract.description import ExecutionPath
 from grail.contract.guarded import PooledApp
-from grail.contract.measure.other_apps import proofs_of, used_by
-from grail.contract.measure.proof_time import proof_seconds
-from grail.contract.measure.sizes import ASSUMED, Sizer
-from grail.contract.measure.traces import Tracer
+from grail.contract.measure.other_apps import iter_callee_proofs, iter_used_apps
+from grail.contract.measure.proof_time import measure_proof_seconds
+from grail.contract.measure.sizes import SIZE_ASSUMPTIONS, TxSizeEstimator
+from grail.contract.measure.traces import PathTracer
 from grail.contract.other_apps.links import Child, Invoke
 from grail.contract.pooled_compiler import describe
 from grail.display import Cell, Html, Table, frame, html_table, tag, text_table
@@ -28,7 +28,7 @@ from grail.zk import location
 SHOWN_LINES = 3
 """Number of lines that the table shows for each action."""
 
-LINES_HEAD = ("action", "constraints", "line", "code")
+LINE_TABLE_HEADER = ("action", "constraints", "line", "code")
 
 
 @dataclass(frozen=True)
@@ -78,7 +78,7 @@ class Costs(Table):
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
         actions = {name: cost.as_dict() for name, cost in self.actions.items()}
-        return {"app": self.app, "assumed": ASSUMED.replace("\n", " "), "actions": actions}
+        return {"app": self.app, "assumed": SIZE_ASSUMPTIONS.replace("\n", " "), "actions": actions}
 
     def to_frame(self) -> Any:
         """A pandas DataFrame with the highest costs of each action."""
@@ -89,17 +89,17 @@ class Costs(Table):
         return frame(("action", "paths", "constraints", "proof_seconds", "vbytes"), rows)
 
     def _title(self) -> str:
-        many = [
+        notes = [
             f"{name} is sized for up to {c.escrows} escrows"
             for name, c in self.actions.items()
             if c.escrows > 1
         ]
-        many += [
+        notes += [
             f"{name} calls through an interface: add the costs of that app's action"
             for name, cost in self.actions.items()
             if cost.unknown_callees
         ]
-        return "\n".join([f"costs of {self.app}", ASSUMED, *many])
+        return "\n".join([f"costs of {self.app}", SIZE_ASSUMPTIONS, *notes])
 
     def _head(self) -> Sequence[str]:
         return ("action", "paths", "constraints", "proof, ms", "vbytes")
@@ -116,32 +116,41 @@ class Costs(Table):
             for name, cost in self.actions.items()
         ]
 
-    def _lines(self) -> list[Sequence[Cell]]:
+    def _build_line_rows(self) -> list[Sequence[Cell]]:
         rows: list[Sequence[Cell]] = []
         for name, cost in self.actions.items():
-            own: list[tuple[int, str, str]] = [
-                (each.constraints, location.place(each.file, each.line), shorten(each.code, 60))
-                if each.file
-                else (each.constraints, "", "the apps that mint its own tokens")
-                for each in cost.lines[:SHOWN_LINES]
+            action_rows: list[tuple[int, str, str]] = [
+                (
+                    line_cost.constraints,
+                    location.place(line_cost.file, line_cost.line),
+                    shorten(line_cost.code, 60),
+                )
+                if line_cost.file
+                else (line_cost.constraints, "", "the apps that mint its own tokens")
+                for line_cost in cost.lines[:SHOWN_LINES]
             ]
-            if others := sum(each.constraints for each in cost.lines[SHOWN_LINES:]):
-                own.append((others, "", "its other lines"))
-            fixed = cost.constraints[1] - sum(each.constraints for each in cost.lines)
-            own.append((fixed, "", "no line: inputs, fields and outputs"))
-            rows += [("" if i else name, *row) for i, row in enumerate(own)]
+            if other_constraints := sum(
+                line_cost.constraints for line_cost in cost.lines[SHOWN_LINES:]
+            ):
+                action_rows.append((other_constraints, "", "its other lines"))
+            overhead = cost.constraints[1] - sum(line_cost.constraints for line_cost in cost.lines)
+            action_rows.append((overhead, "", "no line: inputs, fields and outputs"))
+            rows += [("" if i else name, *row) for i, row in enumerate(action_rows)]
         return rows
 
     def __str__(self) -> str:
-        return f"{super().__str__()}\n\n{text_table(LINES_HEAD, self._lines())}"
+        return f"{super().__str__()}\n\n{text_table(LINE_TABLE_HEADER, self._build_line_rows())}"
 
     def _parts(self) -> list[Html]:
-        lines = tag("p", "the lines that cost most"), html_table(LINES_HEAD, self._lines())
+        lines = (
+            tag("p", "the lines that cost most"),
+            html_table(LINE_TABLE_HEADER, self._build_line_rows()),
+        )
         return [*super()._parts(), *lines]
 
 
 def span(values: Sequence[int]) -> int | str:
-    """Return the lowest and the highest value as a cell of a table."""
+    """Format the range from the lowest to the highest value as a table cell."""
     low, high = values
     return low if low == high else f"{low:,} to {high:,}"
 
@@ -164,78 +173,91 @@ def costs(app: type[PooledApp], *, timed: bool = True, progress: bool = True) ->
             f"got {as_given(app, 60)}, expected a class of an app",
             hint="give the class itself: grail.costs(Lending)",
         )
-    return measured(app, timed=timed, progress=progress)
+    return measure_costs(app, timed=timed, progress=progress)
 
 
-def measured(
+def measure_costs(
     app: type[PooledApp],
     *,
     timed: bool,
     progress: bool = True,
     one_token_output: bool = False,
-    children: bool = True,
+    include_children: bool = True,
 ) -> Costs:
-    """Compute `costs`. With `one_token_output` as 0.4.0 did, and without `children` as 0.6.0."""
+    """Compute `costs`. 0.4.0 assumed `one_token_output`, and 0.6.0 did not count children."""
     description = describe(app)
-    tracer, circuits = Tracer(app, description), description.compiled.circuits
-    methods = {name: each for name, each in description.methods.items() if each.is_action}
-    runs = {name: [*tracer.traces(name).values()] for name in methods}
-    sizer = Sizer(description, [call for calls in runs.values() for call in calls])
-    sizer.one_token_output, sizer.children = one_token_output, children
+    tracer, circuits = PathTracer(app, description), description.compiled.circuits
+    methods = {name: method for name, method in description.methods.items() if method.is_action}
+    runs = {name: [*tracer.trace_paths(name).values()] for name in methods}
+    sizer = TxSizeEstimator(description, [call for calls in runs.values() for call in calls])
+    sizer.one_token_output, sizer.include_children = one_token_output, include_children
     actions = {}
     with showing(f"costs of {app.__name__}", len(methods), shown=progress and timed) as step:
         for name, method in methods.items():
             step(name)
-            paths = [way for way in method.ways if isinstance(way, ExecutionPath)]
-            sizes = [sizer.vbytes(c, p.action) for c, p in zip(runs[name], paths, strict=True)]
+            paths = [path for path in method.ways if isinstance(path, ExecutionPath)]
+            sizes = [
+                sizer.estimate_vbytes(c, p.action) for c, p in zip(runs[name], paths, strict=True)
+            ]
             callees = [
                 {
-                    each.field: [*proofs_of(each, children=children)]
-                    for each in used_by(c, children=children)
+                    callee.field: [*iter_callee_proofs(callee, include_children=include_children)]
+                    for callee in iter_used_apps(c, include_children=include_children)
                 }
                 for c in runs[name]
             ]
             counts = [
-                circuits[path.action].constraints + sum(n for each in of.values() for _, n in each)
-                for path, of in zip(paths, callees, strict=True)
+                circuits[path.action].constraints
+                + sum(n for callee_proofs in proofs_by_callee.values() for _, n in callee_proofs)
+                for path, proofs_by_callee in zip(paths, callees, strict=True)
             ]
-            at = counts.index(max(counts))
-            largest, called = paths[at], callees[at]
-            proofs = [largest, *(path for each in called.values() for path, _ in each)]
+            index = counts.index(max(counts))
+            largest_path, largest_callees = paths[index], callees[index]
+            proofs = [
+                largest_path,
+                *(path for callee_proofs in largest_callees.values() for path, _ in callee_proofs),
+            ]
             actions[name] = ActionCost(
                 len(paths),
                 (min(counts), max(counts)),
                 (min(sizes), max(sizes)),
                 max(len(call.answered) for call in runs[name]),
-                sum(proof_seconds(each.r1cs, each.program) for each in proofs) if timed else None,
-                _lines(largest, tracer.files, called),
-                _most_requests(paths, Child),
-                _most_requests(paths, Invoke),
+                sum(measure_proof_seconds(path.r1cs, path.program) for path in proofs)
+                if timed
+                else None,
+                _compute_line_costs(largest_path, tracer.files, largest_callees),
+                _count_max_requests(paths, Child),
+                _count_max_requests(paths, Invoke),
             )
     return Costs(app.__name__, actions)
 
 
-def _most_requests(paths: Sequence[ExecutionPath], kind: type) -> int:
-    return max(sum(isinstance(each, kind) for each in path.links.requests) for path in paths)
+def _count_max_requests(paths: Sequence[ExecutionPath], kind: type) -> int:
+    return max(sum(isinstance(request, kind) for request in path.links.requests) for path in paths)
 
 
-def _lines(
+def _compute_line_costs(
     path: ExecutionPath,
     files: Collection[str],
-    called: Mapping[str, Sequence[tuple[ExecutionPath, int]]],
+    proofs_by_callee: Mapping[str, Sequence[tuple[ExecutionPath, int]]],
 ) -> tuple[LineCost, ...]:
-    """All that another app adds counts for the line that uses it, its own proof too."""
+    """Count constraints by line. Another app's, with its proof, go to the line that uses it."""
     claims = [claim for claim in path.claims if claim.first < path.own]
-    found = Counter[tuple[str, int]]()
+    counts = Counter[tuple[str, int]]()
     bounds = pairwise([*(claim.first for claim in claims), path.own])
     for claim, (first, end) in zip(claims, bounds, strict=True):
         spans = [start for start, stop in path.links.spans if start <= first < stop]
-        of = path.claim_at(min(spans)) if spans else claim
-        if of.file in files:
-            found[of.file, of.line] += end - first
+        charged_claim = path.claim_at(min(spans)) if spans else claim
+        if charged_claim.file in files:
+            counts[charged_claim.file, charged_claim.line] += end - first
         if spans and first == min(spans):
             field, _, method = claim.message.partition(".")
             method = DEPLOY if method == "start" else method
-            if (proofs := called.get(field)) and proofs[0][0].action.partition(".")[0] == method:
-                found[of.file, of.line] += sum(count for _, count in proofs)
-    return tuple(LineCost(*at, linecache.getline(*at).strip(), n) for at, n in found.most_common())
+            if (proofs := proofs_by_callee.get(field)) and proofs[0][0].action.partition(".")[
+                0
+            ] == method:
+                counts[charged_claim.file, charged_claim.line] += sum(count for _, count in proofs)
+    return tuple(
+        LineCost(*source_line, linecache.getline(*source_line).strip(), n)
+        for source_line, n in counts.most_common()
+    )

@@ -20,13 +20,13 @@ RUNS = 3
 _TERM = struct.Struct("<I32s")
 
 
-def proof_seconds(r1cs: bytes, program: bytes) -> float:
+def measure_proof_seconds(r1cs: bytes, program: bytes) -> float:
     """Return the shortest time of a few proofs on this machine. Making the keys is not included."""
     [count] = struct.unpack_from("<I", program, 4)
     inputs = [1_000_003 * (i + 1) for i in range(count)]
     wires, _ = native.Circuit(r1cs, program).run(inputs)
-    relaxed = _satisfied(r1cs, list(wires))
-    prover = groth16.Prover(relaxed, groth16.setup(relaxed, bytes(32)).pk, program)
+    relaxed_r1cs = _relax_constraints(r1cs, list(wires))
+    prover = groth16.Prover(relaxed_r1cs, groth16.setup(relaxed_r1cs, bytes(32)).pk, program)
     times = []
     for _ in range(RUNS):
         start = time.perf_counter()
@@ -35,19 +35,24 @@ def proof_seconds(r1cs: bytes, program: bytes) -> float:
     return min(times)
 
 
-def _satisfied(r1cs: bytes, wires: Sequence[int]) -> bytes:
+def _relax_constraints(r1cs: bytes, wires: Sequence[int]) -> bytes:
     """Return an `.r1cs` file in which a * b = c holds for these wires, by changing some c."""
     start = 24 + int.from_bytes(r1cs[16:24], "little") + 12  # the constraints are section 2
-    at, end = start, start + int.from_bytes(r1cs[start - 8 : start], "little")
+    offset, end = start, start + int.from_bytes(r1cs[start - 8 : start], "little")
     parts = []
-    while at < end:
+    while offset < end:
         values = []
         for _ in "abc":
-            size = 4 + _TERM.size * int.from_bytes(r1cs[at : at + 4], "little")
-            parts.append(r1cs[at : at + size])
+            size = 4 + _TERM.size * int.from_bytes(r1cs[offset : offset + 4], "little")
+            parts.append(r1cs[offset : offset + size])
             terms = _TERM.iter_unpack(parts[-1][4:])
-            values.append(sum(wires[wire] * int.from_bytes(by, "little") for wire, by in terms))
-            at += size
+            values.append(
+                sum(
+                    wires[wire] * int.from_bytes(coefficient, "little")
+                    for wire, coefficient in terms
+                )
+            )
+            offset += size
         a, b, c = values
         if (product := a * b % MODULUS) != c % MODULUS:
             constant = _TERM.pack(0, product.to_bytes(32, "little")) if product else b""

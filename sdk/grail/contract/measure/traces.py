@@ -13,15 +13,15 @@ from grail.contract import branches, source
 from grail.contract.description import OPPOSITE, Description
 from grail.contract.escrow import Escrow
 from grail.contract.held import Layout, Pooled, TokenRef, units_of
-from grail.contract.language.formula_text import as_written
-from grail.contract.language.running import merging
+from grail.contract.language.formula_text import simplify_formula
+from grail.contract.language.running import current_flow
 from grail.contract.merging.guards import Guard
-from grail.contract.pooled_compiler import with_other_apps
+from grail.contract.pooled_compiler import compile_dependencies
 from grail.contract.traced.call import TracedCall
 from grail.contract.values import Condition, Number
 from grail.zk import location
 
-Place = tuple[str, int]
+SourceLine = tuple[str, int]
 """A file and a line."""
 
 
@@ -35,98 +35,111 @@ class Trace(TracedCall):
     - `escrowed`: what each escrow held before the run.
     """
 
-    def __init__(self, layout: Layout, seen: TracedCall, codes: Collection[CodeType]) -> None:
-        super().__init__(layout, branches.Trial(), tuple(seen.went), trial=True, places=seen.places)
-        self._codes, self._files = codes, {each.co_filename for each in codes}
-        self.lines: set[Place] = set()
+    def __init__(
+        self, layout: Layout, original_run: TracedCall, codes: Collection[CodeType]
+    ) -> None:
+        super().__init__(
+            layout,
+            branches.Trial(),
+            tuple(original_run.went),
+            trial=True,
+            places=original_run.places,
+        )
+        self._codes, self._files = codes, {code.co_filename for code in codes}
+        self.lines: set[SourceLine] = set()
         self.required: set[tuple[str, int, str]] = set()
-        self.guards: dict[Place | tuple[str, int, str], set[Guard | None]] = defaultdict(set)
-        self.conditions: dict[int, tuple[Place, str]] = {}
+        self.guards: dict[SourceLine | tuple[str, int, str], set[Guard | None]] = defaultdict(set)
+        self.conditions: dict[int, tuple[SourceLine, str]] = {}
         self.escrowed: list[dict[TokenRef, Number]] = []
 
     def run(self, name: str) -> None:
         """Run the method with this name."""
 
-        def note(frame: FrameType, event: str, _: object) -> Any:
+        def record_line(frame: FrameType, event: str, _: object) -> Any:
             if event == "line":
-                self.lines.add(at := (frame.f_code.co_filename, frame.f_lineno))
-                self.guards[at].add(_guard())
-            return note if event != "call" or self._is_own(frame.f_code) else None
+                self.lines.add(source_line := (frame.f_code.co_filename, frame.f_lineno))
+                self.guards[source_line].add(_get_current_guard())
+            return record_line if event != "call" or self._is_app_code(frame.f_code) else None
 
-        outer = sys.gettrace()
-        sys.settrace(note)
+        outer_tracer = sys.gettrace()
+        sys.settrace(record_line)
         try:
             super().run(name)
         finally:
-            sys.settrace(outer)
-        for at, message, guard in self.merged.rules:
-            self.required.add((*at, message))
-            self.guards[*at, message].add(guard)
+            sys.settrace(outer_tracer)
+        for source_line, message, guard in self.merged.rules:
+            self.required.add((*source_line, message))
+            self.guards[*source_line, message].add(guard)
 
-    def _is_own(self, code: CodeType) -> bool:
+    def _is_app_code(self, code: CodeType) -> bool:
         if code in self._codes:
             return True
-        made = self.plan.codes.values() if self.plan and code.co_filename in self._files else ()
-        return any(new and old in self._codes and code in source.codes(new) for old, new in made)
+        rewrites = self.plan.codes.values() if self.plan and code.co_filename in self._files else ()
+        return any(
+            new and old in self._codes and code in source.iter_code_objects(new)
+            for old, new in rewrites
+        )
 
     def require(self, condition: bool, message: str = "does not hold") -> None:
         """Add a rule, and note it unless a method of the SDK, such as `tx.mint`, adds it."""
-        if self._is_own(sys._getframe(1).f_code):  # noqa: SLF001 -- `inspect.stack()` is slow
+        if self._is_app_code(sys._getframe(1).f_code):  # noqa: SLF001 -- `inspect.stack()` is slow
             self.required.add(rule := (*location.app_line(), message))
-            self.guards[rule].add(_guard())
+            self.guards[rule].add(_get_current_guard())
         super().require(condition, message)
 
-    def _answer(self, held: type[Escrow], count: int) -> list[Escrow]:
-        found = super()._answer(held, count)
-        self.escrowed = [dict(units_of(each)) for each in found]
-        return found
+    def _open_escrows(self, escrow_class: type[Escrow], count: int) -> list[Escrow]:
+        escrows = super()._open_escrows(escrow_class, count)
+        self.escrowed = [dict(units_of(escrow)) for escrow in escrows]
+        return escrows
 
-    def _decide(self, condition: Condition) -> bool:
-        at, answer = len(self.went), super()._decide(condition)
-        if len(self.went) > at:
-            self.conditions[at] = self.asked[-1], _in_words(condition, answer)
+    def _decide_branch(self, condition: Condition) -> bool:
+        index, answer = len(self.went), super()._decide_branch(condition)
+        if len(self.went) > index:
+            self.conditions[index] = self.asked[-1], _describe_condition(condition, answer)
         return answer
 
 
-def _guard() -> Guard | None:
-    return None if (flow := merging.get()) is None else flow.guard
+def _get_current_guard() -> Guard | None:
+    return None if (flow := current_flow.get()) is None else flow.guard
 
 
-def _in_words(condition: Condition, answer: bool) -> str:
-    sides = [(role, as_written(side.name)) for role, side in condition.compared.items()]
+def _describe_condition(condition: Condition, answer: bool) -> str:
+    sides = [(role, simplify_formula(side.name)) for role, side in condition.compared.items()]
     if len(sides) == 2 and sides[1][0] in OPPOSITE and all(name for _, name in sides):
         (_, left), (relation, right) = sides
         return f"{left} is {relation if answer else OPPOSITE[relation]} {right}"
-    name = as_written(condition.yes.field.name)
+    name = simplify_formula(condition.yes.field.name)
     return f"{name if name.isidentifier() else 'the condition'} is {answer}"
 
 
-class Tracer:
+class PathTracer:
     """The source of an app's class, and the traces of its methods."""
 
     def __init__(self, app: type[Pooled], description: Description) -> None:
         self._layout = Layout(app, description.journal, description.identity)
         self._layout.any_token = description.any_token or self._layout.passes_tokens
-        with_other_apps(self._layout)
+        compile_dependencies(self._layout)
         self._codes: set[CodeType] = set()
-        self._statements: dict[Place, Place] = {}
+        self._statements: dict[SourceLine, SourceLine] = {}
         for function in self._layout.code.functions:
-            self._codes.update(source.codes(function.__code__))
+            self._codes.update(source.iter_code_objects(function.__code__))
             file = function.__code__.co_filename
-            for node in ast.walk(source.tree_of(function) or ast.Module([], [])):
+            for node in ast.walk(source.parse_function(function) or ast.Module([], [])):
                 if isinstance(node, ast.stmt):  # an inner statement comes after its outer one
                     for line in range(node.lineno, (node.end_lineno or 0) + 1):
                         self._statements[file, line] = file, node.lineno
         self.files = {code.co_filename for code in self._codes}
 
-    def statement(self, file: str, line: int) -> Place:
+    def statement(self, file: str, line: int) -> SourceLine:
         """Return the first line of the statement that includes this line."""
         return self._statements.get((file, line), (file, line))
 
-    def traces(self, name: str) -> dict[tuple[bool, ...], Trace]:
+    def trace_paths(self, name: str) -> dict[tuple[bool, ...], Trace]:
         """Return a method's paths that accept calls, by the results of their branches."""
-        found = {}
-        for seen in branches.made(branches.ways(self._layout, name, trial=True)):
-            trace = found[tuple(seen.went)] = Trace(self._layout, seen, self._codes)
+        traces = {}
+        for run in branches.list_successful_calls(
+            branches.find_execution_paths(self._layout, name, trial=True)
+        ):
+            trace = traces[tuple(run.went)] = Trace(self._layout, run, self._codes)
             trace.run(name)
-        return found
+        return traces

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from grail.contract.merging.plan import NOWHERE, CannotMerge, Origins, origins_of
+from grail.contract.merging.plan import NO_ORIGINS, CannotMerge, Origins, get_merge_origins
 from grail.contract.values import Condition, as_condition
 
 TRUE, FALSE = as_condition(True), as_condition(False)
@@ -17,33 +17,36 @@ TRUE, FALSE = as_condition(True), as_condition(False)
 Operator = Callable[[Any, Any], Condition]
 
 
-def _operators(apply: Operator) -> tuple[Operator, Operator]:
-    def run(left: Any, right: Any) -> Condition:
+def _make_operator_pair(apply: Operator) -> tuple[Operator, Operator]:
+    def apply_and_mark(left: Any, right: Any) -> Condition:
         result = apply(left, right)
         are_bools = may_be_bool(left) and may_be_bool(right)
-        return marked(result, origins_of(left, right)) if are_bools else result
+        return mark_as_bool(result, get_merge_origins(left, right)) if are_bools else result
 
     # Python asks the subclass first, but the order of two conditions is part of an app's id.
-    return run, lambda a, b: run(b, a) if isinstance(b, Condition) else run(a, b)
+    return (
+        apply_and_mark,
+        lambda a, b: apply_and_mark(b, a) if isinstance(b, Condition) else apply_and_mark(a, b),
+    )
 
 
 class MergedBool(Condition):
     """A merged condition that is a Python bool on some side."""
 
-    merged_at: Origins = NOWHERE
+    merged_at: Origins = NO_ORIGINS
 
     def __invert__(self) -> NoReturn:
         raise CannotMerge(self.merged_at, "`~` of a bool that depends on a condition")
 
     def as_stored(self) -> Condition:
         """Return the value of a field that is assigned this bool."""
-        stored = Condition(self.yes)
-        stored.__dict__ = self.__dict__  # a fork answers both
-        return stored
+        condition = Condition(self.yes)
+        condition.__dict__ = self.__dict__  # a fork answers both
+        return condition
 
-    __and__, __rand__ = _operators(Condition.__and__)
-    __or__, __ror__ = _operators(Condition.__or__)
-    __xor__, __rxor__ = _operators(lambda a, b: ~Condition.__eq__(a, b))
+    __and__, __rand__ = _make_operator_pair(Condition.__and__)
+    __or__, __ror__ = _make_operator_pair(Condition.__or__)
+    __xor__, __rxor__ = _make_operator_pair(lambda a, b: ~Condition.__eq__(a, b))
 
 
 def decided(value: Any) -> Any:
@@ -56,7 +59,7 @@ def may_be_bool(value: object) -> bool:
     return isinstance(value, bool | MergedBool)
 
 
-def marked(condition: Condition, origins: Origins) -> Condition:
+def mark_as_bool(condition: Condition, origins: Origins) -> Condition:
     """Turn a new condition into a `MergedBool`."""
     condition.__class__ = MergedBool
     vars(condition)["merged_at"] = origins

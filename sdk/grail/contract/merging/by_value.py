@@ -1,4 +1,4 @@
-"""Forms for which Python needs a value: `PRICES[n]` in a constant table, and a bool as a number.
+"""Expressions for which Python needs a concrete value: table lookups, and bools as numbers.
 
 Each becomes merged branches: `a + (b < c)` is `a + (1 if b < c else 0)`, and a lookup compares the
 index with each key. A method gets this rewrite only after its trace has raised `NeedsValue`, so
@@ -13,21 +13,27 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import Any, NoReturn
 
-from grail.contract.debug.recompile import hook
+from grail.contract.debug.recompile import build_hook_call
 from grail.contract.forms.enums import Choice
-from grail.contract.forms.runs import branch as _branch
-from grail.contract.language.running import NO_ITEM, merging
+from grail.contract.forms.runs import run_branch as _branch
+from grail.contract.language.running import NO_ITEM, current_flow
 from grail.contract.merging.bools import may_be_bool
-from grail.contract.merging.numbers import Kind, Part, has_own_operators, number_of, parts_of
-from grail.contract.merging.plan import origins_of
+from grail.contract.merging.numbers import (
+    Kind,
+    Part,
+    combine_kinds,
+    has_own_operators,
+    split_by_kind,
+)
+from grail.contract.merging.plan import get_merge_origins
 from grail.contract.traced.refusals import RefusedHere
 from grail.contract.values import Condition, Id, Number, misused
 from grail.zk import location
 
-MAX_TABLE = 1_024
+MAX_TABLE_SIZE = 1_024
 """Maximum number of items of a table whose index is unknown when the app is compiled."""
 
-_ARITHMETIC: Mapping[type, str] = {
+_OPERATOR_NAMES: Mapping[type, str] = {
     ast.Add: "add",
     ast.Sub: "sub",
     ast.Mult: "mul",
@@ -36,7 +42,7 @@ _ARITHMETIC: Mapping[type, str] = {
 }
 
 
-class Rewrite(ast.NodeTransformer):
+class ArithmeticRewriter(ast.NodeTransformer):
     """Passes the operands of arithmetic through `arithmetic` and `operand`."""
 
     def visit(self, node: ast.AST) -> Any:
@@ -44,12 +50,14 @@ class Rewrite(ast.NodeTransformer):
         if isinstance(node, ast.pattern):
             return node
         match self.generic_visit(node):
-            case ast.BinOp(left, op, right) if type(op) in _ARITHMETIC:
-                return hook("arithmetic", ast.Constant(_ARITHMETIC[type(op)]), left, right, at=node)
-            case ast.AugAssign(op=op, value=value) as statement if type(op) in _ARITHMETIC:
-                statement.value = hook("operand", value, at=value)
+            case ast.BinOp(left, op, right) if type(op) in _OPERATOR_NAMES:
+                return build_hook_call(
+                    "arithmetic", ast.Constant(_OPERATOR_NAMES[type(op)]), left, right, anchor=node
+                )
+            case ast.AugAssign(op=op, value=value) as statement if type(op) in _OPERATOR_NAMES:
+                statement.value = build_hook_call("operand", value, anchor=value)
             case ast.UnaryOp(ast.USub(), value) as negation:
-                negation.operand = hook("operand", value, at=value)
+                negation.operand = build_hook_call("operand", value, anchor=value)
         return node
 
 
@@ -62,7 +70,7 @@ def operand(value: Any) -> Any:
 
 def arithmetic(name: str, left: Any, right: Any) -> Any:
     """Apply the function of `operator` with this name."""
-    if may_be_bool(left) and isinstance(right, Number) and [*parts_of(right)] != [Kind.INT]:
+    if may_be_bool(left) and isinstance(right, Number) and [*split_by_kind(right)] != [Kind.INT]:
         misused(  # `bool.__mul__` would compute it in a simulation, without the app's checks
             "the bool of `in`, `not` or bool() cannot come before a number of the app",
             "convert it first, as in int(not done) * amount",
@@ -72,61 +80,69 @@ def arithmetic(name: str, left: Any, right: Any) -> Any:
     return getattr(operator, name)(operand(left), operand(right))
 
 
-def _sum(items: Iterable[Any], /, start: Any = 0) -> Any:
+def _sum_with_conditions(items: Iterable[Any], /, start: Any = 0) -> Any:
     for item in items:
         start = arithmetic("add", start, item)
     return start
 
 
-def _int(*given: Any, **named: Any) -> Any:
-    is_condition = len(given) == 1 and isinstance(given[0], Condition | Choice) and not named
-    return operand(given[0]) if is_condition else int(*given, **named)
+def _convert_to_int(*args: Any, **kwargs: Any) -> Any:
+    is_condition = len(args) == 1 and isinstance(args[0], Condition | Choice) and not kwargs
+    return operand(args[0]) if is_condition else int(*args, **kwargs)
 
 
-BUILT_IN: Mapping[int, Callable[..., Any]] = {id(sum): _sum, id(int): _int}
+BUILTIN_REPLACEMENTS: Mapping[int, Callable[..., Any]] = {
+    id(sum): _sum_with_conditions,
+    id(int): _convert_to_int,
+}
 
 
-def is_unknown(key: object) -> bool:
+def is_symbolic(key: object) -> bool:
     """Return whether a key, or a part of it, is unknown when the app is compiled."""
     if type(key) is tuple:
-        return any(map(is_unknown, key))
+        return any(map(is_symbolic, key))
     return isinstance(key, Number | Condition | Id)
 
 
-def _missing() -> NoReturn:
+def _reject_missing_item() -> NoReturn:
     raise RefusedHere(NO_ITEM, *location.app_line())
 
 
-def look_up(
-    table: Any, key: Any, equal: Callable[[Any, Any], Any], default: Callable[[], Any] = _missing
+def look_up_symbolic_key(
+    table: Any,
+    key: Any,
+    equal: Callable[[Any, Any], Any],
+    default: Callable[[], Any] = _reject_missing_item,
 ) -> Any:
     """Return the item of a dict, a tuple, a list or a range. `equal` compares two keys."""
-    if len(table) > MAX_TABLE:
+    if len(table) > MAX_TABLE_SIZE:
         misused(
-            f"the table has {len(table):,} items, expected at most {MAX_TABLE:,}",
+            f"the table has {len(table):,} items, expected at most {MAX_TABLE_SIZE:,}",
             "keep them in a Map, and give its entries to deploy",
         )
-    keys, flow = [*table], merging.get()
+    keys, flow = [*table], current_flow.get()
     if not isinstance(table, dict):
-        key = _as_index(operand(key))
-        is_unsigned = [*parts_of(key)] == [Kind.UNSIGNED]
+        key = _convert_to_index(operand(key))
+        is_unsigned = [*split_by_kind(key)] == [Kind.UNSIGNED]
         keys = [*range(0 if is_unsigned else -len(table), len(table))]
 
-    def search() -> Any:
-        for each in keys:
-            _branch(equal(key, each), partial(flow.jump, "found", table[each]), lambda: None)
+    def search_keys() -> Any:
+        for candidate in keys:
+            _branch(
+                equal(key, candidate), partial(flow.jump, "found", table[candidate]), lambda: None
+            )
         return default()
 
-    return flow.scope("found", search)
+    return flow.scope("found", search_keys)
 
 
-def _as_index(number: Any) -> Any:
-    """Python reads an index without an operator. So a quotient stays unused, as in a simulation."""
+def _convert_to_index(number: Any) -> Any:
+    """Convert a number to an index. As in a simulation, this does not round a quotient."""
     if not isinstance(number, Number | int):
         misused("the index of a tuple or a list must be a number", "for other keys, write a dict")
-    parts = {**parts_of(number)}
+    parts = {**split_by_kind(number)}
     if part := parts.get(Kind.UNSIGNED):
         if part.number._was_paid:  # noqa: SLF001 -- public names belong to the app's methods
             misused("this index is a quotient that was rounded up", "write U64(..) around it")
         parts[Kind.UNSIGNED] = Part(part.when, Number(part.number._uint))  # noqa: SLF001
-    return number_of(parts, origins_of(number))
+    return combine_kinds(parts, get_merge_origins(number))

@@ -16,74 +16,83 @@ from typing import Any, NamedTuple
 from grail.contract.merging.plan import CannotMerge, Site
 
 
-class _Pair:
+class _QuotientUses:
     """The uses of a quotient and of its copy."""
 
     def __init__(self, site: Site) -> None:
         self._site, self._is_rounded_up = site, False
-        self._used: set[str] = set()
+        self._used_roles: set[str] = set()
 
-    def note(self, which: str, rounds_up: bool) -> None:
-        self._used.add(which)
+    def note(self, role: str, rounds_up: bool) -> None:
+        self._used_roles.add(role)
         self._is_rounded_up |= rounds_up
-        if self._is_rounded_up and len(self._used) > 1:
+        if self._is_rounded_up and len(self._used_roles) > 1:
             raise CannotMerge([self._site], "a quotient that has two names, and is rounded up")
 
 
-def link(original: Any, copy: Any, site: Site) -> None:
+def link_quotient_copy(original: Any, copy: Any, site: Site) -> None:
     """Raise `CannotMerge` once both quotients are used, and one of them is rounded up."""
-    pair = _Pair(site)
-    copy._on_use += (*original._on_use, partial(pair.note, "copy"))
-    original._on_use += (partial(pair.note, "original"),)
+    uses = _QuotientUses(site)
+    copy._on_use += (*original._on_use, partial(uses.note, "copy"))
+    original._on_use += (partial(uses.note, "original"),)
 
 
-class Choice(NamedTuple):
-    """The copy that stands for the first of two lists where `yes` is 1, and else for the second."""
+class MergedList(NamedTuple):
+    """Two lists and their merged copy, which is the first if `selector` is 1, else the second."""
 
-    yes: object
+    selector: object
     sides: tuple[list[Any], list[Any]]
     copy: list[Any]
 
 
-Snapshot = tuple[list[object], tuple[object, ...], Site]
+ListSnapshot = tuple[list[object], tuple[object, ...], Site]
 
 
-class Frozen:
+class FrozenLists:
     """The lists that a run has merged, and their copies. None of them may change."""
 
-    def __init__(self, shared: list[Snapshot]) -> None:
+    def __init__(self, shared: list[ListSnapshot]) -> None:
         """`shared` has the lists that stay frozen from one function of the call to the next."""
         self._shared, self._lists = shared, [*shared]
-        self._choices: dict[int, tuple[int, Choice]] = {}
+        self._merged_lists: dict[int, tuple[int, MergedList]] = {}
 
-    def add(self, choices: Iterable[Choice], site: Site) -> None:
-        """Note the present items of these lists."""
-        for each in choices:
-            self._lists += [(items, tuple(items), site) for items in (*each.sides, each.copy)]
-            self._choices[id(each.copy)] = len(self._choices), each
+    def add(self, merged_lists: Iterable[MergedList], site: Site) -> None:
+        """Freeze these lists by recording their current items."""
+        for merged_list in merged_lists:
+            self._lists += [
+                (items, tuple(items), site) for items in (*merged_list.sides, merged_list.copy)
+            ]
+            self._merged_lists[id(merged_list.copy)] = len(self._merged_lists), merged_list
 
-    def keep_shared(self, left: Callable[[], Container[int]]) -> None:
-        """Of the lists that are `left`, keep those frozen that are one list on some side."""
+    def keep_aliased_lists(self, get_live_ids: Callable[[], Container[int]]) -> None:
+        """Keep frozen those live lists that are aliases of each other on some side."""
 
         @cache
-        def may_be_one(*pair: int) -> bool:
+        def may_alias(*pair: int) -> bool:
             if pair[0] == pair[1]:
                 return True
-            (_, older), (_, newer) = sorted((self._choices.get(n, (-1,))[0], n) for n in pair)
-            if newer not in self._choices:
+            (_, older), (_, newer) = sorted((self._merged_lists.get(n, (-1,))[0], n) for n in pair)
+            if newer not in self._merged_lists:
                 return False
-            choice, others = self._choices[newer][1], [older, older]
-            if older in self._choices and (twin := self._choices[older][1]).yes is choice.yes:
-                others = [*map(id, twin.sides)]
-            return any(map(may_be_one, map(id, choice.sides), others))
+            merged_list, other_ids = self._merged_lists[newer][1], [older, older]
+            if (
+                older in self._merged_lists
+                and (sibling := self._merged_lists[older][1]).selector is merged_list.selector
+            ):
+                other_ids = [*map(id, sibling.sides)]
+            return any(map(may_alias, map(id, merged_list.sides), other_ids))
 
-        ids = left() if self._choices else ()
-        alive = {id(each[0]): each for each in self._lists if id(each[0]) in ids}
-        for a, b in combinations(alive, 2):
-            self._shared += [alive[a], alive[b]] if may_be_one(a, b) else []
+        live_ids = get_live_ids() if self._merged_lists else ()
+        live_snapshots = {
+            id(snapshot[0]): snapshot for snapshot in self._lists if id(snapshot[0]) in live_ids
+        }
+        for a, b in combinations(live_snapshots, 2):
+            self._shared += [live_snapshots[a], live_snapshots[b]] if may_alias(a, b) else []
 
-    def check(self) -> None:
+    def check_unchanged(self) -> None:
         """Raise `CannotMerge` if one of the lists has changed."""
-        for now, items, site in self._lists:
-            if len(now) != len(items) or not all(map(operator.is_, now, items)):
+        for current_items, saved_items, site in self._lists:
+            if len(current_items) != len(saved_items) or not all(
+                map(operator.is_, current_items, saved_items)
+            ):
                 raise CannotMerge([site], "a choice between lists, of which one is changed later")

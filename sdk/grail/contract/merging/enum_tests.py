@@ -14,15 +14,15 @@ from typing import Any
 from grail.contract.forms.enums import Choice, overrides_method
 from grail.contract.language import edition
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import merging
-from grail.contract.merging.by_value import is_unknown
+from grail.contract.language.running import current_flow
+from grail.contract.merging.by_value import is_symbolic
 from grail.contract.reflection.traced_code import replace_attribute
 from grail.contract.values import misused
 
 
 def is_unknown_value(value: object) -> bool:
     """Return whether a value is unknown, and is not itself a member of an enum."""
-    return is_unknown(value) and not isinstance(value, Choice)
+    return is_symbolic(value) and not isinstance(value, Choice)
 
 
 def has_fixed_values(enum: Any) -> bool:
@@ -38,7 +38,7 @@ def list_values(enum: Any) -> list[object]:
 
 @contextmanager
 def replace_enum_contains() -> Iterator[None]:
-    """Run a trace. Known values, and so all other threads, still get Python's own `in`."""
+    """Patch `in` of enums during a trace. Known values, so other threads, are unaffected."""
     python_contains: Any = EnumType.__contains__
 
     def contains(cls: Any, value: object) -> Any:
@@ -55,7 +55,7 @@ def replace_enum_contains() -> Iterator[None]:
         if not has_fixed_values(cls):
             return python_contains(cls, value)
         python_contains(cls, 0)  # raises on Python 3.11, where `in` takes only members
-        if (flow := merging.get()) is not None:
+        if (flow := current_flow.get()) is not None:
             flow.plan.has_enum_tests = True
         return value in values
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from grail.contract.language.running import BRANCH
+from grail.contract.language.running import BRANCH_MESSAGE
 from grail.contract.merging.plan import Origins, Site
 from grail.contract.values import Condition
 from grail.zk.circuit import Circuit, Field
@@ -20,7 +20,7 @@ _MAX_TERMS = 4
 
 
 @dataclass(eq=False)
-class Side:
+class BranchSide:
     """One side of a branch. `field` is 1 if `outer` is 1, and `test` has the result `holds`.
 
     The sides of a run's branch n have the numbers 2n (True) and 2n + 1 (False).
@@ -43,7 +43,7 @@ class Guard:
     """The sum of some sides, of which a call takes at most one."""
 
     field: Field
-    sides: tuple[Side, ...]
+    sides: tuple[BranchSide, ...]
 
     @property
     def sites(self) -> Origins:
@@ -52,51 +52,58 @@ class Guard:
 
     def implies(self, other: Guard) -> bool:
         """Return whether the structure of the code shows that `other` is 1 if this guard is."""
-        waiting, seen = [*self.sides], {*other.sides}
-        while waiting:
-            if (side := waiting.pop()) not in seen:
+        pending, seen = [*self.sides], {*other.sides}
+        while pending:
+            if (side := pending.pop()) not in seen:
                 if side.outer is None:
                     return False
                 seen.add(side)
-                waiting += side.outer.sides
+                pending += side.outer.sides
         return True
 
 
-def split(
-    circuit: Circuit, outer: Guard | None, test: Condition, count: int, site: Site
+def split_guard(
+    circuit: Circuit, outer: Guard | None, test: Condition, branch_index: int, site: Site
 ) -> list[Guard]:
-    """Return the guards of both sides of a run's next branch, which `count` branches precede."""
-    whole = Field.constant(1) if outer is None else outer.field
-    secret = whole.secret or test.element.secret
+    """Return the guards of both sides of the branch that has this index in its run."""
+    outer_field = Field.constant(1) if outer is None else outer.field
+    is_secret = outer_field.secret or test.element.secret
     with circuit.guarded(None):
-        yes = circuit.allocate(circuit.compute(Op.MUL, whole, test.element), secret=secret)
-        no = circuit.allocate(circuit.register(whole - yes), secret=secret)
-        with circuit.statement(BRANCH, true=yes, false=no):
-            circuit.enforce(whole, test.element, yes)
-            circuit.enforce(whole - yes, Field.constant(1), no)
-    sides = Side(2 * count, yes, outer, test, site), Side(2 * count + 1, no, outer, test, site)
+        true_field = circuit.allocate(
+            circuit.compute(Op.MUL, outer_field, test.element), secret=is_secret
+        )
+        false_field = circuit.allocate(circuit.register(outer_field - true_field), secret=is_secret)
+        with circuit.statement(BRANCH_MESSAGE, true=true_field, false=false_field):
+            circuit.enforce(outer_field, test.element, true_field)
+            circuit.enforce(outer_field - true_field, Field.constant(1), false_field)
+    sides = (
+        BranchSide(2 * branch_index, true_field, outer, test, site),
+        BranchSide(2 * branch_index + 1, false_field, outer, test, site),
+    )
     return [Guard(side.field, (side,)) for side in sides]
 
 
-def joined(circuit: Circuit, guards: Iterable[Guard | None]) -> Guard | None:
+def join_guards(circuit: Circuit, guards: Iterable[Guard | None]) -> Guard | None:
     """Return the sum of guards. Both sides of a branch add up to the guard before it."""
-    sides: dict[int, Side] = {}
-    waiting = [*guards]
-    while waiting:
-        if (guard := waiting.pop()) is None:
+    sides: dict[int, BranchSide] = {}
+    pending = [*guards]
+    while pending:
+        if (guard := pending.pop()) is None:
             return None
         for side in guard.sides:
             if sides.pop(side.number ^ 1, None) is None:
                 sides[side.number] = side
             else:
-                waiting.append(side.outer)
-    ordered = tuple(sides[number] for number in sorted(sides))
-    total = sum((side.field for side in ordered[1:]), ordered[0].field)
-    return Guard(circuit.materialise(total) if len(ordered) > _MAX_TERMS else total, ordered)
+                pending.append(side.outer)
+    sorted_sides = tuple(sides[number] for number in sorted(sides))
+    total = sum((side.field for side in sorted_sides[1:]), sorted_sides[0].field)
+    return Guard(
+        circuit.materialise(total) if len(sorted_sides) > _MAX_TERMS else total, sorted_sides
+    )
 
 
-def learn(guard: Guard, *, is_taken: bool) -> None:
-    """Give conditions the results that follow from a fork, so that none is asked again."""
+def propagate_fork_result(guard: Guard, *, is_taken: bool) -> None:
+    """Record the conditions' results that a fork implies, so that none forks again."""
     side, *others = guard.sides
     if not is_taken and not others and side.outer is None:
         side.test.answer = not side.holds

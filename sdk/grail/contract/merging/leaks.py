@@ -1,4 +1,4 @@
-"""Finds a side's changes that `states` cannot undo, and that would so leak into the other side.
+"""Finds changes on one side of a branch that `states` cannot undo, and that would leak.
 
 Such state is in attributes of functions, classes and modules, in globals, in defaults and in
 caches. A side that only reads it merges. If a side changes it, its branch forks.
@@ -31,20 +31,20 @@ from grail.contract import source
 from grail.contract.held import Held
 from grail.contract.merging.guards import Guard
 from grail.contract.merging.plan import CannotMerge
-from grail.contract.merging.states import Lost
-from grail.contract.reflection.instructions import summary
+from grail.contract.merging.states import Unmergeable
+from grail.contract.reflection.instructions import summarize_bytecode
 
 _SCALARS = frozenset({int, bool, float, str, bytes, type(None)})
-_MUTABLE = list, dict, set, deque, CellType, SimpleNamespace
+_MUTABLE_TYPES = list, dict, set, deque, CellType, SimpleNamespace
 _WRAPPERS = (
     *(tuple, frozenset, MappingProxyType, MethodType, BuiltinMethodType, partial, partialmethod),
     *(property, cached_property, staticmethod, classmethod),
 )
-_CACHE = type(cache(int))
+_CACHE_TYPE = type(cache(int))
 
 
-class Cached(Lost):
-    """In a coin: the value of a `cached_property` that a side has read first.
+class Cached(Unmergeable):
+    """The value of a coin's `cached_property` that one side of a branch has read first.
 
     It holds only under that side's guard. Any operation on this object makes the branch fork.
     """
@@ -53,29 +53,29 @@ class Cached(Lost):
         super().__init__(guard.sites)
         self.__value, self.__guard = value, guard
 
-    def unwrapped(self) -> tuple[Any, Guard]:
+    def unwrap_value(self) -> tuple[Any, Guard]:
         """Return the value and its guard."""
         return self.__value, self.__guard
 
-    def must_fork(self, *_: object, **__: object) -> NoReturn:
+    def force_fork(self, *_: object, **__: object) -> NoReturn:
         """Raise `CannotMerge`."""
         raise CannotMerge(self.sites, "a cached_property that only one side reads first")
 
-    __getattr__ = must_fork
+    __getattr__ = force_fork
 
 
 def _add_operators() -> None:
     binary = "add sub mul floordiv mod divmod pow lshift rshift and or xor"
     other = "bool eq ne lt le gt ge neg pos abs invert index len iter getitem setitem call hash"
-    for word in (*binary.split(), *(f"r{each}" for each in binary.split()), *other.split()):
-        setattr(Cached, f"__{word}__", Cached.must_fork)
+    for op_name in (*binary.split(), *(f"r{name}" for name in binary.split()), *other.split()):
+        setattr(Cached, f"__{op_name}__", Cached.force_fork)
 
 
 _add_operators()
 
 
 @dataclass
-class _Cache:
+class _WatchedCache:
     """A `functools.cache` with its last counts, and the guards that have used and filled it."""
 
     function: Any
@@ -85,7 +85,7 @@ class _Cache:
     fillers: list[Guard] = field(default_factory=list)
 
 
-class Watch:
+class LeakDetector:
     """Watches the objects that the author's code can reach.
 
     An object has changed if it refers to other objects than before. The garbage collector lists
@@ -98,112 +98,129 @@ class Watch:
         self._watched: list[tuple[object, list[object]]] = []
         self._objects: list[object] = []
         self._referents: list[object] = []
-        self._caches: list[_Cache] = []
-        self._hidden: dict[int, object] = {}
+        self._caches: list[_WatchedCache] = []
+        self._opaque_contents: dict[int, object] = {}
         """What buffers and context variables held last. The garbage collector does not see it."""
 
-    def add(self, roots: Iterable[object], saved: Container[int] = ()) -> None:
-        """Watch all that these objects reach, except the variables whose `id` is `saved`."""
-        waiting = [*roots]
-        while waiting:
-            each = waiting.pop()
-            is_saved = type(each) is CellType and id(each) in saved
-            if type(each) not in _SCALARS and id(each) not in self._seen and not is_saved:
-                self._seen[id(each)] = each
-                waiting += self._parts(each)
+    def add(self, roots: Iterable[object], saved_ids: Container[int] = ()) -> None:
+        """Watch all objects reachable from `roots`, except the variables in `saved_ids`."""
+        pending = [*roots]
+        while pending:
+            obj = pending.pop()
+            is_saved = type(obj) is CellType and id(obj) in saved_ids
+            if type(obj) not in _SCALARS and id(obj) not in self._seen and not is_saved:
+                self._seen[id(obj)] = obj
+                pending += self._visit_object(obj)
 
     def add_classes(self, classes: Sequence[type]) -> None:
         """Watch the classes of an app's coins, even if they are installed."""
-        self._modules |= source.modules_of(classes)
+        self._modules |= source.find_defining_modules(classes)
         self.add(classes)
 
-    def add_code(self, function: FunctionType) -> None:
+    def add_function_globals(self, function: FunctionType) -> None:
         """Watch the globals of a function that the app calls, even if it is installed."""
         if id(function.__code__) not in self._seen:
             self._seen[id(function.__code__)] = function.__code__
             self._modules.add(function.__module__)
-            self.add(self._globals(function))
+            self.add(self._iter_used_globals(function))
 
-    def changed(self) -> list[object]:
+    def poll_changed_objects(self) -> list[object]:
         """Return the objects that have changed since the last call."""
-        last, self._hidden = self._hidden, {n: _hidden(self._seen[n]) for n in self._hidden}
-        changed = [self._seen[key] for key, held in last.items() if held != self._hidden[key]]
-        if _are_same(now := gc.get_referents(*self._objects), self._referents):
-            return changed
-        self._referents = now
-        for thing, before in [*self._watched]:
-            if not _are_same(referents := gc.get_referents(thing), before):
-                changed.append(thing)
-                known, before[:] = {*map(id, before)}, referents
-                self.add(each for each in referents if id(each) not in known)
-        return changed
+        old_contents, self._opaque_contents = (
+            self._opaque_contents,
+            {n: _read_opaque_contents(self._seen[n]) for n in self._opaque_contents},
+        )
+        changed_objects = [
+            self._seen[key]
+            for key, contents in old_contents.items()
+            if contents != self._opaque_contents[key]
+        ]
+        if _are_items_identical(all_referents := gc.get_referents(*self._objects), self._referents):
+            return changed_objects
+        self._referents = all_referents
+        for obj, old_referents in [*self._watched]:
+            if not _are_items_identical(referents := gc.get_referents(obj), old_referents):
+                changed_objects.append(obj)
+                known_ids, old_referents[:] = {*map(id, old_referents)}, referents
+                self.add(referent for referent in referents if id(referent) not in known_ids)
+        return changed_objects
 
-    def stale_hits(self, guard: Guard | None, holds: Callable[[Guard], bool]) -> Iterator[Guard]:
+    def find_cache_leaks(
+        self, guard: Guard | None, is_implied: Callable[[Guard], bool]
+    ) -> Iterator[Guard]:
         """Yield each guard whose use of a `functools.cache` has now had an effect outside it."""
-        for each in self._caches:
-            before, now = each.info, each.function.cache_info()
-            each.info = now
-            if now.hits != before.hits:
-                yield from (filler for filler in each.fillers if not holds(filler))
-            if guard is not None and now != before:
-                each.users.append(guard)
-                each.fillers += [guard] * (now.misses != before.misses)
-            has_evicted = now.maxsize and now.misses - each.first_miss > now.maxsize
-            yield from each.users if has_evicted or now.currsize < before.currsize else ()
+        for watched_cache in self._caches:
+            old_info, new_info = watched_cache.info, watched_cache.function.cache_info()
+            watched_cache.info = new_info
+            if new_info.hits != old_info.hits:
+                yield from (filler for filler in watched_cache.fillers if not is_implied(filler))
+            if guard is not None and new_info != old_info:
+                watched_cache.users.append(guard)
+                watched_cache.fillers += [guard] * (new_info.misses != old_info.misses)
+            has_evicted = (
+                new_info.maxsize and new_info.misses - watched_cache.first_miss > new_info.maxsize
+            )
+            yield from (
+                watched_cache.users if has_evicted or new_info.currsize < old_info.currsize else ()
+            )
 
-    def _watch(self, thing: object) -> list[object]:
-        referents = gc.get_referents(thing)
-        self._watched.append((thing, referents))
-        self._objects.append(thing)
+    def _track_referents(self, obj: object) -> list[object]:
+        referents = gc.get_referents(obj)
+        self._watched.append((obj, referents))
+        self._objects.append(obj)
         self._referents += referents
         return referents
 
-    def _is_authors(self, module: str) -> bool:
-        return source.is_authors(module, self._modules)
+    def _is_user_module(self, module: str) -> bool:
+        return source.is_user_module(module, self._modules)
 
-    def _parts(self, thing: Any) -> Iterable[object]:
-        kind = type(thing)
+    def _visit_object(self, obj: Any) -> Iterable[object]:
+        kind = type(obj)
         if kind is FunctionType:
-            own = vars(thing), thing.__defaults__, thing.__kwdefaults__, thing.__closure__
-            return (*own, *self._globals(thing)) if self._is_authors(thing.__module__) else ()
-        if kind is _CACHE:
-            self._caches.append(_Cache(thing, thing.cache_info(), thing.cache_info().misses))
-            return (thing.__wrapped__,)
+            function_state = vars(obj), obj.__defaults__, obj.__kwdefaults__, obj.__closure__
+            return (
+                (*function_state, *self._iter_used_globals(obj))
+                if self._is_user_module(obj.__module__)
+                else ()
+            )
+        if kind is _CACHE_TYPE:
+            self._caches.append(_WatchedCache(obj, obj.cache_info(), obj.cache_info().misses))
+            return (obj.__wrapped__,)
         if issubclass(kind, type):
-            return (vars(thing), *thing.__bases__) if self._is_authors(thing.__module__) else ()
+            return (vars(obj), *obj.__bases__) if self._is_user_module(obj.__module__) else ()
         if issubclass(kind, ModuleType):
-            if self._is_authors(thing.__name__):
-                self._watch(vars(thing))
+            if self._is_user_module(obj.__name__):
+                self._track_referents(vars(obj))
             return ()
         if kind in {bytearray, array, ContextVar} or kind.__name__ == "ndarray":
-            self._hidden[id(thing)] = _hidden(thing)
-            return (thing.get(None),) if kind is ContextVar else ()
+            self._opaque_contents[id(obj)] = _read_opaque_contents(obj)
+            return (obj.get(None),) if kind is ContextVar else ()
         if issubclass(kind, threading.local):
-            return (vars(thing),)
+            return (vars(obj),)
         if issubclass(kind, Held):
             return (kind,)
-        if issubclass(kind, _MUTABLE) or self._is_authors(kind.__module__):
-            attributes = vars(thing) if kind.__dictoffset__ else None  # Python makes it on demand
-            return attributes, *self._watch(thing)
+        if issubclass(kind, _MUTABLE_TYPES) or self._is_user_module(kind.__module__):
+            attributes = vars(obj) if kind.__dictoffset__ else None  # Python makes it on demand
+            return attributes, *self._track_referents(obj)
         is_wrapper = issubclass(kind, _WRAPPERS) or kind.__module__ in {"collections", "weakref"}
-        return gc.get_referents(thing) if is_wrapper else ()
+        return gc.get_referents(obj) if is_wrapper else ()
 
-    def _globals(self, function: FunctionType) -> Iterator[object]:
-        code, namespace = summary(function.__code__), function.__globals__
+    def _iter_used_globals(self, function: FunctionType) -> Iterator[object]:
+        code, namespace = summarize_bytecode(function.__code__), function.__globals__
         if code.stored_globals:
-            self._watch(namespace)
-        imported = (sys.modules.get(each.module) for each in code.imports)
-        for each in (*map(namespace.get, code.globals), *imported):
-            yield each
-            if isinstance(each, ModuleType) and self._is_authors(each.__name__):
-                yield from map(vars(each).get, code.names)
+            self._track_referents(namespace)
+        imported_modules = (sys.modules.get(import_.module) for import_ in code.imports)
+        for value in (*map(namespace.get, code.globals), *imported_modules):
+            yield value
+            if isinstance(value, ModuleType) and self._is_user_module(value.__name__):
+                yield from map(vars(value).get, code.names)
 
 
-def _hidden(thing: Any) -> object:
-    if isinstance(thing, ContextVar):
-        return id(thing.get(None))
-    return bytes(thing) if isinstance(thing, bytearray) else thing.tobytes()
+def _read_opaque_contents(obj: Any) -> object:
+    if isinstance(obj, ContextVar):
+        return id(obj.get(None))
+    return bytes(obj) if isinstance(obj, bytearray) else obj.tobytes()
 
 
-def _are_same(one: list[object], other: list[object]) -> bool:
-    return len(one) == len(other) and all(map(operator.is_, one, other))
+def _are_items_identical(left: list[object], right: list[object]) -> bool:
+    return len(left) == len(right) and all(map(operator.is_, left, right))

@@ -1,4 +1,4 @@
-"""Which branches of a merged method fork after all.
+"""Records which branches of a merged method must fork instead of merging.
 
 Some merged values cannot do what the value of either side could, such as be the argument of
 `range`. A run that finds this raises `CannotMerge`. The compiler then starts again, and forks where
@@ -21,7 +21,7 @@ Site = Hashable
 Origins = frozenset[Site]
 """The sites at which a value was merged."""
 
-NOWHERE: Origins = frozenset()
+NO_ORIGINS: Origins = frozenset()
 
 ITERATORS = "iterators"
 """The option that a branch forks if a variable has an object that cannot be saved."""
@@ -30,8 +30,8 @@ LISTS = "lists"
 """With a site, the option that two lists in a variable merge there."""
 
 
-class Exact(Enum):
-    """Options for what needs other constraints to follow Python in all cases.
+class ExactOption(Enum):
+    """Options that make an operation follow Python in all cases, with other constraints.
 
     A method gets one only if its result may depend on that, so all other methods keep their ids.
     """
@@ -58,7 +58,7 @@ class Plan:
 
     forks: dict[Site, str] = field(default_factory=dict)
     """The sites that fork, each with the reason."""
-    exact: set[Exact] = field(default_factory=set)
+    exact: set[ExactOption] = field(default_factory=set)
     by_value: bool = False
     """Whether the method needs `merging.by_value`."""
     enums: frozenset[type] = frozenset()
@@ -76,24 +76,24 @@ class Plan:
     codes: dict[int, tuple[CodeType, CodeType | None]] = field(default_factory=dict)
     """By its `id`, each function's code with the rewritten code. Sites name the latter."""
 
-    def amend(self, sites: Iterable[Site], why: str) -> bool:
+    def add_forks(self, sites: Iterable[Site], reason: str) -> bool:
         """Let these sites fork. Returns whether any of them is new."""
-        new = {*sites} - self.forks.keys() - self.exact
-        self.exact |= {each for each in new if isinstance(each, Exact)}
-        self.forks |= dict.fromkeys(new - self.exact, why)
-        return bool(new)
+        new_sites = {*sites} - self.forks.keys() - self.exact
+        self.exact |= {site for site in new_sites if isinstance(site, ExactOption)}
+        self.forks |= dict.fromkeys(new_sites - self.exact, reason)
+        return bool(new_sites)
 
-    def need(self, option: Exact) -> None:
+    def require_option(self, option: ExactOption) -> None:
         """Start again with this option, unless the method has it."""
         if option not in self.exact and Correction.EXACT_MERGING.applies:
             raise CannotMerge([option], "")
 
 
-of_layout: WeakKeyDictionary[object, dict[str, Plan]] = WeakKeyDictionary()
+plans_by_layout: WeakKeyDictionary[object, dict[str, Plan]] = WeakKeyDictionary()
 """For the `Layout` of each compilation, the methods that merge."""
 
 
-def origins_of(*values: object) -> Origins:
+def get_merge_origins(*values: object) -> Origins:
     """Return the sites at which these values were merged from plain Python values."""
-    found = (getattr(each, "__dict__", {}).get("merged_at", NOWHERE) for each in values)
-    return NOWHERE.union(*found)
+    origins = (getattr(value, "__dict__", {}).get("merged_at", NO_ORIGINS) for value in values)
+    return NO_ORIGINS.union(*origins)

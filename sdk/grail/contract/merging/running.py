@@ -9,17 +9,17 @@ from contextvars import ContextVar
 from typing import Any, Protocol, TypeVar
 
 from grail.contract.language import signs
-from grail.contract.language.running import merging
+from grail.contract.language.running import current_flow
 from grail.contract.merging import hooks
-from grail.contract.merging.flow import Flow
-from grail.contract.merging.plan import NOWHERE, CannotMerge, Origins, Plan, origins_of
-from grail.contract.traced.refusals import refusal_of
+from grail.contract.merging.flow import MergedFlow
+from grail.contract.merging.plan import NO_ORIGINS, CannotMerge, Origins, Plan, get_merge_origins
+from grail.contract.traced.refusals import convert_to_traced_rejection
 from grail.contract.watching.caught_errors import raise_caught_errors
 from grail.contract.watching.outside import ChangedOutside
 from grail.errors import InvalidInput, TooLarge, Unsatisfied
 from grail.zk import location
 
-_SHOWN_LINES = 6
+_MAX_LISTED_LINES = 6
 
 _Result = TypeVar("_Result")
 
@@ -33,67 +33,71 @@ class TooManyWays(InvalidInput):
     """A method has too many execution paths, or too many branches on one of them."""
 
 
-class Forked(Protocol):
+class ForkedRun(Protocol):
     """A run of a method: the place and the cause of each branch of its execution path."""
 
     asked: list[tuple[str, int]]
     causes: list[str]
 
 
-def too_many(what: str, runs: Iterable[Forked]) -> TooManyWays:
+def make_too_many_paths_error(problem: str, runs: Iterable[ForkedRun]) -> TooManyWays:
     """Return the error that names the effects which have forked in these runs."""
-    lines: dict[str, set[tuple[str, int]]] = {}
-    for each in runs:
-        for line, cause in zip(each.asked, each.causes, strict=True):
-            lines.setdefault(cause, set()).add(line)
-    if lines.keys() == {""}:
-        return TooManyWays(what, hint="in a loop, take a fixed number of steps")
-    named = []
-    for cause, places in lines.items():
-        shown = ", ".join(location.place(*at) for at in sorted(places)[:_SHOWN_LINES])
-        named.append(f"{cause or 'a branch of another app'} ({shown})")
+    lines_by_cause: dict[str, set[tuple[str, int]]] = {}
+    for forked_run in runs:
+        for line, cause in zip(forked_run.asked, forked_run.causes, strict=True):
+            lines_by_cause.setdefault(cause, set()).add(line)
+    if lines_by_cause.keys() == {""}:
+        return TooManyWays(problem, hint="in a loop, take a fixed number of steps")
+    cause_texts = []
+    for cause, places in lines_by_cause.items():
+        locations = ", ".join(
+            location.place(*source_line) for source_line in sorted(places)[:_MAX_LISTED_LINES]
+        )
+        cause_texts.append(f"{cause or 'a branch of another app'} ({locations})")
     return TooManyWays(
-        f"{what}. Each of these needs a circuit with it and one without: {'; '.join(named)}",
+        f"{problem}. Each of these needs a circuit with it and one without: {'; '.join(cause_texts)}",
         hint="do it once and outside the `if`, with values that the `if` chooses; or split the "
         "action. Other branches cost no circuit",
     )
 
 
-def without_leaks(how: Plan, trace: Callable[[], _Result]) -> _Result:
+def trace_without_leaks(plan: Plan, trace: Callable[[], _Result]) -> _Result:
     """Trace a method. Raises `CannotMerge` for the branches whose sides leak a change.
 
     A table that the first trace fills for good is no leak: an id must not depend on a warm cache.
     """
     for _ in range(2):
-        how.leaks.clear()
+        plan.leaks.clear()
         try:
             result = trace()
         except InvalidInput:
-            if not how.leaks:
+            if not plan.leaks:
                 raise
-        if not how.leaks:
+        if not plan.leaks:
             return result
-    raise CannotMerge(how.leaks, "a side that changes a cache, or another thing outside the call")
+    raise CannotMerge(plan.leaks, "a side that changes a cache, or another thing outside the call")
 
 
-def run(flow: Flow | None, function: Callable[..., Any], /, *given: Any, **named: Any) -> Any:
+def call_app_function(
+    flow: MergedFlow | None, function: Callable[..., Any], /, *args: Any, **kwargs: Any
+) -> Any:
     """Call a function. Without a flow, each of its branches forks. Raises `CannotMerge`."""
     if flow is not None and _is_forking.get():  # only a flow can compute with its result
         raise TooManyWays("a method must merge if it calls one that merges")
-    token = merging.set(flow)
+    token = current_flow.set(flow)
     if flow is None:
-        forking = _is_forking.set(True)
+        forking_token = _is_forking.set(True)
         try:
             with raise_caught_errors():
-                return function(*given, **named)
+                return function(*args, **kwargs)
         finally:
-            _is_forking.reset(forking)
-            merging.reset(token)
-    noting = signs.noting.set(None)  # a merged number has the sign that Python gives it
-    flow.entry = sys._getframe()  # noqa: SLF001 -- inspect.stack() is slow
+            _is_forking.reset(forking_token)
+            current_flow.reset(token)
+    signs_token = signs.current_log.set(None)  # a merged number has the sign that Python gives it
+    flow.entry_frame = sys._getframe()  # noqa: SLF001 -- inspect.stack() is slow
     try:
         with raise_caught_errors():
-            result = hooks.merged(function)(*given, **named)
+            result = hooks.to_merging_callable(function)(*args, **kwargs)
         flow.finish()
     except (TooManyWays, TooLarge, ChangedOutside, Unsatisfied):
         raise
@@ -104,24 +108,24 @@ def run(flow: Flow | None, function: Callable[..., Any], /, *given: Any, **named
             hint="write `for _ in range(32):` with the most rounds that it needs, and `break`",
         ) from None
     except Exception as error:
-        if refusal_of(error) is not None:
+        if convert_to_traced_rejection(error) is not None:
             raise
-        for suspects in (_suspects(error), flow.plan.constants):
+        for suspects in (_find_suspect_sites(error), flow.plan.constants):
             if suspects - flow.plan.forks.keys():
                 raise CannotMerge(suspects, NEEDS_CONSTANT, error) from None
         raise
     finally:
-        flow.entry = flow.circuit.guard = None
-        signs.noting.reset(noting)
-        merging.reset(token)
+        flow.entry_frame = flow.circuit.guard = None
+        signs.current_log.reset(signs_token)
+        current_flow.reset(token)
     return result
 
 
-def _suspects(error: Exception) -> Origins:
-    """Return the origins of the merged constants that the failing operation has got."""
-    found = origins_of(getattr(error, "obj", None))
+def _find_suspect_sites(error: Exception) -> Origins:
+    """Return the origins of the merged constants that were passed to the failing operation."""
+    origins = get_merge_origins(getattr(error, "obj", None))
     for frame, _ in reversed([*traceback.walk_tb(error.__traceback__)]):
         if not location.is_of_language(frame):
-            return found
-        found |= origins_of(*frame.f_locals.values())
-    return NOWHERE
+            return origins
+        origins |= get_merge_origins(*frame.f_locals.values())
+    return NO_ORIGINS

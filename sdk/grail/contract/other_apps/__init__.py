@@ -1,1 +1,1 @@
-"""The rules for calls and reads of other apps, which both ways to run a method share."""
+"""The rules for calls and reads of other apps, shared by tracing and concrete execution."""

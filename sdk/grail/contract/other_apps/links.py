@@ -1,4 +1,4 @@
-"""What an execution path does with other apps, as data for wallets, and its bytes."""
+"""An execution path's calls and reads of other apps, as data for wallets, and their encoding."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ SALT = "@salt"
 """The private input that hides the arguments of a call through an interface."""
 
 
-def signature_number(text: str) -> int:
-    """Return the first input of a call's hash, for a text such as `on_swap(Number)Number`."""
+def hash_signature(text: str) -> int:
+    """Return the first input of a call's hash, for a signature like `on_swap(Number)Number`."""
     return fe(b"signature" + text.encode())
 
 
@@ -45,11 +45,13 @@ class Use:
     @property
     def prefix(self) -> str:
         """The start of the names of the private inputs for `accesses`."""
-        *above, last = self.route
-        return "".join(prefix(at, called=True) for at in above) + prefix(last, bool(self.method))
+        *callers, last = self.route
+        return "".join(
+            make_input_prefix(field, called=True) for field in callers
+        ) + make_input_prefix(last, bool(self.method))
 
 
-def prefix(field: int, called: bool) -> str:
+def make_input_prefix(field: int, called: bool) -> str:
     """Return what a caller puts before the name of a private input of another app."""
     return f"#{field}{'!' if called else '?'}"
 
@@ -72,8 +74,8 @@ class Request:
     @property
     def prefix(self) -> str:
         """The start of the names of the private inputs that answer the request."""
-        above = "".join(prefix(at, called=True) for at in self.route)
-        return f"{above}@{type(self).__name__}{self.number} "
+        route_prefix = "".join(make_input_prefix(field, called=True) for field in self.route)
+        return f"{route_prefix}@{type(self).__name__}{self.number} "
 
 
 @dataclass(frozen=True)
@@ -131,53 +133,57 @@ NO_LINKS = Links()
 def write_links(links: Links) -> list[Any]:
     """Return `[uses, spans]` as plain CBOR values; then requests and offer, if there are any."""
     uses = [
-        [u.route, u.method, u.arguments, u.coins, write_accesses(u.accesses)] for u in links.uses
+        [use.route, use.method, use.arguments, use.coins, write_accesses(use.accesses)]
+        for use in links.uses
     ]
-    more = [[*map(_written, links.requests)], links.offers]
-    return [uses, links.spans, *(more if any(more) else ())]
+    optional = [[*map(_encode_request, links.requests)], links.offers]
+    return [uses, links.spans, *(optional if any(optional) else ())]
 
 
-def _written(each: Invoke | Child) -> list[Any]:
-    head = [each.route, each.number, each.first, each.arguments]
-    if isinstance(each, Child):
-        return [*head, each.child, write_accesses(each.accesses)]
-    return [*head, each.what, each.signature, each.app, each.tokens, each.has_sats]
+def _encode_request(request: Invoke | Child) -> list[Any]:
+    head = [request.route, request.number, request.first, request.arguments]
+    if isinstance(request, Child):
+        return [*head, request.child, write_accesses(request.accesses)]
+    return [*head, request.what, request.signature, request.app, request.tokens, request.has_sats]
 
 
-def read_links(value: Any, terms: Callable[[Any], Terms]) -> Links:
-    """The reverse of `write_links`. `terms` reads a sum of wires. Raises `DecodeError`."""
+def read_links(value: Any, read_terms: Callable[[Any], Terms]) -> Links:
+    """Invert `write_links`. `read_terms` reads a sum of wires. Raises `DecodeError`."""
     uses, spans, requests, offers = [*value, [], ""] if len(value) == 2 else value
     if len(uses) + len(requests) > MAX_USES:
         raise DecodeError("got too many calls and reads of other apps")
     return Links(
-        tuple(_use(each, terms) for each in uses),
-        tuple((int(a), int(b)) for a, b in spans),
-        tuple(_request(each, terms) for each in requests),
+        tuple(_read_app_use(use, read_terms) for use in uses),
+        tuple((int(start), int(end)) for start, end in spans),
+        tuple(_read_request(request, read_terms) for request in requests),
         str(offers),
     )
 
 
-def _request(value: Sequence[Any], terms: Callable[[Any], Terms]) -> Invoke | Child:
+def _read_request(value: Sequence[Any], read_terms: Callable[[Any], Terms]) -> Invoke | Child:
     route, number, first, arguments, *rest = value
     accesses = rest[1] if len(rest) == 2 else []
-    use = _use([[*route, 0], "", arguments, [], accesses], terms)
+    use = _read_app_use([[*route, 0], "", arguments, [], accesses], read_terms)
     head = use.route[:-1], int(number), int(first), use.arguments
     if len(rest) == 2:
         return Child(*head, int(rest[0]), use.accesses)
-    what, signature, app, tokens, has_sats = rest
-    listed = tuple(map(terms, tokens))
-    return Invoke(*head, str(what), str(signature), terms(app), listed, has_sats is True)
+    label, signature, app, tokens, has_sats = rest
+    token_terms = tuple(map(read_terms, tokens))
+    return Invoke(*head, str(label), str(signature), read_terms(app), token_terms, has_sats is True)
 
 
-def _use(value: Sequence[Any], terms: Callable[[Any], Terms]) -> Use:
+def _read_app_use(value: Sequence[Any], read_terms: Callable[[Any], Terms]) -> Use:
     route, method, arguments, coins, accesses = value
-    sums = (each for _, _, numbers in accesses for each in numbers)
-    if not route or len(accesses) > MAX_ACCESSES or any(len(each) > MAX_TERMS for each in sums):
+    sums = (terms for _, _, numbers in accesses for terms in numbers)
+    if not route or len(accesses) > MAX_ACCESSES or any(len(terms) > MAX_TERMS for terms in sums):
         raise DecodeError("got a use of no app, or too large a use of its maps")
     return Use(
         tuple(map(int, route)),
         str(method),
-        tuple((str(name), terms(each)) for name, each in arguments),
+        tuple((str(name), read_terms(terms)) for name, terms in arguments),
         tuple(map(str, coins)),
-        tuple(Access(int(at), w is True, tuple(map(terms, n))) for at, w, n in accesses),
+        tuple(
+            Access(int(map_index), is_write is True, tuple(map(read_terms, numbers)))
+            for map_index, is_write, numbers in accesses
+        ),
     )

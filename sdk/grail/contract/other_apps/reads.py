@@ -1,7 +1,7 @@
-"""What a method gets when it reads another app. Both ways to run a method share this.
+"""The views through which a method reads another app, in tracing and concrete execution.
 
 As in Python, a map or a list is a reference: it shows what a later call has written. So each use
-goes through a `Look`, which finds the other app's present state.
+goes through a `LiveReader`, which finds the other app's present state.
 """
 
 from __future__ import annotations
@@ -9,80 +9,86 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any, NoReturn, Self
 
-from grail.contract.held import Held, Pooled, code_of, fields_of, wrappers_of
+from grail.contract.held import Held, Pooled, collect_app_code, fields_of, get_field_wrappers
 from grail.contract.language.edition import Correction
-from grail.contract.other_apps.rules import read_only
+from grail.contract.other_apps.rules import reject_foreign_write
 from grail.contract.values import misused
 
-Look = Callable[[Callable[[Any], Any]], Any]
+LiveReader = Callable[[Callable[[Any], Any]], Any]
 """Applies a function to a map or a list of another app, as that is now."""
 
-STALE = "{callee} would read an old value of {what}, which a call has changed: call {callee} first"
+STALE_READ = (
+    "{callee} would read an old value of {what}, which a call has changed: call {callee} first"
+)
 """The message of the rule that a callee reads nothing that the transaction has changed before."""
 
 SAME_APP = "two fields may name the same app"
 """Marks a path's branch on whether an earlier call has gone to the app that is read."""
 
-_MINTS = frozenset({"mint", "mint_share", "buy_shares"})
+_MINT_METHODS = frozenset({"mint", "mint_share", "buy_shares"})
 
 
 class OtherMap:
     """A map or a set of another app."""
 
-    def __init__(self, app: str, name: str, look: Look) -> None:
-        self._app, self._name, self._look = app, name, look
+    def __init__(self, app: str, name: str, read_live: LiveReader) -> None:
+        self._app, self._name, self._read_live = app, name, read_live
 
     def has(self, key: object) -> Any:
         """Return `key in self` without a branch."""
-        return self._look(lambda entries: entries.has(key))
+        return self._read_live(lambda entries: entries.has(key))
 
     __contains__ = has
 
     def __getitem__(self, key: object) -> Any:
-        return self._look(lambda entries: entries[key])
+        return self._read_live(lambda entries: entries[key])
 
     def get(self, key: object, default: Any = None) -> Any:
         """Return a key's value, or `default` if it is absent."""
-        return self._look(lambda entries: entries.get(key, default))
+        return self._read_live(lambda entries: entries.get(key, default))
 
     def after(self, key: object, default: Any) -> Any:
-        """Return the least key above `key`, or `default` if there is none."""
-        return self._look(lambda entries: entries.after(key, default))
+        """Return the smallest key above `key`, or `default` if there is none."""
+        return self._read_live(lambda entries: entries.after(key, default))
 
     def up_to(self, key: object, default: Any) -> Any:
         """Return the greatest key that is at most `key`, or `default` if there is none."""
-        return self._look(lambda entries: entries.up_to(key, default))
+        return self._read_live(lambda entries: entries.up_to(key, default))
 
     def __iter__(self) -> Any:
-        return self._look(iter)  # raises
+        return self._read_live(iter)  # raises
 
     def __getattr__(self, name: str) -> NoReturn:
         if name.startswith("_"):
             raise AttributeError(name)
-        self._refuse()
+        self._reject_write()
 
-    def _refuse(self, *_: object) -> NoReturn:
-        read_only(self._app, self._name)
+    def _reject_write(self, *_: object) -> NoReturn:
+        reject_foreign_write(self._app, self._name)
 
-    __setitem__ = __delitem__ = _refuse
+    __setitem__ = __delitem__ = _reject_write
 
     def __repr__(self) -> str:
-        return str(self._look(repr))
+        return str(self._read_live(repr))
 
 
-def _on_present(name: str, *, of_lists: bool = False) -> Any:
-    def method(self: OtherList, *given: object) -> object:
+def _delegate_to_current_items(name: str, *, accepts_lists: bool = False) -> Any:
+    def method(self: OtherList, *args: object) -> object:
         # In 0.5.0 this was a plain tuple, which never equals a list.
-        lists = (OtherList, list) if of_lists and Correction.FRESH_READS.applies else OtherList
-        others = (tuple(each) if isinstance(each, lists) else each for each in given)
-        return _copy(getattr(self._look(tuple), name)(*others))
+        list_types = (
+            (OtherList, list) if accepts_lists and Correction.FRESH_READS.applies else OtherList
+        )
+        operands = (
+            tuple(argument) if isinstance(argument, list_types) else argument for argument in args
+        )
+        return _wrap_snapshot(getattr(self._read_live(tuple), name)(*operands))
 
     return method
 
 
-def _copy(value: Any) -> Any:
-    """Return a slice or a sum of another app's list as such a list, which no call changes."""
-    return OtherList(value, lambda use: use(value)) if type(value) is tuple else value
+def _wrap_snapshot(value: Any) -> Any:
+    """Wrap a slice or a sum of another app's list as an `OtherList` that no call changes."""
+    return OtherList(value, lambda function: function(value)) if type(value) is tuple else value
 
 
 class OtherList(tuple[Any, ...]):  # noqa: SLOT001 -- a tuple's subclass cannot have slots
@@ -91,29 +97,30 @@ class OtherList(tuple[Any, ...]):  # noqa: SLOT001 -- a tuple's subclass cannot 
     It equals a list with the same items, as the field does in Python.
     """
 
-    _look: Look
+    _read_live: LiveReader
 
-    def __new__(cls, items: Iterable[Any], look: Look) -> Self:
-        """`items` are those of now."""
-        found = super().__new__(cls, items)
-        found._look = look
-        return found
+    def __new__(cls, items: Iterable[Any], read_live: LiveReader) -> Self:
+        """`items` are the list's current items."""
+        instance = super().__new__(cls, items)
+        instance._read_live = read_live
+        return instance
 
-    def __getitem__(self, at: Any) -> Any:
-        return _copy(self._look(lambda items: tuple(items)[at]))
+    def __getitem__(self, index: Any) -> Any:
+        return _wrap_snapshot(self._read_live(lambda items: tuple(items)[index]))
 
     def __radd__(self, other: Any) -> Any:
         # A list's `+=` asks here first, and must extend that list in place.
-        return _copy(other + tuple(self)) if isinstance(other, tuple) else NotImplemented
+        return _wrap_snapshot(other + tuple(self)) if isinstance(other, tuple) else NotImplemented
 
     __iter__, __contains__, __hash__, __repr__, index, count = map(
-        _on_present, ("__iter__", "__contains__", "__hash__", "__repr__", "index", "count")
+        _delegate_to_current_items,
+        ("__iter__", "__contains__", "__hash__", "__repr__", "index", "count"),
     )
     __eq__, __ne__, __lt__, __le__, __gt__, __ge__, __add__ = (
-        _on_present(f"__{name}__", of_lists=True)
+        _delegate_to_current_items(f"__{name}__", accepts_lists=True)
         for name in ("eq", "ne", "lt", "le", "gt", "ge", "add")
     )
-    __mul__, __rmul__ = map(_on_present, ("__mul__", "__rmul__"))
+    __mul__, __rmul__ = map(_delegate_to_current_items, ("__mul__", "__rmul__"))
 
 
 class Fields:
@@ -128,21 +135,21 @@ class Fields:
         return self._value(name)
 
     def __setattr__(self, name: str, _: object) -> NoReturn:
-        read_only("state", name)
+        reject_foreign_write("state", name)
 
 
-def as_read(held: type[Held], name: str, stored: Any) -> Any:
+def wrap_foreign_field(coin_class: type[Held], name: str, stored: Any) -> Any:
     """Return a field of another app or of its coin as a method sees it."""
-    wrapper = wrappers_of(held).get(name)
-    return stored if wrapper is None else wrapper.foreign(stored)
+    wrapper = get_field_wrappers(coin_class).get(name)
+    return stored if wrapper is None else wrapper.wrap_stored_value(stored)
 
 
 def has_member(app: type[Pooled], name: str) -> bool:
-    """Whether an app's class gives this name a meaning of its own."""
-    return name in fields_of(app) or any(name in vars(each) for each in app.__mro__)
+    """Whether an app's class has a field or an attribute of this name."""
+    return name in fields_of(app) or any(name in vars(base) for base in app.__mro__)
 
 
-def means_shares(field: str, app: type[Pooled], name: str, *, mints: bool = False) -> bool:
+def refers_to_own_token(field: str, app: type[Pooled], name: str, *, mints: bool = False) -> bool:
     """Whether `self.<field>.<name>` is the other app's own token. `mints` is known to a compiler.
 
     Raises `InvalidInput` for `token`, if the app has both shares and a member of that name.
@@ -153,7 +160,7 @@ def means_shares(field: str, app: type[Pooled], name: str, *, mints: bool = Fals
         return name == "token"
     if not has_member(app, name):
         return True
-    if name == "token" and (mints or code_of(app).uses(*_MINTS)):
+    if name == "token" and (mints or collect_app_code(app).uses(*_MINT_METHODS)):
         misused(
             f"{field}.token is ambiguous: {app.__name__} has shares, and a `token` of its own",
             f"write self.{field}.own_token for the shares, or self.{field}.state.token",

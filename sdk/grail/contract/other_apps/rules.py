@@ -1,4 +1,4 @@
-"""The rules for fields that name other apps, which both ways to run a method share.
+"""The rules for fields that name other apps, shared by tracing and concrete execution.
 
 An *app field* is a field whose type is another app's class. It stores that app's own token.
 """
@@ -14,9 +14,9 @@ from grail.contract.declarations.list_parameters import ListType
 from grail.contract.held import (
     FIELD_CLASSES,
     Pooled,
-    apps_of,
     coins_in,
     coins_of,
+    get_app_fields,
     is_action,
     parameters,
 )
@@ -32,21 +32,21 @@ MAX_DEPTH = 4
 MAX_COLLECTED = 8
 """Maximum number of payments of one token that a wallet collects in a transaction."""
 
-ONE_ACTION = (
+ONE_ACTION_HINT = (
     "send the second action in another transaction; or give that app's class one action that "
     "calls both as methods: `def zap(self, tx, ..): self.sell(tx, ..); self.add(tx, ..)`. "
     "docs/other-apps.md has an example"
 )
 """The hint of each refusal of two actions of one app."""
 
-TOO_LITTLE = "{} asks for more than this app holds"
+INSUFFICIENT_BALANCE = "{} asks for more than this app holds"
 UNNAMED_TOKEN = "{} moves a token that no field of this app names"  # noqa: S105 -- a message
 """The messages of a call's two rules. Each takes the name of the app field."""
 
 
 @dataclass(eq=False)
 class Pending:
-    """An action of another app with its arguments by name, until `tx.call` carries it out."""
+    """An action of another app with its arguments by name, until `tx.call` executes it."""
 
     field: str
     name: str
@@ -59,27 +59,27 @@ class Pending:
         return f"self.{self.field}.{self.name}"
 
 
-def check_fields(app: type[Pooled], above: tuple[type[Pooled], ...] = ()) -> None:
+def check_app_fields(app: type[Pooled], ancestors: tuple[type[Pooled], ...] = ()) -> None:
     """Raise `InvalidInput` if app fields form a cycle, or too long a chain."""
-    chain = (*above, app)
-    for name, other in apps_of(app).items():
+    chain = (*ancestors, app)
+    for name, other in get_app_fields(app).items():
         if other in chain:
             raise InvalidInput(
                 f"{app.__name__}.{name}: apps cannot name each other in a cycle: "
-                + " -> ".join(each.__name__ for each in (*chain, other)),
+                + " -> ".join(app_class.__name__ for app_class in (*chain, other)),
                 hint="let one of them keep the other as an Owner, and compare it with tx.sender",
             )
         if len(chain) == MAX_DEPTH:
             raise InvalidInput(
-                f"{' -> '.join(each.__name__ for each in (*chain, other))} is a chain of "
+                f"{' -> '.join(app_class.__name__ for app_class in (*chain, other))} is a chain of "
                 f"{len(chain) + 1} apps, expected at most {MAX_DEPTH}",
                 hint="let an app name the last one directly, or join two of the apps",
             )
-        check_fields(other, chain)
+        check_app_fields(other, chain)
 
 
-def bound(
-    app: type[Pooled], name: str, given: Sequence[object], named: Mapping[str, object]
+def bind_arguments(
+    app: type[Pooled], name: str, args: Sequence[object], kwargs: Mapping[str, object]
 ) -> dict[str, tuple[Any, Any]]:
     """Return the type and the value of each parameter of another app's method, by name.
 
@@ -87,54 +87,56 @@ def bound(
     """
     method = getattr(app, name)
     hints = dict(parameters(method, app))
-    for each, hint in hints.items():
+    for parameter, hint in hints.items():
         coins = coins_of(hint)
         is_value = isinstance(hint, ListType) or hint in FIELD_CLASSES
-        is_value = is_value or (takes_price(hint) and is_action(method))
+        is_value = is_value or (is_price_type(hint) and is_action(method))
         if not is_value and not (coins and {*coins} <= {*coins_in(app)}):
             misused(
-                f"{app.__name__}.{name} takes {each}, which one app cannot pass to another",
+                f"{app.__name__}.{name} takes {parameter}, which one app cannot pass to another",
                 "use a method that takes values and lists of them; an action may also take prices, "
                 "and coins of its own app",
             )
-    listed = inspect.signature(method).parameters
+    declared = inspect.signature(method).parameters
     try:
-        found = inspect.Signature([listed[each] for each in hints]).bind(*given, **named)
+        binding = inspect.Signature([declared[parameter] for parameter in hints]).bind(
+            *args, **kwargs
+        )
     except TypeError as exc:
         misused(f"{app.__name__}.{name}: {exc}", f"give {', '.join(hints) or 'nothing'}")
-    found.apply_defaults()
-    return {each: (hints[each], value) for each, value in found.arguments.items()}
+    binding.apply_defaults()
+    return {parameter: (hints[parameter], value) for parameter, value in binding.arguments.items()}
 
 
-def takes_price(hint: object) -> bool:
+def is_price_type(hint: object) -> bool:
     """Return whether a parameter's type is `Price`, or one of its subclasses."""
     return isinstance(hint, type) and hasattr(hint, "passed_on")
 
 
-def check_price(field: str, name: str, hint: Any, value: object) -> None:
+def check_price_argument(field: str, name: str, hint: Any, value: object) -> None:
     """Raise `InvalidInput` unless an argument is a price with the parts that the callee needs."""
-    if not takes_price(type(value)) or getattr(value, "PARTS", None) != hint.PARTS:
+    if not is_price_type(type(value)) or getattr(value, "PARTS", None) != hint.PARTS:
         misused(
             f"{field}: {name} is not a {hint.__name__}",
             f"take the price as a parameter, and pass it on: {name}: {hint.__name__}",
         )
 
 
-def not_an_action() -> NoReturn:
+def reject_non_action() -> NoReturn:
     """Raise `InvalidInput` for `tx.call` of anything but a `Pending` of this run."""
     misused("tx.call takes an action of another app", "write tx.call(self.pool.swap(..))")
 
 
-def unknown_child(given: object) -> NoReturn:
+def reject_unknown_child(child: object) -> NoReturn:
     """Raise `InvalidInput` for a first argument of `tx.deploy` that is no app to deploy."""
     misused(
-        f"tx.deploy got {getattr(given, '__name__', described(given))}, expected a new app of "
+        f"tx.deploy got {getattr(child, '__name__', described(child))}, expected a new app of "
         "another class, which this app's code names",
         "write tx.deploy(Pair(token0=a, token1=b), amount=5)",
     )
 
 
-def bounds_of_known() -> NoReturn:
+def reject_bounds_on_fixed_app() -> NoReturn:
     """Raise `InvalidInput` for `pay=` or `get=` in a call of an app whose class is fixed."""
     misused(
         "pay= and get= are for a call through an interface, but this app's code is known",
@@ -142,7 +144,7 @@ def bounds_of_known() -> NoReturn:
     )
 
 
-def never_called(pending: Pending) -> NoReturn:
+def reject_uncalled_action(pending: Pending) -> NoReturn:
     """Raise `InvalidInput` for an action of another app that `tx.call` did not get."""
     call = f"{pending.written}(..)"
     raise InvalidInput(
@@ -151,45 +153,47 @@ def never_called(pending: Pending) -> NoReturn:
     )
 
 
-def called_twice(field: str) -> NoReturn:
+def reject_second_call(field: str) -> NoReturn:
     """Raise `InvalidInput` for a second call of one app."""
     misused(
         f"{field} is called twice, but a transaction holds one action of an app",
-        ONE_ACTION,
+        ONE_ACTION_HINT,
     )
 
 
-def check_order(
+def check_serial_order(
     callers: Mapping[AnApp, AnApp | None],
     reads: Iterable[tuple[AnApp, AnApp]],
-    action_of: Callable[[AnApp], str],
+    format_action: Callable[[AnApp], str],
     invoked: Collection[AnApp] = (),
 ) -> None:
-    """Raise `InvalidInput` for a transaction that enclaves refuse as NoSerialOrder.
+    """Raise `InvalidInput` for a transaction that enclaves reject as NoSerialOrder.
 
-    See `reads_in_no_order` for the other arguments. `action_of` names an app with its action.
+    See `reads_in_no_order` for the other arguments. `format_action` names an app with its action.
     """
     if len(cycle := reads_in_no_order(callers, reads, invoked)) == 1:
-        reader, read = map(action_of, cycle[0])
+        reader, read = map(format_action, cycle[0])
         raise InvalidInput(
             f"{reader} reads the app of {read}, which is one of its callers, or which a call "
             "through an interface may have changed",
             hint="pass the value as an argument, or let the callee return it",
         )
     if cycle:
-        said = (f"{action_of(a)} reads the state before {action_of(b)}" for a, b in cycle)
+        conflicts = (
+            f"{format_action(a)} reads the state before {format_action(b)}" for a, b in cycle
+        )
         raise InvalidInput(
-            f"these actions fit no order: {', and '.join(said)}",
+            f"these actions fit no order: {', and '.join(conflicts)}",
             hint="make these calls in separate transactions",
         )
 
 
-def outside_action(what: str) -> NoReturn:
+def reject_outside_action(operation: str) -> NoReturn:
     """Raise `InvalidInput` for `tx.call` or `tx.collect` in `start` or `before`."""
-    misused(f"`start` and `before` cannot use {what}", "do this in an action")
+    misused(f"`start` and `before` cannot use {operation}", "do this in an action")
 
 
-def read_in_start() -> NoReturn:
+def reject_read_in_start() -> NoReturn:
     """Raise `InvalidInput` for a read in `start`."""
     misused(
         "`start` cannot read another app, because the operators do not sign a deploy",
@@ -197,20 +201,20 @@ def read_in_start() -> NoReturn:
     )
 
 
-def beyond_a_read(what: str) -> NoReturn:
+def reject_use_during_read(feature: str) -> NoReturn:
     """Raise `InvalidInput` if the code that runs for a read uses the sender, a coin or an app."""
     misused(
-        f"another app reads this one, and a read cannot use {what}",
+        f"another app reads this one, and a read cannot use {feature}",
         "read a field, or ask a question that uses only the pool and the height",
     )
 
 
-def read_only(field: str, name: str) -> NoReturn:
+def reject_foreign_write(field: str, name: str) -> NoReturn:
     """Raise `InvalidInput` for an assignment to another app's field, map or coin."""
     misused(f"{field}.{name} belongs to another app", "call one of its actions with tx.call(..)")
 
 
-def unknown(app: type[Pooled], name: str) -> NoReturn:
+def reject_unknown_member(app: type[Pooled], name: str) -> NoReturn:
     """Raise `InvalidInput` for an attribute that another app lacks."""
     misused(
         f"{app.__name__} has no field, action or question {name}",
@@ -218,7 +222,7 @@ def unknown(app: type[Pooled], name: str) -> NoReturn:
     )
 
 
-def wrong_coin(field: str, name: str, expected: str) -> NoReturn:
+def reject_wrong_coin(field: str, name: str, expected: str) -> NoReturn:
     """Raise `InvalidInput` for an argument that is not a coin of the called app."""
     misused(
         f"{field}: {name} is not a {expected} of that app, or is passed twice",
@@ -226,7 +230,7 @@ def wrong_coin(field: str, name: str, expected: str) -> NoReturn:
     )
 
 
-def coin_not_passed(name: str, line: tuple[str, int]) -> NoReturn:
+def reject_unpassed_coin(name: str, line: tuple[str, int]) -> NoReturn:
     """Raise `InvalidInput` if a path reads another app's coin that no call spends."""
     raise InvalidInput(
         f"{location.place(*line)}: {name} is read, but is not passed to tx.call on this path, so "
@@ -235,6 +239,6 @@ def coin_not_passed(name: str, line: tuple[str, int]) -> NoReturn:
     )
 
 
-def unnamed_collect() -> NoReturn:
+def reject_chosen_token_collect() -> NoReturn:
     """Raise `InvalidInput` for `tx.collect` of a token that the call chooses."""
     misused("tx.collect takes a field of the app, or SATS", "write tx.collect(self.usd)")

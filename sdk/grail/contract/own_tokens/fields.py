@@ -18,22 +18,22 @@ class Minted:
         return "OwnToken()"
 
 
-def supply_field(token: str) -> str:
+def make_supply_field_name(token: str) -> str:
     """Return the name of the field that counts the units of an own token."""
     return f"{token}_supply"
 
 
-def own_tokens_in(apps: Mapping[str, str]) -> list[str]:
+def list_own_token_fields(apps: Mapping[str, str]) -> list[str]:
     """Return the own tokens among the `apps` of a description."""
-    return [field for field, of in apps.items() if of == MINTER]
+    return [field for field, class_name in apps.items() if class_name == MINTER]
 
 
-def token_names(app: str | None, fields: list[str]) -> dict[str, str | None]:
+def make_token_names(app: str | None, fields: list[str]) -> dict[str, str | None]:
     """Return the name of each own token of a named app, such as `CALL.option`."""
     if app is None:
         return dict.fromkeys(fields)
-    whole = {field: f"{app}.{field}" for field in fields}
+    full_names = {field: f"{app}.{field}" for field in fields}
     return {
-        field: name if len(name) <= 16 and name.isascii() else f"{app[:12]}.t{at}"
-        for at, (field, name) in enumerate(whole.items(), 1)
+        field: name if len(name) <= 16 and name.isascii() else f"{app[:12]}.t{number}"
+        for number, (field, name) in enumerate(full_names.items(), 1)
     }

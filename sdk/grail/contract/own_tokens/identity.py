@@ -14,7 +14,7 @@ from types import CodeType
 from typing import TypeVar
 from weakref import WeakKeyDictionary
 
-from grail.contract.declarations.app_code import POOL, TX, AppCode
+from grail.contract.declarations.app_code import SELF_POSITION, TX_POSITION, AppCode
 from grail.contract.language.edition import Correction
 from grail.errors import InvalidInput
 
@@ -30,73 +30,95 @@ IN_ESCROW = "an escrow cannot hold the app's own token"
 
 _Result = TypeVar("_Result")
 
-_traced: WeakKeyDictionary[type, tuple[list[CodeType], frozenset[str]]] = WeakKeyDictionary()
+_trace_results: WeakKeyDictionary[type, tuple[list[CodeType], frozenset[str]]] = WeakKeyDictionary()
 """For each class, its code at its last trace, and the uncertain names that the trace needed."""
 
 
-def token_names(code: AppCode, free: frozenset[str]) -> frozenset[str]:
+def resolve_token_names(code: AppCode, candidates: frozenset[str]) -> frozenset[str]:
     """Return which of these attributes mean the app's own token."""
-    uncertain = _uncertain(code, free)
-    certain = frozenset(name for name in free - uncertain if code.reads(POOL, name))
-    if uncertain and (needed := _needed(code)) is not None:
+    uncertain = _find_uncertain_names(code, candidates)
+    certain = frozenset(
+        name for name in candidates - uncertain if code.reads_attribute(SELF_POSITION, name)
+    )
+    if uncertain and (needed := _get_traced_names(code)) is not None:
         return certain | (uncertain & needed)
-    return certain | _likely(code, uncertain)
+    return certain | _guess_needed_names(code, uncertain)
 
 
-def needs_trace(code: AppCode, free: frozenset[str]) -> bool:
-    """Return whether `token_names` is only an estimate until `with_token_names` has run."""
-    return bool(_uncertain(code, free)) and _needed(code) is None
+def needs_trace(code: AppCode, candidates: frozenset[str]) -> bool:
+    """Return whether `resolve_token_names` only estimates until the class has been traced."""
+    return bool(_find_uncertain_names(code, candidates)) and _get_traced_names(code) is None
 
 
-def with_token_names(code: AppCode, free: frozenset[str], trace: Callable[[], _Result]) -> _Result:
+def trace_with_token_names(
+    code: AppCode, candidates: frozenset[str], trace: Callable[[], _Result]
+) -> _Result:
     """Trace a class with the fewest names for its own token with which it works.
 
     So a helper can read `app.token`, and `hasattr(self, "token")` is false where that is handled.
     """
-    uncertain, needed = _uncertain(code, free), frozenset[str]()
+    uncertain, needed = _find_uncertain_names(code, candidates), frozenset[str]()
     while uncertain:
-        _traced[code.app] = [], needed
+        _trace_results[code.app] = [], needed
         try:
             result = trace()
         except InvalidInput as error:
             # Another error may also come from a lack of the token, as with a parameter `Token`.
-            more = uncertain & {_missing(error, code.app)} or _likely(code, uncertain)
-            if more <= needed:
+            additional = uncertain & {
+                _find_missing_attribute(error, code.app)
+            } or _guess_needed_names(code, uncertain)
+            if additional <= needed:
                 raise
-            needed |= more
+            needed |= additional
             continue
         finally:
-            _traced.pop(code.app, None)
-        _traced[code.app] = [each.__code__ for each in code.functions], needed
+            _trace_results.pop(code.app, None)
+        _trace_results[code.app] = [function.__code__ for function in code.functions], needed
         return result
     return trace()
 
 
-def _uncertain(code: AppCode, free: frozenset[str]) -> frozenset[str]:
+def _find_uncertain_names(code: AppCode, candidates: frozenset[str]) -> frozenset[str]:
     """Return the names of which only a trace can tell whether the app needs them."""
-    possible = (n for n in free if Correction.WHOLE_CLASS.applies and code.may_read(POOL, n))
-    return frozenset(n for n in possible if code.asks_for(n) or not code.reads(POOL, n))
+    possible = (
+        n
+        for n in candidates
+        if Correction.WHOLE_CLASS.applies and code.may_read_attribute(SELF_POSITION, n)
+    )
+    return frozenset(
+        n
+        for n in possible
+        if code.may_look_up_by_name(n) or not code.reads_attribute(SELF_POSITION, n)
+    )
 
 
-def _likely(code: AppCode, uncertain: frozenset[str]) -> frozenset[str]:
-    return frozenset(name for name in uncertain if not code.asks_for(name))
+def _guess_needed_names(code: AppCode, uncertain: frozenset[str]) -> frozenset[str]:
+    return frozenset(name for name in uncertain if not code.may_look_up_by_name(name))
 
 
-def _missing(error: InvalidInput, app: type) -> str | None:
-    """Return the attribute of the pool whose lack has caused an error."""
+def _find_missing_attribute(error: InvalidInput, app: type) -> str | None:
+    """Return the name of the app's missing attribute that caused an error, or None."""
     cause = error.__cause__
     return cause.name if isinstance(cause, AttributeError) and type(cause.obj) is app else None
 
 
-def _needed(code: AppCode) -> frozenset[str] | None:
-    codes, needed = _traced.get(code.app, ([], None))  # a running trace has noted no code yet
-    return needed if not codes or codes == [each.__code__ for each in code.functions] else None
+def _get_traced_names(code: AppCode) -> frozenset[str] | None:
+    codes, needed = _trace_results.get(
+        code.app, ([], None)
+    )  # a running trace has noted no code yet
+    return (
+        needed if not codes or codes == [function.__code__ for function in code.functions] else None
+    )
 
 
-def passes_tokens(code: AppCode, *, has_callees: bool) -> bool:
+def calls_other_apps(code: AppCode, *, has_callees: bool) -> bool:
     """Return whether an app calls or deploys another app."""
-    if has_callees and Correction.WHOLE_CLASS.applies and code.may_read(TX, "call"):
+    if (
+        has_callees
+        and Correction.WHOLE_CLASS.applies
+        and code.may_read_attribute(TX_POSITION, "call")
+    ):
         return True
     return Correction.PASSING_TOKENS.applies and (
-        code.reads(TX, "call") or code.reads(TX, "deploy")
+        code.reads_attribute(TX_POSITION, "call") or code.reads_attribute(TX_POSITION, "deploy")
     )

@@ -1,4 +1,4 @@
-"""Runs an app's methods as plain Python, with the meaning that their circuits have.
+"""Runs an app's methods as plain Python (concrete execution), with their circuits' semantics.
 
 `app.PlainApp` is the way in. Simulations, the audit and the traces of calls all use it.
 """

@@ -1,28 +1,28 @@
-"""What a run as plain Python needs beyond its own app: other apps, and the payments that wait."""
+"""The context of a call that runs as plain Python: other apps, and pending payments."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
-Waiting = Mapping[int, Sequence[int]]
+PendingPayments = Mapping[int, Sequence[int]]
 """The payments that wait for an app, the largest first, by their token's number. Sats are 0."""
 
 
-class Around(NamedTuple):
-    """An app's numbers as a token and as an owner, its payments, and the apps of its fields.
+class CallContext(NamedTuple):
+    """An app's token and owner ids, its pending payments, and the apps that its fields name.
 
-    `beyond` finds the apps that it calls through an interface, and makes its children.
+    `resolver` finds the apps that it calls through an interface, and makes its children.
     """
 
     token: int
     owner: int
-    waiting: Waiting
-    apps: Mapping[str, Found]
-    beyond: Beyond | None = None
+    waiting: PendingPayments
+    apps: Mapping[str, ResolvedApp]
+    resolver: AppResolver | None = None
 
 
-class Found(NamedTuple):
+class ResolvedApp(NamedTuple):
     """Another app, as a transaction finds it: its `PlainApp`, and arguments of `PlainApp.run`.
 
     For a child, `new` has what its network needs in order to keep it.
@@ -32,12 +32,12 @@ class Found(NamedTuple):
     pool: Any
     maps: Sequence[Any]
     scope: tuple[int, int]
-    around: Around
+    around: CallContext
     new: Any = None
 
 
-class Request(NamedTuple):
-    """A call through an interface. `least` has its bounds: what the callee must at least give.
+class InterfaceRequest(NamedTuple):
+    """A call through an interface. `least` has what the callee must at least give.
 
     Amounts are by the numbers of tokens, and None stands for sats. A negative one is taken.
     """
@@ -47,53 +47,53 @@ class Request(NamedTuple):
     least: Mapping[int | None, int]
 
 
-class Reply(NamedTuple):
+class InterfaceReply(NamedTuple):
     """What a callee returns, as stored numbers, and what it gives its caller."""
 
     results: Sequence[int]
     gets: Mapping[int | None, int]
 
 
-Replier = Callable[[Request], Reply]
+CalleeStub = Callable[[InterfaceRequest], InterfaceReply]
 """Stands in for a callee whose class is not at hand."""
 
 
-class Beyond(Protocol):
-    """The apps of a network that no field fixes."""
+class AppResolver(Protocol):
+    """Resolves the apps that no field names: those behind an interface, and new children."""
 
-    def find(self, token: int, /) -> Found | Replier | None:
+    def find(self, token: int, /) -> ResolvedApp | CalleeStub | None:
         """Return the app with this token, or None."""
 
-    def child(self, app: Any, /) -> Found:
-        """Return a new app with the rules of a `PlainApp`. It has no pool yet."""
+    def child(self, app: Any, /) -> ResolvedApp:
+        """Return a new app with the rules of a `PlainApp`. It has no main UTXO yet."""
 
 
-class Met(NamedTuple):
-    """The apps that an earlier run has met, for the same run again. Children are by class name."""
+class ReplayResolver(NamedTuple):
+    """Resolves the apps that an earlier run used, for its replay. Children are by class name."""
 
-    apps: dict[int, Found | Replier]
-    children: dict[str, Found]
+    apps: dict[int, ResolvedApp | CalleeStub]
+    children: dict[str, ResolvedApp]
 
-    def find(self, token: int, /) -> Found | Replier | None:
-        """See `Beyond`."""
+    def find(self, token: int, /) -> ResolvedApp | CalleeStub | None:
+        """See `AppResolver`."""
         return self.apps.get(token)
 
-    def child(self, app: Any, /) -> Found:
-        """See `Beyond`. A refused run may not have come so far."""
-        unknown = Found(app, None, (), (0, 0), Around(1, 1, {}, {}))
-        found = self.children.get(app.layout.app.__name__, unknown)
-        return found._replace(app=app, maps=[{} for _ in app.maps])
+    def child(self, app: Any, /) -> ResolvedApp:
+        """See `AppResolver`. Returns a placeholder if a rejected run did not get this far."""
+        placeholder = ResolvedApp(app, None, (), (0, 0), CallContext(1, 1, {}, {}))
+        child_app = self.children.get(app.layout.app.__name__, placeholder)
+        return child_app._replace(app=app, maps=[{} for _ in app.maps])
 
 
-class Called(NamedTuple):
-    """A call of another app. `tx` is its `PlainCall`. `field` is empty unless a field fixes it."""
+class NestedCall(NamedTuple):
+    """A call of another app. `tx` is its `PlainCall`, and `field` its app field, if any."""
 
     field: str
-    found: Found
+    callee: ResolvedApp
     tx: Any
 
 
-class Seen(NamedTuple):
+class AppRead(NamedTuple):
     """A read of an app as the transaction finds it. `read` repeats it on another run."""
 
     token: int
@@ -102,34 +102,38 @@ class Seen(NamedTuple):
     numbers: object
 
 
-def reached(around: Around | None) -> Iterator[Found]:
-    """Yield the apps that an app's fields name, at any depth, and those that its run has `Met`."""
-    yield from _named(around)
-    if around is not None and isinstance(around.beyond, Met):
-        for found in (*around.beyond.apps.values(), *around.beyond.children.values()):
-            if isinstance(found, Found) and found.app is not None:
-                yield from (found, *_named(found.around))
+def iter_reachable_apps(context: CallContext | None) -> Iterator[ResolvedApp]:
+    """Yield the apps that an app's fields name, at any depth, and those that its run resolved."""
+    yield from _walk_field_apps(context)
+    if context is not None and isinstance(context.resolver, ReplayResolver):
+        for app in (*context.resolver.apps.values(), *context.resolver.children.values()):
+            if isinstance(app, ResolvedApp) and app.app is not None:
+                yield from (app, *_walk_field_apps(app.around))
 
 
-def _named(around: Around | None) -> Iterator[Found]:
-    for found in around.apps.values() if around else ():
-        yield found
-        yield from _named(found.around)
+def _walk_field_apps(context: CallContext | None) -> Iterator[ResolvedApp]:
+    for app in context.apps.values() if context else ():
+        yield app
+        yield from _walk_field_apps(app.around)
 
 
-def callees(tx: Any) -> Iterator[Called]:
+def walk_nested_calls(tx: Any) -> Iterator[NestedCall]:
     """Yield the calls of a `PlainCall` at any depth, each before those that it made."""
-    for called in tx.called:
-        yield called
-        yield from callees(called.tx)
+    for nested_call in tx.called:
+        yield nested_call
+        yield from walk_nested_calls(nested_call.tx)
 
 
-def with_payment(waiting: Waiting, token: int, units: int) -> Waiting:
+def add_pending_payment(payments: PendingPayments, token: int, units: int) -> PendingPayments:
     """Return these payments and one more."""
-    return {**waiting, token: sorted([*waiting.get(token, ()), units], reverse=True)}
+    return {**payments, token: sorted([*payments.get(token, ()), units], reverse=True)}
 
 
-def without_collected(waiting: Waiting, collected: Mapping[int, int]) -> Waiting:
+def remove_collected_payments(
+    payments: PendingPayments, collected_counts: Mapping[int, int]
+) -> PendingPayments:
     """Return the payments that are left after a run has taken so many of each token."""
-    left = {token: units[collected.get(token, 0) :] for token, units in waiting.items()}
-    return {token: units for token, units in left.items() if units}
+    remaining = {
+        token: units[collected_counts.get(token, 0) :] for token, units in payments.items()
+    }
+    return {token: units for token, units in remaining.items() if units}

@@ -18,12 +18,12 @@ from grail.contract.plain.ids import (
     PlainText,
     PlainToken,
 )
-from grail.contract.plain.numbers import NO, YES, Truth, Unsigned, u64, used
+from grail.contract.plain.numbers import NO, YES, Truth, Unsigned, finalize_number, to_u64
 from grail.contract.plain.refusal import Refusal
-from grail.contract.price import ANOTHER, ELSEWHERE, AgreedPrice, Price
+from grail.contract.price import WRONG_ORACLE, WRONG_SCOPE, AgreedPrice, Price
 from grail.contract.secret import SEALED, Secret
-from grail.contract.signed.keys import satisfies
-from grail.contract.values import BIAS, NOBODY, in_python, misused
+from grail.contract.signed.keys import is_valid_signature
+from grail.contract.values import BIAS, NOBODY, current_plain_call, misused
 from grail.crypto.poseidon import poseidon
 from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
@@ -40,11 +40,11 @@ class PlainPrice(Price):
     """
 
     def __init__(self, parts: Mapping[str, int]) -> None:
-        self.parts, self._call, self._used_at = parts, in_python.get(), None
+        self.parts, self._call, self._used_at = parts, current_plain_call.get(), None
         self.signed_for: tuple[int, ...] | None = None
         self.at = Unsigned(parts["at"])
         self.values_signed = [parts[name] for name in self.PARTS[: self.PARTS.index("at")]]
-        self._both: Any = [u64(Unsigned(each)) for each in self.values_signed]
+        self._both: Any = [to_u64(Unsigned(value)) for value in self.values_signed]
         self._value: Any = Unsigned(sum(self.values_signed) // len(self.values_signed))
 
     @property
@@ -59,35 +59,39 @@ class PlainPrice(Price):
 
     def check_signature(self, key: int, token: int) -> None:
         """Raise `Refusal` unless this key has signed the price for this token and this app."""
-        parts, scope = self.parts, (token, *in_python.get().scope)
+        parts, scope = self.parts, (token, *current_plain_call.get().scope)
         messages = [poseidon([value, parts["at"], *scope]) for value in self.values_signed]
         if isinstance(self, AgreedPrice):
             keys = [(parts[f"x{i}"], parts[f"y{i}"]) for i in (1, 2, 3)]
-            hashed = [n for point in keys for n in point] + [parts["salt"]]
-            signed = [
+            key_preimage = [n for point in keys for n in point] + [parts["salt"]]
+            signatures = [
                 (keys[0 if parts["first"] else 1], messages[0], ""),
                 (keys[2 if parts["last"] else 1], messages[-1], "2"),
             ]
         else:
-            hashed = [parts["x"], parts["y"]]
-            signed = [((parts["x"], parts["y"]), messages[0], "")]
-        if poseidon(hashed) != key:
-            raise Refusal(ANOTHER)
-        if len(signed) > 1 and not (parts["first"] or parts["last"]):
+            key_preimage = [parts["x"], parts["y"]]
+            signatures = [((parts["x"], parts["y"]), messages[0], "")]
+        if poseidon(key_preimage) != key:
+            raise Refusal(WRONG_ORACLE)
+        if len(signatures) > 1 and not (parts["first"] or parts["last"]):
             raise Refusal("one oracle signed twice")
-        for public, message, n in signed:
-            if not satisfies(message, *public, parts[f"rx{n}"], parts[f"ry{n}"], parts[f"s{n}"]):
-                raise Refusal(ELSEWHERE)
+        for public_key, message, n in signatures:
+            if not is_valid_signature(
+                message, *public_key, parts[f"rx{n}"], parts[f"ry{n}"], parts[f"s{n}"]
+            ):
+                raise Refusal(WRONG_SCOPE)
 
     def __repr__(self) -> str:
         return f"a price of {self._value:,} at height {self.at:,}"
 
 
-def plain_price(declared: type[Price], base: type[PlainPrice] = PlainPrice) -> type[PlainPrice]:
+def make_plain_price_class(
+    declared_type: type[Price], base: type[PlainPrice] = PlainPrice
+) -> type[PlainPrice]:
     """Return the class of a parameter that is declared as `Price`, or as one of its subclasses."""
-    if declared is Price:
+    if declared_type is Price:
         return base
-    return type(declared.__name__, (base, declared), {})
+    return type(declared_type.__name__, (base, declared_type), {})
 
 
 class PlainSecret:
@@ -98,16 +102,16 @@ class PlainSecret:
 
     def opens(self, seal: object) -> Any:
         """Return whether `seal` commits to this secret."""
-        found = poseidon([SEALED, int(self.number), self._salt])
-        return YES if found == PlainSeal.assigned(seal).number else NO
+        commitment = poseidon([SEALED, int(self.number), self._salt])
+        return YES if commitment == PlainSeal.assigned(seal).number else NO
 
     __repr__ = Secret.__repr__
 
 
-def reader_of(hint: type, base: type[PlainPrice] = PlainPrice) -> Any:
+def get_argument_decoder(hint: type, base: type[PlainPrice] = PlainPrice) -> Any:
     """Return the function that makes an argument of this type from its numbers by name."""
     if issubclass(hint, Price):
-        return plain_price(hint, base)
+        return make_plain_price_class(hint, base)
     if issubclass(hint, Secret):
         return PlainSecret
     if issubclass(hint, Note):
@@ -118,19 +122,19 @@ def reader_of(hint: type, base: type[PlainPrice] = PlainPrice) -> Any:
     )
 
 
-def hash_of(parts: Sequence[object], preimages: Preimages | None = None) -> PlainHash:
+def compute_plain_hash(parts: Sequence[object], preimages: Preimages | None = None) -> PlainHash:
     """See `grail.hash`. `preimages` gets a hash that covers an owner or a token, at any depth."""
-    elements = (*map(_element, parts),)
-    found = PlainHash(poseidon([HASHED, *elements]) % (1 << ID_BITS))
+    elements = (*map(_to_field_element, parts),)
+    digest = PlainHash(poseidon([HASHED, *elements]) % (1 << ID_BITS))
     if preimages is not None and any(
         isinstance(part, PlainOwner | PlainToken | PlainAppId) or number in preimages
         for part, number in zip(parts, elements, strict=True)
     ):
-        preimages[found.number] = elements
-    return found
+        preimages[digest.number] = elements
+    return digest
 
 
-def _element(part: object) -> int:
+def _to_field_element(part: object) -> int:
     if isinstance(part, Note):
         return part.secret
     if isinstance(part, PlainId):
@@ -146,4 +150,4 @@ def _element(part: object) -> int:
             f"grail.hash got {described(part)}, which it cannot hash",
             "give whole numbers, bools, texts, owners, notes or hashes, one by one",
         )
-    return int(used(part)) % MODULUS
+    return int(finalize_number(part)) % MODULUS

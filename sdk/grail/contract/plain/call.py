@@ -9,29 +9,29 @@ from types import FunctionType
 from typing import Any
 
 from grail.contract import values
-from grail.contract.any_token.amounts import Moved, Place
+from grail.contract.any_token.amounts import TokenOrder, TokenPosition
 from grail.contract.call import Call
 from grail.contract.forms.packed import PlainPacked
 from grail.contract.held import SATS
 from grail.contract.maps.declared import column_of
 from grail.contract.maps.hashes import Digest, Hash
 from grail.contract.maps.journal import EventShape, Numbers
-from grail.contract.maps.recorder import check_names, no_value
+from grail.contract.maps.recorder import check_event_names, reject_event_value
 from grail.contract.other_apps import rules as other_apps
 from grail.contract.plain import brought, numbers
 from grail.contract.plain.any_token import AnyPlaces
-from grail.contract.plain.around import Around, Called, Found, Seen
-from grail.contract.plain.coins import Coin, Places, PlainHeld, set_places, set_units
-from grail.contract.plain.field_types import FieldTypes, class_of
+from grail.contract.plain.around import AppRead, CallContext, NestedCall, ResolvedApp
+from grail.contract.plain.coins import Coin, Places, PlainHeld, set_token_slots, set_units
+from grail.contract.plain.field_types import FieldTypes, get_compiler_class
 from grail.contract.plain.ids import PlainId, PlainOwner
 from grail.contract.plain.maps import PlainEntries
 from grail.contract.plain.numbers import ZERO, Quotient, Unsigned
-from grail.contract.plain.pure_prints import is_pure
+from grail.contract.plain.pure_prints import is_pure_debug_code
 from grail.contract.plain.refusal import Refusal
 from grail.protocol.charms.fact_list import OWN
 from grail.zk import location
 
-ANSWERS = (int, str, numbers.Truth, PlainId, values.Owner, PlainPacked)
+RESULT_TYPES = (int, str, numbers.Truth, PlainId, values.Owner, PlainPacked)
 """The types of the values that a method may return."""
 
 
@@ -60,13 +60,13 @@ class PlainCall(Call):
     maps: Sequence[PlainEntries] = ()
     events: Sequence[tuple[EventShape, Numbers]] = ()
     arguments: Mapping[str, Any] = {}
-    around: Around | None = None
-    called: Sequence[Called] = ()
+    around: CallContext | None = None
+    called: Sequence[NestedCall] = ()
     inner: Sequence[tuple[int, PlainCall]] = ()
-    met: Sequence[Found] = ()
+    met: Sequence[ResolvedApp] = ()
     """The apps that it has called through an interface, or deployed."""
     read_apps: frozenset[int] = frozenset()
-    seen: Sequence[Seen] = ()
+    seen: Sequence[AppRead] = ()
     first_lists: Mapping[tuple[int, str], Any] = {}
     """The lists with which the action began, by the `id` of their coin and by their name."""
     pending: Sequence[other_apps.Pending] = ()
@@ -74,15 +74,15 @@ class PlainCall(Call):
     received: Sequence[tuple[Any, int]] = ()
     too_much_at: tuple[str, int] = ("", 0)
     """The last line after which a coin held more than 64 bits of a token."""
-    paid_at: Sequence[tuple[Place, tuple[str, int]]] = ()
+    paid_at: Sequence[tuple[TokenPosition, tuple[str, int]]] = ()
     """With coins of any token: the token and the line of each payment to others."""
-    moved: Moved | None = None
+    moved: TokenOrder | None = None
     """The order of `gets`, if the call has a token that the pool does not name."""
     printed: Sequence[int] = ()
     """The quotients that were printed before their first use decided how they are rounded."""
     reads_sender = reads_height = False
     is_looking = False
-    """Whether the method's values are only looked at now: see `refusal.is_looking`."""
+    """Whether the method's values are only looked at now: see `refusal.is_inspecting`."""
     has_impure_look = False
     """Whether a print may have changed a value of the method, so that this run does not count."""
 
@@ -97,7 +97,7 @@ class PlainCall(Call):
         self, types: FieldTypes, has_wide: bool, sender: int, height: int, scope: tuple[int, int]
     ) -> None:
         """`scope` has the app and the network as field elements, which prices are signed for."""
-        self._begin()
+        self._init_effects()
         self.before: list[Coin] = []
         self.types, self._has_wide, self.scope = types, has_wide, scope
         self.sender_number, self._block = sender, Unsigned(height)
@@ -107,59 +107,63 @@ class PlainCall(Call):
         return self.inputs[0].layout
 
     def gets(self) -> list[int]:
-        """Return what the sender gets, in the order of `Coin.holds`; negative for what he pays.
+        """Return the sender's net amounts in the order of `Coin.holds`; negative if paid.
 
         This leaves out payments `to=` him, what his escrows pay him, and the sats that carry coins.
         """
-        before, after, paid, moved = self.before, self.after, self.paid, self.moved
-        if moved is not None:
-            before, after = ([c._replace(holds=moved.holds(c)) for c in s] for s in (before, after))
-            paid = moved.paid(paid)
-        if len(before) == 1 == len(after) and not self.escrows:
-            gets = [*map(sub, before[0].holds, after[0].holds)]
+        inputs, outputs, payments, movements = self.before, self.after, self.paid, self.moved
+        if movements is not None:
+            inputs, outputs = (
+                [c._replace(holds=movements.holds(c)) for c in s] for s in (inputs, outputs)
+            )
+            payments = movements.paid(payments)
+        if len(inputs) == 1 == len(outputs) and not self.escrows:
+            amounts = [*map(sub, inputs[0].holds, outputs[0].holds)]
         else:
-            gets = [0] * len(after[0].holds)
-            for coins, sign in (((*before, *self.escrows), 1), ((*after, *self.payouts), -1)):
+            amounts = [0] * len(outputs[0].holds)
+            for coins, sign in (((*inputs, *self.escrows), 1), ((*outputs, *self.payouts), -1)):
                 for coin in coins:
-                    gets = [had + sign * n for had, n in zip(gets, coin.holds, strict=True)]
-        for _, place, amount in paid:
-            gets[place] -= amount
-        for place, amount in self.received:
-            gets[place if moved is None else moved.place(place)] += amount
+                    amounts = [
+                        total + sign * n for total, n in zip(amounts, coin.holds, strict=True)
+                    ]
+        for _, slot, amount in payments:
+            amounts[slot] -= amount
+        for slot, amount in self.received:
+            amounts[slot if movements is None else movements.get_index(slot)] += amount
         if self.changes_supply:
-            gets[0] += int(self.minted) - int(self.burned)
-        return gets
+            amounts[0] += int(self.minted) - int(self.burned)
+        return amounts
 
     def tokens(self) -> tuple[int, ...]:
         """Return the number of each token that `gets` counts after the app's own. Sats are 0."""
-        app, _, pool, _ = self.inputs
-        named = (pool.fields[at] for at in app.token_fields)
-        return *named, *app.more_tokens, *(self.moved.tokens if self.moved else ()), 0
+        app, _, main_utxo, _ = self.inputs
+        field_tokens = (main_utxo.fields[index] for index in app.token_fields)
+        return *field_tokens, *app.more_tokens, *(self.moved.tokens if self.moved else ()), 0
 
-    def released(self) -> dict[int | None, int]:
+    def get_sender_amounts_by_token(self) -> dict[int | None, int]:
         """Return `gets` by the numbers of the tokens. None stands for sats."""
         return dict(zip((self.own[0], *self.tokens()[:-1], None), self.gets(), strict=True))
 
-    def payments(self, own: int) -> list[tuple[int, int, int]]:
-        """Return `paid` with the number of each token, given that of the app's `own`."""
-        paid = self.paid if self.moved is None else self.moved.paid(self.paid)
-        tokens = (own, *self.tokens()) if paid else ()
-        return [(owner, tokens[place], units) for owner, place, units in paid]
+    def payments(self, own_token: int) -> list[tuple[int, int, int]]:
+        """Return `paid` with each token's number in place of its slot."""
+        payments = self.paid if self.moved is None else self.moved.paid(self.paid)
+        tokens = (own_token, *self.tokens()) if payments else ()
+        return [(owner, tokens[slot], units) for owner, slot, units in payments]
 
-    def receive(self, place: Any, amount: int) -> None:
-        """Change what the pool holds by an amount that the sender neither pays nor gets."""
+    def receive(self, slot: Any, amount: int) -> None:
+        """Change the main UTXO's balance by an amount that the sender neither pays nor gets."""
         units = self._units(self.pool)
-        units[place] = Unsigned(int(units[place]) + amount)
-        self.received = [*self.received, (-1 if place == self.places[SATS] else place, amount)]
-        self._moved(self.pool, place)
+        units[slot] = Unsigned(int(units[slot]) + amount)
+        self.received = [*self.received, (-1 if slot == self.places[SATS] else slot, amount)]
+        self._moved(self.pool, slot)
 
-    def check_look(self, look: FunctionType) -> None:
+    def check_print_purity(self, debug_code: FunctionType) -> None:
         """Set `has_impure_look`, unless this print certainly has no side effect."""
-        if not self.has_impure_look and not is_pure(look):
+        if not self.has_impure_look and not is_pure_debug_code(debug_code):
             self.has_impure_look = True
 
     def __dir__(self) -> list[str]:
-        """An editor's debugger reads all that is listed, and this read would restart the count."""
+        """Hide `blocks_since_last` from debuggers, since reading it restarts the count."""
         return [name for name in super().__dir__() if name != "blocks_since_last"]
 
     def __repr__(self) -> str:
@@ -171,11 +175,11 @@ class PlainCall(Call):
     where = staticmethod(numbers.where)
     isqrt = staticmethod(numbers.isqrt)
     ceil_div = staticmethod(numbers.ceil_div)
-    state_that = staticmethod(numbers.state_that)
+    state_that = staticmethod(numbers.require_condition)
 
     def hash(self, parts: Sequence[object]) -> object:
         """See `grail.hash`."""
-        return brought.hash_of(parts, self.inputs[0].preimages)
+        return brought.compute_plain_hash(parts, self.inputs[0].preimages)
 
     def mul_div(self, a: object, b: object, c: object, *, round_up: bool) -> Any:
         """See `grail.mul_div`."""
@@ -183,14 +187,16 @@ class PlainCall(Call):
             return numbers.mul_div(a, b, c, round_up=round_up, has_wide=self._has_wide)
         except Refusal as exc:
             app, method, *_ = self.inputs
-            if exc.message != numbers.NOT_NARROW or app.divisions.has_limit(method):
+            if exc.message != numbers.QUOTIENT_TOO_LARGE or app.divisions.has_limit(method):
                 raise
         return numbers.mul_div(a, b, c, round_up=round_up, has_wide=True)
 
     def converted(self, type_: type, value: object) -> Any:
         """Return `U64(value)`, `U128(value)` or `I64(value)`."""
         return (
-            numbers.signed(value) if type_ is values.Signed else self.types[type_].assigned(value)
+            numbers.to_signed(value)
+            if type_ is values.Signed
+            else self.types[type_].assigned(value)
         )
 
     # ---- shortcuts for the commonest payments: between the sender and the pool, and not refused
@@ -198,12 +204,12 @@ class PlainCall(Call):
     @wraps(Call.pay_in)
     def pay_in(self, token: Any, amount: Any, to: Any = None) -> None:  # type: ignore[override]  # noqa: D102
         if to is None and type(amount) is Unsigned and type(self.places) is Places:
-            units, place = self._units(self.pool), self.places[token]
+            units, slot = self._units(self.pool), self.places[token]
             if (
-                type(held := units[place]) is Unsigned
-                and (n := index(held) + index(amount)) < 2**64
+                type(balance := units[slot]) is Unsigned
+                and (new_balance := index(balance) + index(amount)) < 2**64
             ):
-                units[place] = Unsigned(n)
+                units[slot] = Unsigned(new_balance)
                 return
         super().pay_in(token, amount, to)
 
@@ -219,18 +225,22 @@ class PlainCall(Call):
     ) -> None:
         is_number = type(amount) is Quotient or type(amount) is Unsigned
         if is_number and to is None is out_of and type(self.places) is Places:
-            units, place = self._units(self.pool), self.places[token]
-            if 0 < (out := index(numbers.used(amount))) <= (held := int(units[place])):
-                units[place] = Unsigned(held - out)
+            units, slot = self._units(self.pool), self.places[token]
+            if (
+                0
+                < (payout := index(numbers.finalize_number(amount)))
+                <= (balance := int(units[slot]))
+            ):
+                units[slot] = Unsigned(balance - payout)
                 return
         super().pay_out(token, amount, to, out_of, allow_zero=allow_zero)
 
     # ---- the operations of `Call`
 
-    _amount = staticmethod(numbers.unsigned)
-    _rounded_up = staticmethod(numbers.rounded_up)
-    _quotient = staticmethod(numbers.narrow_quotient)
-    _require = _state = staticmethod(numbers.state_that)
+    _amount = staticmethod(numbers.to_unsigned)
+    _rounded_up = staticmethod(numbers.round_quotient_up)
+    _quotient = staticmethod(numbers.divide_to_u64)
+    _require = _state = staticmethod(numbers.require_condition)
 
     def _height(self) -> Any:
         self.reads_height = True
@@ -267,7 +277,7 @@ class PlainCall(Call):
 
     def _fill(self, coin: Any) -> None:
         set_units(coin, self.places.units(None))
-        set_places(coin, self.places)
+        set_token_slots(coin, self.places)
 
     def _empty(self, _: object) -> None:
         """Do nothing: `gets` compares the coins before and after the call."""
@@ -280,10 +290,10 @@ class PlainCall(Call):
             self.too_much_at = location.app_line()
 
     def _take_out(self, coin: Any, _: object, ref: int, amount: Any) -> None:
-        units, out = coin._units, int(numbers.used(amount))  # noqa: SLF001
-        if (left := int(units[ref]) - out) < 0:
-            raise Refusal("more than is there", compared=(out, "at most", units[ref]))
-        units[ref] = Unsigned(left)
+        units, payout = coin._units, int(numbers.finalize_number(amount))  # noqa: SLF001
+        if (remaining := int(units[ref]) - payout) < 0:
+            raise Refusal("more than is there", compared=(payout, "at most", units[ref]))
+        units[ref] = Unsigned(remaining)
 
     def _send(self, _: object, ref: Any, amount: Any, to: object) -> None:
         if to is not None:
@@ -294,52 +304,63 @@ class PlainCall(Call):
             )
 
     def _keep(self, ref: Any, amount: Any) -> None:
-        units, place = self._units(self.pool), 0 if ref == OWN else ref
-        held = Unsigned(int(units[place]) + int(numbers.used(amount)))
+        units, slot = self._units(self.pool), 0 if ref == OWN else ref
+        balance = Unsigned(int(units[slot]) + int(numbers.finalize_number(amount)))
         if ref == OWN:  # any pool can keep the shares that it has minted
-            list.__setitem__(units, 0, held)
+            list.__setitem__(units, 0, balance)
         else:
-            units[place] = held
-        self._moved(self.pool, place)
+            units[slot] = balance
+        self._moved(self.pool, slot)
 
     def _call(self, action: Any) -> object:
-        self._take_pending(action)
+        self._consume_pending_action(action)
         return vars(self.pool)[action.field]._call(action)  # noqa: SLF001
 
     def _invoke(self, action: object, pay: object, get: object) -> object:
-        self._take_pending(action)
+        self._consume_pending_action(action)
         return self.inputs[0].invoke(self, action, pay, get)
 
-    def _take_pending(self, action: object) -> None:
-        if not any(action is each for each in self.pending):
-            other_apps.not_an_action()
-        self.pending = [each for each in self.pending if each is not action]
+    def _consume_pending_action(self, action: object) -> None:
+        if not any(action is pending_action for pending_action in self.pending):
+            other_apps.reject_non_action()
+        self.pending = [
+            pending_action for pending_action in self.pending if pending_action is not action
+        ]
 
     def _deploy(self, app: object, parameters: Mapping[str, object]) -> object:
         return self.inputs[0].deploy(self, app, parameters)
 
     def _collect(self, ref: int) -> Any:
         if type(ref) is not int:
-            other_apps.unnamed_collect()
+            other_apps.reject_chosen_token_collect()
         token = (self.own[0], *self.tokens())[ref]
         if self.around is None or token in self.collected:
             return ZERO
-        taken = self.around.waiting.get(token, ())[: other_apps.MAX_COLLECTED]
-        self.collected = {**self.collected, token: len(taken)}
-        self.receive(ref, sum(taken))
-        return Unsigned(sum(taken))
+        amounts = self.around.waiting.get(token, ())[: other_apps.MAX_COLLECTED]
+        self.collected = {**self.collected, token: len(amounts)}
+        self.receive(ref, sum(amounts))
+        return Unsigned(sum(amounts))
 
-    def _publish(self, name: str, given: Mapping[str, object]) -> None:
-        classes, stored = [], []
-        for part, value in given.items():
-            type_ = Hash if type(value) is Digest else class_of(value) or no_value(part, value)
-            _, assigned, number = self.types[values.Wide if type_ is values.Number else type_]
+    def _publish(self, name: str, fields: Mapping[str, object]) -> None:
+        classes, encoded_values = [], []
+        for field_name, value in fields.items():
+            type_ = (
+                Hash
+                if type(value) is Digest
+                else get_compiler_class(value) or reject_event_value(field_name, value)
+            )
+            _, coerce, encode = self.types[values.Wide if type_ is values.Number else type_]
             classes.append(type_)
-            stored.append(number(assigned(value)))
-        self.events = [*self.events, (_event(name, tuple(given), tuple(classes)), tuple(stored))]
+            encoded_values.append(encode(coerce(value)))
+        self.events = [
+            *self.events,
+            (_make_event_shape(name, tuple(fields), tuple(classes)), tuple(encoded_values)),
+        ]
 
 
 @cache
-def _event(name: str, parts: tuple[str, ...], classes: tuple[type, ...]) -> EventShape:
-    check_names(name, parts)
-    return EventShape(name, tuple(map(column_of, parts, classes)))
+def _make_event_shape(
+    name: str, field_names: tuple[str, ...], classes: tuple[type, ...]
+) -> EventShape:
+    check_event_names(name, field_names)
+    return EventShape(name, tuple(map(column_of, field_names, classes)))

@@ -1,4 +1,4 @@
-"""An app's coins in a method that runs as plain Python: the pool, guarded coins and escrows."""
+"""An app's coins in a method that runs as plain Python: main UTXO, guarded coins and escrows."""
 
 from __future__ import annotations
 
@@ -8,25 +8,25 @@ from operator import call
 from typing import Any, ClassVar, NamedTuple, Self
 
 from grail.contract.escrow import MARK_BITS, Escrow
-from grail.contract.forms.fields import construct
+from grail.contract.forms.fields import construct_coin
 from grail.contract.held import (
     SATS,
     Held,
     check_assignable,
     defaults_of,
     fields_of,
+    get_field_wrappers,
     maps_of,
     several_of,
-    wrappers_of,
 )
 from grail.contract.list_fields import Item
 from grail.contract.plain.field_types import FieldType, FieldTypes
 from grail.contract.plain.ids import PlainOwner, PlainToken
-from grail.contract.plain.lists import ListField
+from grail.contract.plain.lists import PlainListField
 from grail.contract.plain.numbers import NO, YES, ZERO, Unsigned
 from grail.contract.plain.refusal import Refusal
-from grail.contract.reflection.class_lines import line_of
-from grail.contract.values import Owner, Token, in_python, misused
+from grail.contract.reflection.class_lines import find_member_line
+from grail.contract.values import Owner, Token, current_plain_call, misused
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -47,25 +47,29 @@ class Coin(NamedTuple):
 
 
 class Places(dict[object, int]):
-    """The place of each of an app's tokens in `Coin.holds`."""
+    """Maps each of an app's tokens to its slot: its index in `Coin.holds`."""
 
-    def __init__(self, tokens: Sequence[PlainToken], own: int | None = None) -> None:
-        """`own` is the app's own token, if the app can hold it."""
-        self.own = own
-        super().__init__({token: at for at, token in enumerate([*tokens, SATS], 1)})
+    def __init__(self, tokens: Sequence[PlainToken], own_token: int | None = None) -> None:
+        """`own_token` is the app's own token, if the app can hold it."""
+        self.own = own_token
+        super().__init__({token: slot for slot, token in enumerate([*tokens, SATS], 1)})
 
     def find(self, token: object) -> int | None:
-        """Return a token's place, or None. Another app has its own object for the same token."""
+        """Return a token's slot, or None. Another app has its own object for the same token."""
         if not isinstance(token, PlainToken):
             return self.get(token)
         if token.number == self.own:
             return 0
-        same = (at for each, at in self.items() if getattr(each, "number", None) == token.number)
-        return next(same, None)
+        matching_slots = (
+            slot
+            for candidate, slot in self.items()
+            if getattr(candidate, "number", None) == token.number
+        )
+        return next(matching_slots, None)
 
     def __missing__(self, token: object) -> int:
-        if (place := self.find(token)) is not None:
-            return place
+        if (slot := self.find(token)) is not None:
+            return slot
         if not isinstance(token, PlainToken):
             misused(
                 f"{token!r:.40} is not a token that a field of the app names",
@@ -79,101 +83,121 @@ class Places(dict[object, int]):
 
 
 class Kind:
-    """A class of coins: the author's class `held`, and its copy `plain` whose methods run."""
+    """A class of coins: the author's class `user_class`, and its copy `plain_class` whose methods run."""
 
-    def __init__(self, number: int, held: type[Held], plain: Any, types: FieldTypes) -> None:
-        self.number, self.held, self.plain = number, held, plain
-        self.classes = fields_of(held)
+    def __init__(
+        self, number: int, user_class: type[Held], plain_class: Any, types: FieldTypes
+    ) -> None:
+        self.number, self.held, self.plain = number, user_class, plain_class
+        self.classes = fields_of(user_class)
         for name in ("_kind", "_places", "_stored"):
-            if name in self.classes or hasattr(held, name):
-                at = f"{location.place(*line)}: " if (line := line_of(held, name)) else ""
-                what = f"{at}{held.__name__}.{name}: a run as plain Python needs this name"
-                raise InvalidInput(what, hint="choose another name")
+            if name in self.classes or hasattr(user_class, name):
+                prefix = (
+                    f"{location.place(*line)}: "
+                    if (line := find_member_line(user_class, name))
+                    else ""
+                )
+                message = (
+                    f"{prefix}{user_class.__name__}.{name}: a run as plain Python needs this name"
+                )
+                raise InvalidInput(message, hint="choose another name")
         self.names = tuple(self.classes)
-        self.fields = {n: (at, types[t]) for at, (n, t) in enumerate(self.classes.items())}
+        self.fields = {n: (index, types[t]) for index, (n, t) in enumerate(self.classes.items())}
         self.lists = {
-            name: ListField(several, *self.fields[several.names[0]][::-1])
-            for name, several in several_of(held).items()
-            if several.names
+            name: PlainListField(declaration, *self.fields[declaration.names[0]][::-1])
+            for name, declaration in several_of(user_class).items()
+            if declaration.names
         }
         self.defaults = {
-            name: value if isinstance(own := getattr(plain, name, value), Item) else own
-            for name, value in defaults_of(held).items()
+            name: value
+            if isinstance(copied_default := getattr(plain_class, name, value), Item)
+            else copied_default
+            for name, value in defaults_of(user_class).items()
         }
-        hidden = {item for each in self.lists.values() for item in each.of.names}
-        hidden |= {name for each in maps_of(held).values() for name in each.fields}
-        single = {name: field for name, field in self.fields.items() if name not in hidden}
-        self._single = tuple(single)
-        self._places = [at for at, _ in single.values()] if hidden else None
-        self._read = [type_.read for _, type_ in single.values()]
-        self.wrappers = wrappers_of(held)
+        container_fields = {
+            item for container in self.lists.values() for item in container.of.names
+        }
+        container_fields |= {
+            name for container in maps_of(user_class).values() for name in container.fields
+        }
+        scalar_fields = {
+            name: field for name, field in self.fields.items() if name not in container_fields
+        }
+        self._single = tuple(scalar_fields)
+        self._places = [index for index, _ in scalar_fields.values()] if container_fields else None
+        self._read = [type_.read for _, type_ in scalar_fields.values()]
+        self.wrappers = get_field_wrappers(user_class)
         self.assignable = {
-            n: f for n, f in single.items() if self._allows(n) and n not in self.wrappers
+            n: f
+            for n, f in scalar_fields.items()
+            if self._is_assignable(n) and n not in self.wrappers
         }
         if self.wrappers:
-            plain.__getattribute__ = _through_wrapper
-        for name, each in self.lists.items():
-            setattr(plain, name, each)
-        plain._kind = self  # noqa: SLF001 -- a class that `PlainApp` has made
+            plain_class.__getattribute__ = _get_wrapped_attribute
+        for name, container in self.lists.items():
+            setattr(plain_class, name, container)
+        plain_class._kind = self  # noqa: SLF001 -- a class that `PlainApp` has made
 
-    def _allows(self, name: str) -> bool:
+    def _is_assignable(self, name: str) -> bool:
         try:
             check_assignable(self.held, name)
         except InvalidInput:
             return False
         return not issubclass(self.held, Escrow)
 
-    def opened(self, coin: Coin, places: Places) -> Any:
-        """Return a coin as its methods see it."""
-        found, stored = _new(self.plain), coin.fields
-        numbers = stored if self._places is None else map(stored.__getitem__, self._places)
-        found.__dict__.update(zip(self._single, map(call, self._read, numbers)))  # noqa: B905 -- faster
-        _set_stored(found, [*stored])
-        set_units(found, places.units(coin))
-        set_places(found, places)
-        return found
+    def opened(self, coin: Coin, slots: Places) -> Any:
+        """Decode a stored coin into the instance that methods work on."""
+        instance, stored_fields = _new_object(self.plain), coin.fields
+        numbers = (
+            stored_fields if self._places is None else map(stored_fields.__getitem__, self._places)
+        )
+        instance.__dict__.update(zip(self._single, map(call, self._read, numbers)))  # noqa: B905 -- faster
+        _set_stored(instance, [*stored_fields])
+        set_units(instance, slots.units(coin))
+        set_token_slots(instance, slots)
+        return instance
 
     def closed(self, coin: Any) -> Coin:
         """Return what a method has left in a coin. This is the inverse of `opened`."""
-        for each in self.lists.values():
-            each.store(coin)
-        return _tuple(Coin, (self.number, tuple(coin._stored), tuple(map(int, coin._units))))  # noqa: SLF001
+        for list_field in self.lists.values():
+            list_field.store(coin)
+        return _new_tuple(Coin, (self.number, tuple(coin._stored), tuple(map(int, coin._units))))  # noqa: SLF001
 
     def set(self, coin: Any, name: str, value: object) -> None:
         """Set a field, even if methods may not assign it."""
         if name in self.lists:
             self.lists[name].bind(coin, value)
             return
-        at, (_, assigned, stored) = self.fields[name]
-        coin.__dict__[name] = value = assigned(value)
-        coin._stored[at] = stored(value)  # noqa: SLF001
+        index, (_, coerce, encode) = self.fields[name]
+        coin.__dict__[name] = value = coerce(value)
+        coin._stored[index] = encode(value)  # noqa: SLF001
 
 
-class _Height:
+class _HeightDescriptor:
     """`self.height` is `tx.height`, unless the class has its own `height`."""
 
     def __get__(self, coin: object, _: object = None) -> Any:
-        if coin is None or (running := in_python.get()) is None:
+        if coin is None or (tx := current_plain_call.get()) is None:
             raise AttributeError("height")
-        return running.height
+        return tx.height
 
 
-class _OwnToken:
+class _OwnTokenDescriptor:
     """`self.token` and `self.own_token`, unless the class has its own members of these names."""
 
     def __set_name__(self, _: type, name: str) -> None:
         self._name = name
 
-    def __get__(self, pool: object, _: object = None) -> Any:
-        running = in_python.get()
-        if pool is None or running is None or self._name not in running.inputs[0].layout.own_names:
-            said = f"{type(pool).__name__!r} object has no attribute {self._name!r}"
-            raise AttributeError(said, name=self._name, obj=pool)
-        return running.types[Token].read(running.own[0])
+    def __get__(self, instance: object, _: object = None) -> Any:
+        tx = current_plain_call.get()
+        if instance is None or tx is None or self._name not in tx.inputs[0].layout.own_names:
+            message = f"{type(instance).__name__!r} object has no attribute {self._name!r}"
+            raise AttributeError(message, name=self._name, obj=instance)
+        return tx.types[Token].read(tx.own[0])
 
 
 class PlainHeld:
-    """Takes the place of `Held` in the copy of an app's class."""
+    """Replaces `Held`, the base class of app UTXOs, in the copy of an app's class."""
 
     __slots__ = ("__dict__", "_places", "_stored", "_units")
 
@@ -182,52 +206,56 @@ class PlainHeld:
     _stored: list[int]
     _units: list[Any]
 
-    height = _Height()
+    height = _HeightDescriptor()
 
-    def __new__(cls, /, *_given: object, **_named: object) -> Self:
+    def __new__(cls, /, *_args: object, **_kwargs: object) -> Self:
         """Make a coin whose fields can be assigned, also by the author's own `__init__`."""
         kind: Kind | None = vars(cls).get("_kind")
         if kind is None:
-            what = f"{cls.__name__} is not a coin of this app"
-            misused(what, "define the coin's class inside the app's class")
-        _set_stored(coin := _new(cls), [0] * len(kind.names))
+            message = f"{cls.__name__} is not a coin of this app"
+            misused(message, "define the coin's class inside the app's class")
+        _set_stored(coin := _new_object(cls), [0] * len(kind.names))
         return coin
 
-    def __init__(self, /, **given: object) -> None:
-        construct(self, self._kind.wrappers, given, PlainHeld.__fill)
+    def __init__(self, /, **field_values: object) -> None:
+        construct_coin(self, self._kind.wrappers, field_values, PlainHeld.__fill)
 
-    def __fill(self, given: dict[str, object]) -> None:
+    def __fill(self, field_values: dict[str, object]) -> None:
         kind = self._kind
-        whole = {name: given.pop(name) for name in kind.lists if name in given}
+        list_values = {name: field_values.pop(name) for name in kind.lists if name in field_values}
         items = {
-            n: v for name in whole for n, v in kind.lists[name].of.by_name(whole[name]).items()
+            n: v
+            for name in list_values
+            for n, v in kind.lists[name].of.map_to_field_names(list_values[name]).items()
         }
-        fields = kind.defaults | given | items
-        if wrong := sorted(set(kind.names) ^ set(fields)):
+        fields = kind.defaults | field_values | items
+        if mismatched_names := sorted(set(kind.names) ^ set(fields)):
             misused(
-                f"{type(self).__name__}: {', '.join(wrong)} missing or unknown",
+                f"{type(self).__name__}: {', '.join(mismatched_names)} missing or unknown",
                 f"give exactly these fields: {', '.join(kind.names)}",
             )
         for name, value in fields.items():
             kind.set(self, name, value)
-        for name, each in kind.lists.items():
-            first = [vars(self).pop(item) for item in each.of.names]
-            each.bind(self, whole.get(name, first)).assigned_at = location.app_line()
+        for name, list_field in kind.lists.items():
+            initial_items = [vars(self).pop(item) for item in list_field.of.names]
+            list_field.bind(
+                self, list_values.get(name, initial_items)
+            ).assigned_at = location.app_line()
 
     def __setattr__(self, name: str, value: object) -> None:
         if (field := self._kind.assignable.get(name)) is None:
             if wrapper := self._kind.wrappers.get(name):
-                wrapper.set(self, value, partial(_assign_other, self, name))
+                wrapper.set(self, value, partial(_assign_compound_field, self, name))
             else:
-                _assign_other(self, name, value)
+                _assign_compound_field(self, name, value)
             return
-        at, (_, assigned, stored) = field
+        index, (_, coerce, encode) = field
         try:
-            self.__dict__[name] = value = assigned(value)
+            self.__dict__[name] = value = coerce(value)
         except Refusal as exc:
             exc.field = name
             raise
-        self._stored[at] = stored(value)
+        self._stored[index] = encode(value)
 
     def holds(self, token: object) -> Any:
         """Return how many units of a token, or how many sats, this coin holds now."""
@@ -241,14 +269,14 @@ class PlainHeld:
         return f"{kind.held.__name__}({', '.join(f'{n}={getattr(self, n)!r}' for n in names)})"
 
 
-def _through_wrapper(coin: PlainHeld, name: str) -> object:
+def _get_wrapped_attribute(coin: PlainHeld, name: str) -> object:
     wrapper = type(coin)._kind.wrappers.get(name)  # noqa: SLF001 -- a class of this module
-    if wrapper is None or in_python.get() is None:
+    if wrapper is None or current_plain_call.get() is None:
         return object.__getattribute__(coin, name)
     return wrapper.get(coin)
 
 
-def _assign_other(coin: PlainHeld, name: str, value: object) -> None:
+def _assign_compound_field(coin: PlainHeld, name: str, value: object) -> None:
     """Assign a list, one of its items or a record. Raises `InvalidInput` for all other names."""
     kind = coin._kind  # noqa: SLF001 -- a class of this module
     if issubclass(kind.held, Escrow):
@@ -259,25 +287,25 @@ def _assign_other(coin: PlainHeld, name: str, value: object) -> None:
         kind.lists[name].of.check_changeable()
         kind.lists[name].bind(coin, value).assigned_at = location.app_line()
         return
-    for of, each in kind.lists.items():
-        if name in each.of.names:
-            getattr(coin, of)[each.of.names.index(name)] = value
+    for list_name, list_field in kind.lists.items():
+        if name in list_field.of.names:
+            getattr(coin, list_name)[list_field.of.names.index(name)] = value
             return
     check_assignable(kind.held, name)
     kind.set(coin, name, value)
 
 
 class PlainPool(PlainHeld):
-    """Takes the place of `PooledApp`."""
+    """Replaces `PooledApp`, the class of the main UTXO, in the copy of an app's class."""
 
     __slots__ = ()
 
-    token = _OwnToken()
-    own_token = _OwnToken()
+    token = _OwnTokenDescriptor()
+    own_token = _OwnTokenDescriptor()
 
     def _as_owner(self) -> object:
-        running = in_python.get()
-        return self if running is None else running.types[Owner].read(running.own[1])
+        tx = current_plain_call.get()
+        return self if tx is None else tx.types[Owner].read(tx.own[1])
 
     def start(self, tx: object) -> None:
         """A hook, as in `PooledApp`."""
@@ -293,21 +321,23 @@ class PlainEscrow(PlainHeld):
 
     def belongs_to(self, owner: object) -> Any:
         """See `Escrow.belongs_to`."""
-        return YES if mark_of(PlainOwner.assigned(owner).number) == self._stored[0] else NO
+        return (
+            YES if compute_escrow_mark(PlainOwner.assigned(owner).number) == self._stored[0] else NO
+        )
 
 
-def mark_of(owner: int) -> int:
+def compute_escrow_mark(owner: int) -> int:
     """Return the first field of an escrow of this owner."""
     return owner % (1 << MARK_BITS)
 
 
-def first_value(type_: FieldType, value: object) -> int:
+def encode_field_value(type_: FieldType, value: object) -> int:
     """Return the stored number for a default value."""
     return type_.stored(type_.assigned(value))
 
 
 _Setter = Callable[[Any, Any], None]
-_new, _tuple = object.__new__, tuple.__new__
+_new_object, _new_tuple = object.__new__, tuple.__new__
 _set_stored: _Setter = vars(PlainHeld)["_stored"].__set__
 set_units: _Setter = vars(PlainHeld)["_units"].__set__
-set_places: _Setter = vars(PlainHeld)["_places"].__set__
+set_token_slots: _Setter = vars(PlainHeld)["_places"].__set__

@@ -1,4 +1,4 @@
-"""Asks the compiler whether a `mul_div` refuses a result above 64 bits.
+"""Asks the compiler whether a `mul_div` rejects a result above 64 bits.
 
 In an app without a `U128` or an `I64` it does, unless its divisor *could* have more than 187 bits,
 as a product of three `U64` could. Numbers do not show what they could have been. So a method is
@@ -13,7 +13,7 @@ from typing import Any
 
 from grail.contract import branches
 from grail.contract.description import Description
-from grail.contract.held import Layout, apps_of
+from grail.contract.held import Layout, get_app_fields
 from grail.contract.values import DIVISION, misused
 from grail.errors import InvalidInput
 from grail.zk import location
@@ -40,7 +40,9 @@ class Divisions:
         Raises `InvalidInput` if the line has divisions of both kinds.
         """
         if method not in self._lines:
-            self._lines[method] = Context().run(self._traced, method)  # outside the running call
+            self._lines[method] = Context().run(
+                self._find_division_lines, method
+            )  # outside the running call
         (narrow, wide), line = self._lines[method], location.app_line()
         if line in narrow and line in wide:
             misused(
@@ -50,24 +52,30 @@ class Divisions:
             )
         return line not in wide
 
-    def _traced(self, method: str) -> tuple[set[Line], set[Line]]:
+    def _find_division_lines(self, method: str) -> tuple[set[Line], set[Line]]:
         """Return the lines with a narrow division, and those with a division of any size."""
         if self.described is not None:
-            ways = self.described.methods[method].ways
-            return _lines((c, c.sides) for way in ways for c in getattr(way, "claims", ()))
-        if apps_of(self._layout.app) and self.with_other_apps is None:
+            paths = self.described.methods[method].ways
+            return _classify_division_lines(
+                (c, c.sides) for path in paths for c in getattr(path, "claims", ())
+            )
+        if get_app_fields(self._layout.app) and self.with_other_apps is None:
             return set(), set()
         try:
             if self.with_other_apps is not None:
                 self.with_other_apps(self._layout)
-            found = branches.ways(self._layout, method, trial=True)
+            traced_paths = branches.find_execution_paths(self._layout, method, trial=True)
         except InvalidInput:  # the app has no circuit
-            found = []
-        circuits = (way[1].circuit for way in found if isinstance(way, tuple))
-        return _lines((rule, rule.operands) for each in circuits for _, rule in each.stated())
+            traced_paths = []
+        circuits = (path[1].circuit for path in traced_paths if isinstance(path, tuple))
+        return _classify_division_lines(
+            (rule, rule.operands) for circuit in circuits for _, rule in circuit.stated()
+        )
 
 
-def _lines(rules: Iterable[tuple[Any, Sequence[Sequence[object]]]]) -> tuple[set[Line], set[Line]]:
+def _classify_division_lines(
+    rules: Iterable[tuple[Any, Sequence[Sequence[object]]]],
+) -> tuple[set[Line], set[Line]]:
     narrow, wide = set[Line](), set[Line]()
     for rule, operands in rules:
         if any(role == "divisor" for role, *_ in operands):

@@ -8,7 +8,7 @@ from operator import attrgetter
 from typing import Any, NamedTuple, cast
 
 from grail.contract import values
-from grail.contract.bytes32.long_texts import LongText, class_for, sized
+from grail.contract.bytes32.long_texts import LongText, choose_text_class, make_text_class
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.declarations.app_values import AppId
 from grail.contract.forms.enums import Choice
@@ -22,7 +22,7 @@ from grail.contract.values import BIAS
 
 
 class FieldType(NamedTuple):
-    """A type of fields, parameters and the parts of maps.
+    """The conversions for one type of fields, parameters, map keys or map values.
 
     - `read`: makes the value of a stored number.
     - `assigned`: converts what a method assigns, or refuses it.
@@ -38,90 +38,100 @@ FieldTypes = Mapping[type, FieldType]
 """The types by the classes that the compiler has for them, such as `values.Number`."""
 
 
-class _Table(dict[type, FieldType]):
-    """A class without a row computes as its base class does."""
+class _FieldTypeTable(dict[type, FieldType]):
+    """The field types by class. A class without an entry uses that of its base class."""
 
     name_of: ids.NameOf
     copy_of: Callable[[Any], Any]
     """Returns the run's copy of an author's class."""
 
-    def _members(self, form: Any) -> FieldType:
-        enum, number = self.copy_of(form.ENUM), cache(form.number_of)
-        read = cache(lambda n: member_in(enum, form.member_at(n)))
+    def _build_enum_type(self, enum_type: Any) -> FieldType:
+        enum, encode = self.copy_of(enum_type.ENUM), cache(enum_type.number_of)
+        decode = cache(lambda n: member_in(enum, enum_type.member_at(n)))
 
-        def assigned(value: Any) -> Any:
+        def coerce_member(value: Any) -> Any:
             if type(value) is enum:
                 return value
-            return read(value.number if type(value) is PlainPacked else form.number_of(value))
+            return decode(
+                value.number if type(value) is PlainPacked else enum_type.number_of(value)
+            )
 
-        return FieldType(read, assigned, number)
+        return FieldType(decode, coerce_member, encode)
 
-    def _packed(self, form: Any) -> FieldType:
-        types = [self[each] for each in form.PARTS.values()]
+    def _build_record_type(self, record_type: Any) -> FieldType:
+        types = [self[part_type] for part_type in record_type.PARTS.values()]
 
-        def assigned(value: Any) -> PlainPacked:
-            if type(value) is PlainPacked and value.form.ABI == form.ABI:
+        def coerce_record(value: Any) -> PlainPacked:
+            if type(value) is PlainPacked and value.form.ABI == record_type.ABI:
                 return value
-            if (parts := form.parts_of(value)) is None:
-                return PlainPacked(form, 0)
-            stored = (t.stored(t.assigned(part)) for t, part in zip(types, parts, strict=True))
-            return PlainPacked(form, form.ABI.joined(stored))
+            if (parts := record_type.parts_of(value)) is None:
+                return PlainPacked(record_type, 0)
+            encoded_parts = (
+                t.stored(t.assigned(part)) for t, part in zip(types, parts, strict=True)
+            )
+            return PlainPacked(record_type, record_type.ABI.joined(encoded_parts))
 
-        return FieldType(partial(PlainPacked, form), assigned, attrgetter("number"))
+        return FieldType(partial(PlainPacked, record_type), coerce_record, attrgetter("number"))
 
     def __missing__(self, type_: type) -> FieldType:
         if issubclass(type_, Choice | Packed):
-            make = self._members if issubclass(type_, Choice) else self._packed
+            make = self._build_enum_type if issubclass(type_, Choice) else self._build_record_type
             return self.setdefault(type_, make(type_))
         if issubclass(type_, AppId):
-            app = ids.plain_app_type(type_.OF)
-            row = FieldType(partial(app, name_of=self.name_of), app.assigned, attrgetter("number"))
-            return self.setdefault(type_, row)
+            app = ids.make_app_id_class(type_.OF)
+            field_type = FieldType(
+                partial(app, name_of=self.name_of), app.assigned, attrgetter("number")
+            )
+            return self.setdefault(type_, field_type)
         if issubclass(type_, LongText):
-            read, assigned = ids.PlainLongText.of, ids.PlainLongText.fitted
-            size, number = type_.SIZE, attrgetter("number")
-            return FieldType(partial(read, size), partial(assigned, size), number)
+            decode, coerce = ids.PlainLongText.of, ids.PlainLongText.fit_to_size
+            size, encode = type_.SIZE, attrgetter("number")
+            return FieldType(partial(decode, size), partial(coerce, size), encode)
         if type_.__base__ is None:
             raise KeyError(type_)
         return self[type_.__base__]
 
 
-def field_types(
+def build_field_types(
     name_of: ids.NameOf, copy_of: Callable[[Any], Any] = lambda kind: kind
 ) -> FieldTypes:
     """Return all types. Their owners and tokens print as `name_of` says."""
-    number = attrgetter("number")
-    u64 = FieldType(numbers.Unsigned, numbers.u64, int)
+    encode = attrgetter("number")
+    u64 = FieldType(numbers.Unsigned, numbers.to_u64, int)
 
-    def of_id(type_: type[ids.PlainId], *, few: bool = False) -> FieldType:
+    def build_id_type(type_: type[ids.PlainId], *, is_interned: bool = False) -> FieldType:
         return FieldType(
-            ids.Known(type_, name_of).__getitem__ if few else type_, type_.assigned, number
+            ids.InternedIds(type_, name_of).__getitem__ if is_interned else type_,
+            type_.assigned,
+            encode,
         )
 
-    rows: FieldTypes = {
+    base_types: FieldTypes = {
         values.Number: u64,
-        values.Wide: FieldType(numbers.Unsigned, numbers.u128, int),
+        values.Wide: FieldType(numbers.Unsigned, numbers.to_u128, int),
         values.Signed: FieldType(
-            lambda stored: numbers.Signed(stored - BIAS), numbers.i64, lambda n: int(n) + BIAS
+            lambda stored: numbers.Signed(stored - BIAS), numbers.to_i64, lambda n: int(n) + BIAS
         ),
-        values.Condition: FieldType((numbers.NO, numbers.YES).__getitem__, numbers.condition, int),
-        values.Text: FieldType(ids.PlainText.read, ids.PlainText.assigned, number),
-        values.Owner: of_id(ids.PlainOwner, few=True),
-        values.Token: of_id(ids.PlainToken, few=True),
-        values.OracleKey: of_id(ids.PlainKey, few=True),
-        values.Seal: of_id(ids.PlainSeal),
-        Hash: of_id(ids.PlainHash),
-        PublicKey: of_id(ids.PlainPublicKey),
-        Bytes32: of_id(ids.PlainBytes),
+        values.Condition: FieldType(
+            (numbers.NO, numbers.YES).__getitem__, numbers.to_condition, int
+        ),
+        values.Text: FieldType(ids.PlainText.read, ids.PlainText.assigned, encode),
+        values.Owner: build_id_type(ids.PlainOwner, is_interned=True),
+        values.Token: build_id_type(ids.PlainToken, is_interned=True),
+        values.OracleKey: build_id_type(ids.PlainKey, is_interned=True),
+        values.Seal: build_id_type(ids.PlainSeal),
+        Hash: build_id_type(ids.PlainHash),
+        PublicKey: build_id_type(ids.PlainPublicKey),
+        Bytes32: build_id_type(ids.PlainBytes),
         Root: FieldType(int, int, int),  # a run without trees leaves these two as they are
         Size: FieldType(int, int, int),
     }
-    table = _Table(rows)
+    table = _FieldTypeTable(base_types)
     table.name_of, table.copy_of = name_of, copy_of
     return table
 
 
-_OF_IDS: Mapping[type, type] = {
+_COMPILER_ID_CLASSES: Mapping[type, type] = {
     ids.PlainOwner: values.Owner,
     ids.PlainToken: values.Token,
     ids.PlainKey: values.OracleKey,
@@ -133,7 +143,7 @@ _OF_IDS: Mapping[type, type] = {
 }
 
 
-def class_of(value: object) -> type | None:
+def get_compiler_class(value: object) -> type | None:
     """Return the compiler's class for a value that a method emits or returns, or None."""
     if isinstance(value, numbers.Truth | bool):
         return values.Condition
@@ -146,7 +156,7 @@ def class_of(value: object) -> type | None:
     if isinstance(value, ids.PlainAppId):
         return AppId
     if isinstance(value, ids.PlainLongText):
-        return sized(value.SIZE)
+        return make_text_class(value.SIZE)
     if isinstance(value, str):
-        return values.Text if isinstance(value, ids.PlainText) else class_for(value)
-    return values.Owner if value is values.NOBODY else _OF_IDS.get(type(value))
+        return values.Text if isinstance(value, ids.PlainText) else choose_text_class(value)
+    return values.Owner if value is values.NOBODY else _COMPILER_ID_CLASSES.get(type(value))

@@ -17,18 +17,22 @@ from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.declarations.methods import is_invariant
 from grail.contract.held import Held
-from grail.contract.plain.constants import SCALARS, content, is_data, is_table
-from grail.contract.plain.deep_copy import list_wrapped
-from grail.contract.plain.frozen import Code, is_python_class, is_reserved, list_named
-from grail.contract.reflection.instructions import normalize, summary
+from grail.contract.plain.constants import SCALARS, is_plain_data, is_table, make_comparable_copy
+from grail.contract.plain.deep_copy import list_wrapped_values
+from grail.contract.plain.frozen import Code, expand_module_attributes, is_python_class, is_reserved
+from grail.contract.reflection.instructions import normalize, summarize_bytecode
 
 
-def fingerprint(roots: Sequence[object], code: Code, classes: Iterable[type]) -> list[object]:
+def compute_fingerprint(
+    roots: Sequence[object], code: Code, classes: Iterable[type]
+) -> list[object]:
     """Return a value to compare with `==`. The modules of the `classes` count as the author's."""
-    return _Summary(code.texts, source.modules_of(classes)).describe_all(roots)
+    return _FingerprintBuilder(code.texts, source.find_defining_modules(classes)).describe_all(
+        roots
+    )
 
 
-class _Summary:
+class _FingerprintBuilder:
     """Describes each value once. Values refer to each other by number, so cycles do no harm."""
 
     def __init__(self, texts: Mapping[str, str], modules: set[str | None]) -> None:
@@ -39,11 +43,11 @@ class _Summary:
 
     def describe_all(self, roots: Sequence[object]) -> list[object]:
         self._values.append(roots)
-        return [self._describe(value) for value in self._values]  # the list grows meanwhile
+        return [self._describe_value(value) for value in self._values]  # the list grows meanwhile
 
-    def _refer(self, value: Any) -> object:
+    def _make_reference(self, value: Any) -> object:
         if type(value) is tuple:
-            return list(map(self._refer, value))
+            return list(map(self._make_reference, value))
         is_number = isinstance(value, Number) and not isinstance(value, Enum)
         if is_number or type(value) in (*SCALARS, range):
             return value if type(value) is int else repr(value)  # as a string, a NaN equals itself
@@ -52,21 +56,23 @@ class _Summary:
             self._values.append(value)
         return "value", self._numbers[id(value)]
 
-    def _is_authors(self, value: Any) -> bool:
-        return source.is_authors(value.__module__, self._modules)
+    def _is_user_defined(self, value: Any) -> bool:
+        return source.is_user_module(value.__module__, self._modules)
 
-    def _describe(self, value: Any) -> object:
-        if isinstance(value, FunctionType) and self._is_authors(value):
+    def _describe_value(self, value: Any) -> object:
+        if isinstance(value, FunctionType) and self._is_user_defined(value):
             return self._describe_function(value)
         # A subclass of `Held` is no copy: it is a child's class, which has its own fingerprint.
         is_class = isinstance(value, type) and is_python_class(value)
-        if is_class and self._is_authors(value) and not issubclass(value, Held):
+        if is_class and self._is_user_defined(value) and not issubclass(value, Held):
             return self._describe_class(value)
         if isinstance(value, type | FunctionType | BuiltinFunctionType | ModuleType):
             return getattr(value, "__module__", None), value.__name__
-        if is_table(value) and is_data(value):
-            return content(value)
-        return self._refer((type(value), list_wrapped(value), *self._list_contents(value)))
+        if is_table(value) and is_plain_data(value):
+            return make_comparable_copy(value)
+        return self._make_reference(
+            (type(value), list_wrapped_values(value), *self._list_contents(value))
+        )
 
     def _list_contents(self, value: Any) -> list[object]:
         contents: list[object] = []
@@ -78,9 +84,11 @@ class _Summary:
             contents += sorted(value, key=repr)
         elif isinstance(value, list | tuple) or is_table(value):
             contents += value
-        if isinstance(value, SimpleNamespace) or self._is_authors(type(value)):
-            for name, attribute in source.attributes(value).items():
-                is_cache = isinstance(source.vars_of(type(value), name), cached_property)
+        if isinstance(value, SimpleNamespace) or self._is_user_defined(type(value)):
+            for name, attribute in source.get_instance_attributes(value).items():
+                is_cache = isinstance(
+                    source.get_static_attribute(type(value), name), cached_property
+                )
                 if not is_cache and not is_reserved(name):
                     contents.append((name, attribute))
         return contents
@@ -93,20 +101,27 @@ class _Summary:
         ]
         if issubclass(kind, Enum):
             members += kind.__members__.items()
-        return self._refer((kind.__bases__, *members))
+        return self._make_reference((kind.__bases__, *members))
 
     def _describe_function(self, function: FunctionType) -> object:
         text = self._texts.get(function.__code__.co_filename, "")
-        code = printing.remove_looks(function.__code__, text)
-        used = summary(code)
-        variables = (source.value_of(function, name) for name in (*used.globals, *code.co_freevars))
-        values = (each for value in variables for each in list_named(value, used.names))
+        code = printing.strip_debug_statements(function.__code__, text)
+        code_summary = summarize_bytecode(code)
+        variables = (
+            source.resolve_name(function, name)
+            for name in (*code_summary.globals, *code.co_freevars)
+        )
+        values = (
+            referenced
+            for value in variables
+            for referenced in expand_module_attributes(value, code_summary.names)
+        )
         defaults = function.__defaults__, function.__kwdefaults__
-        return normalize(code), self._refer((defaults, *values))
+        return normalize(code), self._make_reference((defaults, *values))
 
 
 def _may_be_rule(name: str, member: object) -> bool:
-    function = source.function_in(member)
+    function = source.unwrap_function(member)
     if function is None:
         return not is_reserved(name)
     is_for_display = name == "__repr__"

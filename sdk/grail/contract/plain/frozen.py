@@ -25,14 +25,14 @@ from typing import Any, NamedTuple, cast
 
 from grail.contract import source
 from grail.contract.debug import printing
-from grail.contract.debug.recompile import text_of_file
+from grail.contract.debug.recompile import read_file_source
 from grail.contract.forms.packed import is_record
-from grail.contract.forms.runs import ORIGINAL
+from grail.contract.forms.runs import ORIGINAL_CLASS_ATTRIBUTE
 from grail.contract.functions.text_length import length
-from grail.contract.held import Pooled, code_of
-from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_data, is_table
+from grail.contract.held import Pooled, collect_app_code
+from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_plain_data, is_table
 from grail.contract.plain.numbers import Member, defer_arithmetic
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 
 _NOT_COPIED = frozenset({"__dict__", "__weakref__", "__init_subclass__", "__slots__", "_abc_impl"})
 
@@ -41,7 +41,7 @@ Constants = Mapping[tuple[str, str], object]
 
 
 class Code(NamedTuple):
-    """The copies of an app's functions, and the text that each of their files had then."""
+    """The copies of an app's functions, and the source of their files when they were copied."""
 
     functions: Sequence[FunctionType]
     texts: Mapping[str, str]
@@ -51,7 +51,7 @@ class Code(NamedTuple):
     """The copy of each function that has one. A method of a `NamedTuple` may have none."""
 
 
-class Frozen:
+class ClassCopier:
     """Copies classes, and all that their functions can reach by name.
 
     `bases` replaces base classes. `constants` replaces data that may have changed since an earlier
@@ -59,50 +59,52 @@ class Frozen:
     """
 
     def __init__(self, bases: Mapping[type, type], constants: Constants | None = None) -> None:
-        self._made: dict[int, Any] = {id(old): new for old, new in bases.items()}
+        self._copies: dict[int, Any] = {id(old): new for old, new in bases.items()}
         self._roots = tuple(bases)
         self._modules: set[str | None] = set()  # those of the app's classes, even if installed
         self._originals: list[object] = []  # keeps each `id` in `_made` unique
-        self._earlier, self._has_looks = constants or {}, False
+        self._saved_constants, self._has_debug_code = constants or {}, False
         self.constants: dict[tuple[str, str], object] = {}
         self.functions: list[FunctionType] = []
         """The copies of the app's functions."""
-        self.mutable: dict[int, tuple[str, Any]] = {}
+        self.mutable_containers: dict[int, tuple[str, Any]] = {}
         """The copied containers that a function could change, with their variables' names."""
         self.shared: list[object] = []
         """The values that the copy shares with the original. See `deep_copy`."""
-        self.holders: dict[int, str] = {}
+        self.owner_names: dict[int, str] = {}
         """The names under which `constants` has the data of functions and objects, by `id`."""
-        self._variable = ""
+        self._variable_name = ""
         self.copies_records = False
         """Whether a `NamedTuple` and a dataclass with slots get copies, as their `IntEnum`s do."""
 
-    def code(self) -> Code:
+    def collect_code(self) -> Code:
         """Return the functions that have been copied."""
-        files = {each.__code__.co_filename: each.__code__ for each in self.functions}
-        texts = {file: text_of_file(code) for file, code in files.items()}
-        copies = {f: self._made[id(f)] for f in self._originals if isinstance(f, FunctionType)}
-        return Code(self.functions, texts, self._has_looks, copies)
+        files = {function.__code__.co_filename: function.__code__ for function in self.functions}
+        texts = {file: read_file_source(code) for file, code in files.items()}
+        copies = {f: self._copies[id(f)] for f in self._originals if isinstance(f, FunctionType)}
+        return Code(self.functions, texts, self._has_debug_code, copies)
 
     def of(self, value: Any) -> Any:
-        """Return the copy of a value. What belongs to Python or to a library stays itself."""
-        if id(value) in self._made:
-            return self._made[id(value)]
+        """Return the copy of a value. Objects of Python or of a library are not copied."""
+        if id(value) in self._copies:
+            return self._copies[id(value)]
         kind = type(value)
         if kind is FunctionType:
             # Python 3.14 keeps annotations in a function. The classes that they name are no rules.
-            is_own = self.is_own(value.__module__) and value.__name__ != "__annotate__"
-            return self._function(value) if is_own else self._share(value)
+            is_user_function = (
+                self.is_user_module(value.__module__) and value.__name__ != "__annotate__"
+            )
+            return self._copy_function(value) if is_user_function else self._mark_shared(value)
         if isinstance(value, type) and issubclass(value, Exception):
             return value  # the caller compares a refusal's cause with his own class
-        named = value if issubclass(kind, type) else kind
-        if issubclass(named, IntFlag) and self.is_own(named.__module__):
-            defer_arithmetic(named)
+        value_class = value if issubclass(kind, type) else kind
+        if issubclass(value_class, IntFlag) and self.is_user_module(value_class.__module__):
+            defer_arithmetic(value_class)
         if isinstance(value, type):
             return (
-                self._enum(value)
+                self._copy_int_enum(value)
                 if issubclass(value, IntEnum) and value.__members__
-                else self._class(value)
+                else self._copy_or_share_class(value)
             )
         if isinstance(value, IntEnum):
             return self.of(kind)[value.name]
@@ -115,43 +117,45 @@ class Frozen:
         if kind is partial:
             return partial(self.of(value.func), *self.of(value.args), **self.of(value.keywords))
         if kind is list:
-            items: list[Any] = self._keep(value, self._watched([]))
+            items: list[Any] = self._register_copy(value, self._track_if_mutable([]))
             items += map(self.of, value)
             return items
         if kind is dict:
-            entries: dict[Any, Any] = self._keep(value, self._watched({}))
-            entries |= {self.of(key): self.of(each) for key, each in value.items()}
+            entries: dict[Any, Any] = self._register_copy(value, self._track_if_mutable({}))
+            entries |= {self.of(key): self.of(item) for key, item in value.items()}
             return entries
         if kind is set:
-            return self._keep(value, self._watched({*map(self.of, value)}))
+            return self._register_copy(value, self._track_if_mutable({*map(self.of, value)}))
         if kind in COLLECTIONS:
             return kind(map(self.of, value))
         if self.copies_records and isinstance(value, tuple) and is_record(kind):
             return tuple.__new__(self.of(kind), map(self.of, value))
-        return self._instance(value)
+        return self._copy_instance(value)
 
     def copy_of(self, kind: type) -> Any:
         """Return the copy of a class if there is one, and else the class."""
-        return self._made.get(id(kind), kind)
+        return self._copies.get(id(kind), kind)
 
-    def _share(self, value: Any) -> Any:
+    def _mark_shared(self, value: Any) -> Any:
         if type(value) not in SCALARS:
             self.shared.append(value)
         return value
 
-    def _name_holder(self, value: object, name: str) -> str:
-        return self.holders.setdefault(id(value), name)
+    def _register_owner_name(self, value: object, name: str) -> str:
+        return self.owner_names.setdefault(id(value), name)
 
-    def is_own(self, module: str | None) -> bool:
+    def is_user_module(self, module: str | None) -> bool:
         """Return whether the code of a module is copied."""
-        return source.is_authors(module, self._modules)
+        return source.is_user_module(module, self._modules)
 
-    def _enum(self, old: type[IntEnum]) -> Any:
+    def _copy_int_enum(self, old: type[IntEnum]) -> Any:
         """Copy an `IntEnum`, so that `Fee.LOW * amount` is a number of the app, and no bare int."""
         members = {name: int(member) for name, member in old.__members__.items()}
         self.constants[old.__qualname__, "__members__"] = members  # so that an edit is seen
-        make: Any = Enum
-        new = self._fill_enum(old, make(old.__name__, members, type=Member, module=old.__module__))
+        make_enum: Any = Enum
+        new = self._fill_enum(
+            old, make_enum(old.__name__, members, type=Member, module=old.__module__)
+        )
         if any(member._value_ != int(member) for member in old):  # its `__new__` has set them
             for member in old:
                 new[member._name_]._value_ = member._value_
@@ -160,13 +164,13 @@ class Frozen:
 
     def _fill_enum(self, old: type[Enum], new: Any) -> Any:
         """Give the copy of an enum its methods and attributes."""
-        self._keep(old, new)
-        setattr(new, ORIGINAL, old)
+        self._register_copy(old, new)
+        setattr(new, ORIGINAL_CLASS_ATTRIBUTE, old)
         for name in ("__str__", "__format__"):  # those of an `IntEnum` differ from an `Enum`'s
             setattr(new, name, getattr(old, name))
-        for base in (each for each in old.__mro__[::-1] if each.__module__ != "enum"):
+        for base in (class_ for class_ in old.__mro__[::-1] if class_.__module__ != "enum"):
             for name, value in vars(base).items():
-                function = source.function_in(value)
+                function = source.unwrap_function(value)
                 if function and function.__module__ != "enum" and "_new_" not in name:
                     setattr(new, name, self.of(value))
                 elif is_python_class(base) and is_enum_attribute(old, name):
@@ -178,156 +182,201 @@ class Frozen:
         return new
 
     def _copy_enum_attribute(self, value: object) -> object:
-        return self._share(value)
+        return self._mark_shared(value)
 
-    def _keep(self, old: object, new: Any) -> Any:
+    def _register_copy(self, old: object, new: Any) -> Any:
         self._originals.append(old)
-        self._made[id(old)] = new
+        self._copies[id(old)] = new
         return new
 
-    def _watched(self, made: Any, name: str = "") -> Any:
-        if isinstance(made, MutableSequence | MutableMapping | set):
-            self.mutable[id(made)] = name or self._variable, made
-        return made
+    def _track_if_mutable(self, value: Any, name: str = "") -> Any:
+        if isinstance(value, MutableSequence | MutableMapping | set):
+            self.mutable_containers[id(value)] = name or self._variable_name, value
+        return value
 
-    def _named(self, holder: str, name: str, value: object) -> Any:
-        self._variable = "a parameter's default" if name == "__defaults__" else name
-        if not is_data(value):
+    def _copy_named_value(self, owner_name: str, name: str, value: object) -> Any:
+        self._variable_name = "a parameter's default" if name == "__defaults__" else name
+        if not is_plain_data(value):
             return self.of(value)
-        found = self.of(self._earlier.get((holder, name), value))
-        self.constants[holder, name] = found
-        return found
+        value_copy = self.of(self._saved_constants.get((owner_name, name), value))
+        self.constants[owner_name, name] = value_copy
+        return value_copy
 
-    def _instance(self, value: Any) -> Any:
+    def _copy_instance(self, value: Any) -> Any:
         """Copy an object with settings, such as an instance of the author's dataclass."""
         kind = type(value)
         # Classes that `exec` has made are in the module `builtins`, as Python's own are.
-        is_written = type(kind) is type and is_python_class(kind)
-        is_own = kind is SimpleNamespace or (is_written and self.is_own(kind.__module__))
-        if not is_own:
-            self._share(value)
-            return self._keep(value, self._watched(copy.copy(value))) if is_table(value) else value
-        if isinstance(value, cached_property) or not source.attributes(value):
-            return self._share(value)
-        made = self._keep(value, copy.copy(value))
-        self._fill_instance(value, made)
+        is_ordinary_class = type(kind) is type and is_python_class(kind)
+        is_user_object = kind is SimpleNamespace or (
+            is_ordinary_class and self.is_user_module(kind.__module__)
+        )
+        if not is_user_object:
+            self._mark_shared(value)
+            return (
+                self._register_copy(value, self._track_if_mutable(copy.copy(value)))
+                if is_table(value)
+                else value
+            )
+        if isinstance(value, cached_property) or not source.get_instance_attributes(value):
+            return self._mark_shared(value)
+        instance_copy = self._register_copy(value, copy.copy(value))
+        self._fill_instance(value, instance_copy)
         if self.of(kind) is not kind:  # its methods read globals too
-            object.__setattr__(made, "__class__", self.of(kind))
-        return made
+            object.__setattr__(instance_copy, "__class__", self.of(kind))
+        return instance_copy
 
     def _fill_instance(self, old: object, new: object) -> None:
         kind = type(old)
         if not any(isinstance(m, cached_property) for c in kind.__mro__ for m in vars(c).values()):
-            self._watched(getattr(new, "__dict__", None))
-        holder = self._name_holder(old, f"{kind.__qualname__} {len(self.constants)}")
-        for name, each in source.attributes(old).items():
-            object.__setattr__(new, name, self._named(holder, name, each))
+            self._track_if_mutable(getattr(new, "__dict__", None))
+        owner_name = self._register_owner_name(old, f"{kind.__qualname__} {len(self.constants)}")
+        for name, attribute in source.get_instance_attributes(old).items():
+            object.__setattr__(new, name, self._copy_named_value(owner_name, name, attribute))
 
-    def _class(self, old: type) -> type:
+    def _copy_or_share_class(self, old: type) -> type:
         is_plain = all(type(base) is type and "__slots__" not in vars(base) for base in old.__mro__)
-        is_own = is_plain and self.is_own(old.__module__) and old.__basicsize__ <= _OBJECT_SIZE
-        if self.copies_records and not is_plain and is_record(old) and ORIGINAL not in vars(old):
-            return self._record(old)
-        if old is object or (not is_own and not issubclass(old, self._roots)):
-            return cast(type, self._share(old))
+        is_user_class = (
+            is_plain and self.is_user_module(old.__module__) and old.__basicsize__ <= _OBJECT_SIZE
+        )
+        if (
+            self.copies_records
+            and not is_plain
+            and is_record(old)
+            and ORIGINAL_CLASS_ATTRIBUTE not in vars(old)
+        ):
+            return self._copy_record_class(old)
+        if old is object or (not is_user_class and not issubclass(old, self._roots)):
+            return cast(type, self._mark_shared(old))
         if not self.functions and not self._originals and issubclass(old, Pooled):
-            printing.guard(code_of(old))
-        return self._copy_class(old, {ORIGINAL: old} if is_dataclass(old) else {})
+            printing.install_print_guards(collect_app_code(old))
+        return self._copy_class(old, {ORIGINAL_CLASS_ATTRIBUTE: old} if is_dataclass(old) else {})
 
     def _copy_class(self, old: type, namespace: Mapping[str, object]) -> type:
         self._modules.add(old.__module__)
         bases = tuple(map(self.of, old.__bases__))
-        if id(old) not in self._made:  # a function of a base class may have named it
-            about: dict[str, Any] = {"__module__": old.__module__, "__qualname__": old.__qualname__}
-            about |= namespace
-            new = self._keep(old, type(old)(old.__name__, bases, about))
+        if id(old) not in self._copies:  # a function of a base class may have named it
+            class_namespace: dict[str, Any] = {
+                "__module__": old.__module__,
+                "__qualname__": old.__qualname__,
+            }
+            class_namespace |= namespace
+            new = self._register_copy(old, type(old)(old.__name__, bases, class_namespace))
             for name, value in vars(old).items():
                 is_slot = isinstance(vars(new).get(name), MemberDescriptorType)
                 if name not in _NOT_COPIED and not is_slot:
                     is_special = name.startswith("__") and not callable(value)
-                    held = value if is_special else self._named(old.__qualname__, name, value)
-                    setattr(new, name, held)
-        made: type = self._made[id(old)]
-        return made
+                    attribute = (
+                        value
+                        if is_special
+                        else self._copy_named_value(old.__qualname__, name, value)
+                    )
+                    setattr(new, name, attribute)
+        class_copy: type = self._copies[id(old)]
+        return class_copy
 
-    def _record(self, old: Any) -> type:
+    def _copy_record_class(self, old: Any) -> type:
         """Copy the methods and constants of a class with slots into a subclass."""
-        about = {"__module__": old.__module__, "__qualname__": old.__qualname__, "__slots__": ()}
+        namespace = {
+            "__module__": old.__module__,
+            "__qualname__": old.__qualname__,
+            "__slots__": (),
+        }
         if issubclass(old, tuple):
-            about["__reduce__"] = lambda record: (old, tuple(record))
-        new: Any = self._keep(old, type(old.__name__, (old,), {**about, ORIGINAL: old}))
+            namespace["__reduce__"] = lambda record: (old, tuple(record))
+        new: Any = self._register_copy(
+            old, type(old.__name__, (old,), {**namespace, ORIGINAL_CLASS_ATTRIBUTE: old})
+        )
         for base in old.__mro__[-2::-1]:
             for name, value in vars(base).items():
-                if source.function_in(value) or isinstance(value, IntEnum):
+                if source.unwrap_function(value) or isinstance(value, IntEnum):
                     setattr(new, name, self.of(value))
                 elif not is_reserved(name):
-                    self._share(value)
+                    self._mark_shared(value)
         if getattr(old.__new__, "__defaults__", None):
-            new.__new__ = self._made.get(id(old.__new__)) or self._function(old.__new__)
+            new.__new__ = self._copies.get(id(old.__new__)) or self._copy_function(old.__new__)
         return cast(type, new)
 
-    def _function(self, old: FunctionType) -> FunctionType:
-        outer, cells = old.__globals__, old.__closure__ or ()
-        if id(outer) not in self._made:
+    def _copy_function(self, old: FunctionType) -> FunctionType:
+        old_globals, cells = old.__globals__, old.__closure__ or ()
+        if id(old_globals) not in self._copies:
             # A debugger can evaluate these. The other globals, such as frames, are not kept alive.
-            light = (*SCALARS, FunctionType, ModuleType, type)
-            self._keep(
-                outer, {n: v for n, v in outer.items() if isinstance(v, light) or n[:2] == "__"}
+            lightweight_types = (*SCALARS, FunctionType, ModuleType, type)
+            self._register_copy(
+                old_globals,
+                {
+                    n: v
+                    for n, v in old_globals.items()
+                    if isinstance(v, lightweight_types) or n[:2] == "__"
+                },
             )
-        inner = self._made[id(outer)]
-        empty = [cell for cell in cells if id(cell) not in self._made]
-        for cell in empty:
-            self._keep(cell, CellType())
-        closure = tuple(self._made[id(cell)] for cell in cells)
-        new: FunctionType = self._keep(old, FunctionType(old.__code__, inner, None, None, closure))
+        new_globals = self._copies[id(old_globals)]
+        uncopied_cells = [cell for cell in cells if id(cell) not in self._copies]
+        for cell in uncopied_cells:
+            self._register_copy(cell, CellType())
+        closure = tuple(self._copies[id(cell)] for cell in cells)
+        new: FunctionType = self._register_copy(
+            old, FunctionType(old.__code__, new_globals, None, None, closure)
+        )
         self.functions.append(new)
         # Closures share their name.
-        holder = self._name_holder(old, f"{old.__qualname__} {len(self.functions)}")
+        owner_name = self._register_owner_name(old, f"{old.__qualname__} {len(self.functions)}")
         defaults = old.__defaults__, old.__kwdefaults__
-        new.__defaults__, new.__kwdefaults__ = self._named(holder, "__defaults__", defaults)
+        new.__defaults__, new.__kwdefaults__ = self._copy_named_value(
+            owner_name, "__defaults__", defaults
+        )
         new.__qualname__, new.__doc__ = old.__qualname__, old.__doc__
         vars(new).update(vars(old))
-        used = summary(old.__code__)
-        names = used.names
+        code_summary = summarize_bytecode(old.__code__)
+        names = code_summary.names
         for name, cell in zip(old.__code__.co_freevars, cells, strict=True):
-            if any(cell is each for each in empty):
+            if any(cell is other_cell for other_cell in uncopied_cells):
                 with suppress(ValueError):  # the variable has no value yet
-                    value = self._used(holder, name, cell.cell_contents, names)
-                    self._made[id(cell)].cell_contents = value
-        for name in used.globals:
-            if name in outer:
-                inner[name] = self._used(old.__module__, name, outer[name], names)
-        for imported in source.imported_by(old, self._modules):
-            self.shared += list_named(imported, names)
-        for name in used.stored_globals:
-            self._watched(inner, name)
+                    value = self._copy_variable(owner_name, name, cell.cell_contents, names)
+                    self._copies[id(cell)].cell_contents = value
+        for name in code_summary.globals:
+            if name in old_globals:
+                new_globals[name] = self._copy_variable(
+                    old.__module__, name, old_globals[name], names
+                )
+        for imported in source.iter_imported_values(old, self._modules):
+            self.shared += expand_module_attributes(imported, names)
+        for name in code_summary.stored_globals:
+            self._track_if_mutable(new_globals, name)
         if "len" in names:
-            inner.setdefault("len", length)
-        if not printing.LOOKS.isdisjoint(names):
-            self._has_looks = True
-            if printing.guard_of(old.__code__) is None:
-                inner |= {n: printing.unguarded(n) for n in printing.LOOKS if n not in outer}
+            new_globals.setdefault("len", length)
+        if not printing.DEBUG_FUNCTIONS.isdisjoint(names):
+            self._has_debug_code = True
+            if printing.find_print_guard(old.__code__) is None:
+                new_globals |= {
+                    n: printing.wrap_debug_builtin(n)
+                    for n in printing.DEBUG_FUNCTIONS
+                    if n not in old_globals
+                }
         return new
 
-    def _used(self, holder: str, name: str, value: object, names: Sequence[str]) -> Any:
+    def _copy_variable(
+        self, owner_name: str, name: str, value: object, names: Sequence[str]
+    ) -> Any:
         """Copy a variable of a function, which may use these `names` as attributes of a module."""
         if not isinstance(value, ModuleType):
-            return self._named(holder, name, value)
-        if not self.is_own(value.__name__):
-            self.shared += list_named(value, names)
+            return self._copy_named_value(owner_name, name, value)
+        if not self.is_user_module(value.__name__):
+            self.shared += expand_module_attributes(value, names)
             return value
-        if id(value) not in self._made:
-            vars(self._keep(value, ModuleType(value.__name__))).update(vars(value))
-        made = self._made[id(value)]
-        for each in names:
-            if each in vars(value):
-                vars(made)[each] = self._named(value.__name__, each, vars(value)[each])
-                if isinstance(vars(value)[each], ModuleType):
-                    self.shared += list_named(vars(value)[each], names)
-        return made
+        if id(value) not in self._copies:
+            vars(self._register_copy(value, ModuleType(value.__name__))).update(vars(value))
+        module_copy = self._copies[id(value)]
+        for attribute in names:
+            if attribute in vars(value):
+                vars(module_copy)[attribute] = self._copy_named_value(
+                    value.__name__, attribute, vars(value)[attribute]
+                )
+                if isinstance(vars(value)[attribute], ModuleType):
+                    self.shared += expand_module_attributes(vars(value)[attribute], names)
+        return module_copy
 
 
-def list_named(value: object, names: Sequence[str]) -> list[object]:
+def expand_module_attributes(value: object, names: Sequence[str]) -> list[object]:
     """Return a value; or of a module, the attributes with these names."""
     if not isinstance(value, ModuleType):
         return [value]

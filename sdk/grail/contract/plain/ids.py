@@ -1,4 +1,4 @@
-"""The owners, tokens, keys, hashes and texts of a method that runs as plain Python."""
+"""The owners, tokens, keys, hashes and strings of a method that runs as plain Python."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from typing import Any, ClassVar, Self
 
 from grail.contract import values
 from grail.contract.bytes32.long_texts import size_of
-from grail.contract.bytes32.traced import constant_number, only_whole
-from grail.contract.declarations.app_values import app_in, member
+from grail.contract.bytes32.traced import constant_number, reject_bytes_operation
+from grail.contract.declarations.app_values import app_in, get_app_action
 from grail.contract.language.public_names import mistyped, type_name
 from grail.contract.language.running import as_owner
 from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, too_long
 from grail.contract.maps.hashes import Digest
 from grail.contract.plain.numbers import NO, YES
-from grail.contract.plain.refusal import Refusal, is_looking
+from grail.contract.plain.refusal import Refusal, is_inspecting
 from grail.contract.values import NOBODY, misused, text_number
 from grail.runtime.copying import Immutable
 
@@ -23,8 +23,8 @@ NameOf = Callable[[str, int], str]
 """Returns the name of an id, given its type (such as "Owner") and its number; or an empty text."""
 
 
-def unnamed(_type: str, _number: int) -> str:
-    """Give no id a name."""
+def get_empty_name(_type: str, _number: int) -> str:
+    """Return an empty name for every id."""
     return ""
 
 
@@ -39,7 +39,7 @@ class PlainId(Immutable):
     TYPE: ClassVar[str]
     """The name of the type in an app's class."""
 
-    def __init__(self, number: int, name_of: NameOf = unnamed) -> None:
+    def __init__(self, number: int, name_of: NameOf = get_empty_name) -> None:
         self.number, self._name_of = number, name_of
 
     @classmethod
@@ -53,7 +53,7 @@ class PlainId(Immutable):
         if type(other) is not type(self):
             if other is None:
                 return NO
-            if other is not NOBODY and is_looking():
+            if other is not NOBODY and is_inspecting():
                 return repr(self) == (repr(other) if isinstance(other, Digest) else other)
             other = self.assigned(other)
         return YES if self.number == other.number else NO
@@ -89,7 +89,7 @@ class PlainOwner(PlainId):
 
 
 class PlainToken(PlainId):
-    """A token. `Known` makes one object for each token, so that dicts find it quickly."""
+    """A token. `InternedIds` makes one object for each token, so that dicts find it quickly."""
 
     __slots__ = ()
     TYPE = "Token"
@@ -110,34 +110,34 @@ class PlainAppId(PlainId):
             return value
         if value is NOBODY:
             return cls(0)
-        found = app_in(value, cls.OF)
-        return cls(found.number, found._name_of)  # noqa: SLF001 -- a class of this module
+        app_id = app_in(value, cls.OF)
+        return cls(app_id.number, app_id._name_of)  # noqa: SLF001 -- a class of this module
 
     def _as_app(self) -> tuple[type, PlainId]:
         return self.OF, self
 
     def __eq__(self, other: object) -> Any:
-        if isinstance(other, str) and is_looking():
+        if isinstance(other, str) and is_inspecting():
             return repr(self) == other
         return YES if self.number == PlainAppId.assigned(other).number else NO
 
     __hash__ = PlainId.__hash__
 
     def __getattr__(self, name: str) -> Any:
-        run = values.in_python.get()
+        run = values.current_plain_call.get()
         if run is not None and name in {"token", "own_token"}:
             return run.types[values.Token].read(self.number)
-        return member(self, name, run and run.inputs[0])
+        return get_app_action(self, name, run and run.inputs[0])
 
     def __repr__(self) -> str:
         return super().__repr__() if self.number else "nobody"
 
 
 @cache
-def plain_app_type(declared: type) -> type[PlainAppId]:
+def make_app_id_class(declared_type: type) -> type[PlainAppId]:
     """Return the class of the values whose annotation is an app's class or an interface."""
-    about = {"OF": declared, "__slots__": (), "__module__": __name__}
-    return type(PlainAppId.__name__, (PlainAppId,), about)
+    namespace = {"OF": declared_type, "__slots__": (), "__module__": __name__}
+    return type(PlainAppId.__name__, (PlainAppId,), namespace)
 
 
 class PlainKey(PlainId):
@@ -203,10 +203,10 @@ class PlainBytes(PlainId):
         return super().__eq__(self.assigned(other) if isinstance(other, bytes) else other)
 
     __hash__ = PlainId.__hash__
-    __getitem__ = __add__ = __radd__ = only_whole
+    __getitem__ = __add__ = __radd__ = reject_bytes_operation
 
 
-class Known(dict[int, PlainId]):
+class InternedIds(dict[int, PlainId]):
     """The ids of one type by their numbers. A new number gets its id when it is looked up."""
 
     def __init__(self, type_: type[PlainId], name_of: NameOf) -> None:
@@ -218,20 +218,20 @@ class Known(dict[int, PlainId]):
 
 
 class PlainText(str):
-    """A short text, whose comparisons are conditions."""
+    """A short string, whose comparisons are conditions."""
 
     __slots__ = ()
 
     @classmethod
     def read(cls, number: int) -> Self:
-        """Return the text that a stored number stands for."""
+        """Return the string that a stored number encodes."""
         return cls(values.text_of(number))
 
     @classmethod
     def assigned(cls, value: object) -> Self:
-        """Convert a `str`. Raises `InvalidInput` for another type, or a text that is too long."""
+        """Convert a `str`. Raises `InvalidInput` for another type, or if it is too long."""
         if isinstance(value, PlainLongText):
-            return cls.read(PlainLongText.fitted(MAX_TEXT, value).number)
+            return cls.read(PlainLongText.fit_to_size(MAX_TEXT, value).number)
         if isinstance(value, cls):
             return value
         if not isinstance(value, str):
@@ -241,11 +241,11 @@ class PlainText(str):
 
     @property
     def number(self) -> int:
-        """The text's element in a circuit. `text_of` gives 64 digits for one that is no text."""
+        """The string as a field element. An undecodable element is shown as 64 hex digits."""
         return int(self, 16) if len(self) == 64 else text_number(self)
 
     def __eq__(self, other: object) -> Any:
-        if type(other) is not PlainText and is_looking():
+        if type(other) is not PlainText and is_inspecting():
             return str(self) == other
         return YES if other is not None and str.__eq__(self, self.assigned(other)) else NO
 
@@ -256,21 +256,21 @@ class PlainText(str):
 
 
 class PlainLongText(PlainText):
-    """A text whose type has a stated `SIZE`."""
+    """A string whose type has a declared `SIZE`."""
 
     SIZE: int
     number = 0
 
     @classmethod
     def of(cls, size: int, number: int) -> Self:
-        """Return the text that a stored number stands for."""
-        made = cls(values.text_of(number, size))
-        made.SIZE, made.number = size, number
-        return made
+        """Return the string that a stored number encodes."""
+        text = cls(values.text_of(number, size))
+        text.SIZE, text.number = size, number
+        return text
 
     @classmethod
-    def fitted(cls, size: int, value: object) -> Self:
-        """Convert any text. Raises `InvalidInput` for a constant that is too long."""
+    def fit_to_size(cls, size: int, value: object) -> Self:
+        """Convert any string. Raises `InvalidInput` for a constant that is too long."""
         if isinstance(value, str) and not isinstance(value, PlainText):
             return cls.of(size, text_number(value, size))
         number = (value if isinstance(value, PlainText) else PlainText.assigned(value)).number
@@ -280,15 +280,15 @@ class PlainLongText(PlainText):
 
     @classmethod
     def either(cls, is_true: bool, *sides: object) -> Self:
-        """Return `where` of two texts, with the larger size."""
-        return [cls.fitted(max(map(size_of, sides)), each) for each in sides][not is_true]
+        """Return `where` of two strings, with the larger size."""
+        return [cls.fit_to_size(max(map(size_of, sides)), side) for side in sides][not is_true]
 
     def __eq__(self, other: object) -> Any:
-        if not isinstance(other, PlainText) and is_looking():
+        if not isinstance(other, PlainText) and is_inspecting():
             return str(self) == other
         if other is None:
             return NO
-        return YES if self.number == self.fitted(MAX_LONG_TEXT, other).number else NO
+        return YES if self.number == self.fit_to_size(MAX_LONG_TEXT, other).number else NO
 
     def __ne__(self, other: object) -> Any:
         return NO if self == other else YES

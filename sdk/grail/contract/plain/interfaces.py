@@ -14,114 +14,138 @@ from typing import Any, cast
 
 from grail.contract.bytes32.traced import Split
 from grail.contract.call import DEPLOY
-from grail.contract.declarations.app_values import app_type
+from grail.contract.declarations.app_values import make_app_id_class
 from grail.contract.forms.enums import Choice
-from grail.contract.forms.runs import original
+from grail.contract.forms.runs import get_original_class
 from grail.contract.held import SATS, place
 from grail.contract.interfaces import rules
 from grail.contract.interfaces.rules import Invoking
-from grail.contract.interfaces.signatures import Signature, annotated_shape
+from grail.contract.interfaces.signatures import ActionSignature, get_result_tuple_class
 from grail.contract.plain import numbers
-from grail.contract.plain.around import Called, Found, Reply, Request, callees
+from grail.contract.plain.around import (
+    InterfaceReply,
+    InterfaceRequest,
+    NestedCall,
+    ResolvedApp,
+    walk_nested_calls,
+)
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.ids import PlainToken
-from grail.contract.plain.other_apps import check_one_action, run_inner, settle
+from grail.contract.plain.other_apps import (
+    check_one_action_per_app,
+    run_nested_call,
+    settle_nested_call,
+)
 from grail.contract.plain.refusal import Refusal
-from grail.contract.values import Id, Text, Token, in_python, misused
+from grail.contract.values import Id, Text, Token, current_plain_call, misused
 
 _callers: ContextVar[tuple[int, ...]] = ContextVar("callers", default=())
 """The apps that wait for the answer of a call through an interface."""
 
 
-def action(app: Any, name: str) -> Callable[..., Invoking]:
+def bind_interface_action(app: Any, name: str) -> Callable[..., Invoking]:
     """Return an action of an app value, ready for its arguments."""
 
-    def given(*values: object, **named: object) -> Invoking:
-        tx, pending = in_python.get(), Invoking.of(app, name, values, named)
+    def make_pending_call(*args: object, **kwargs: object) -> Invoking:
+        tx, pending = current_plain_call.get(), Invoking.of(app, name, args, kwargs)
         types = pending.signature.parameters.values()
-        pending.given = _stored(tx, dict(zip(pending.given, zip(types, pending.given.values()))))  # noqa: B905
+        pending.given = _encode_values(
+            tx, dict(zip(pending.given, zip(types, pending.given.values())))
+        )  # noqa: B905
         if not tx.is_looking:
             tx.pending = [*tx.pending, pending]
         return pending
 
-    return given
+    return make_pending_call
 
 
-def _stored(tx: PlainCall, given: Mapping[str, tuple[Any, Any]]) -> dict[str, int]:
+def _encode_values(tx: PlainCall, typed_values: Mapping[str, tuple[Any, Any]]) -> dict[str, int]:
     types = tx.types
-    return {name: types[t].stored(types[t].assigned(value)) for name, (t, value) in given.items()}
+    return {
+        name: types[t].stored(types[t].assigned(value)) for name, (t, value) in typed_values.items()
+    }
 
 
-def invoke(tx: PlainCall, pending: Invoking, pay: object, get: object) -> object:
+def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: object) -> object:
     """Call an action of an app value within bounds, and return its result."""
-    what, signature, least = pending.written, pending.signature, dict[int | None, int]()
-    bounds = rules.bounds(pay, get)
+    call_text, signature, min_amounts = pending.written, pending.signature, dict[int | None, int]()
+    bounds = rules.read_bounds(pay, get)
     keys = [None if b.token is SATS else PlainToken.assigned(b.token).number for b in bounds]
-    written = tx.inputs[0].bound_counts.get(pending.line, 0)
-    if len({*keys}) < max(len(keys), written):
-        raise Refusal(rules.TWICE.format(what))
-    for key, each in zip(keys, bounds, strict=True):
-        least[key] = int(numbers.u64(each.amount)) * (-1 if each.is_most else 1)
-    reply = _reply(tx, pending, Request(signature, [*pending.given.values()], least))
+    source_bound_count = tx.inputs[0].bound_counts.get(pending.line, 0)
+    if len({*keys}) < max(len(keys), source_bound_count):
+        raise Refusal(rules.DUPLICATE_BOUND.format(call_text))
+    for key, bound in zip(keys, bounds, strict=True):
+        min_amounts[key] = int(numbers.to_u64(bound.amount)) * (-1 if bound.is_maximum else 1)
+    reply = _execute_request(
+        tx, pending, InterfaceRequest(signature, [*pending.given.values()], min_amounts)
+    )
     for token, units in reply.gets.items():
-        if units and token not in least:
-            moved = "sats" if token is None else tx.types[Token].read(token)
-            raise Refusal(rules.UNBOUNDED.format(what, moved))
-    for (token, limit), each in zip(least.items(), bounds, strict=True):
+        if units and token not in min_amounts:
+            token_name = "sats" if token is None else tx.types[Token].read(token)
+            raise Refusal(rules.UNBOUNDED.format(call_text, token_name))
+    for (token, limit), bound in zip(min_amounts.items(), bounds, strict=True):
         if (units := reply.gets.get(token, 0)) < limit:
-            if each.is_most:
-                raise Refusal(rules.TAKES_MORE.format(what), compared=(-units, "at most", -limit))
-            raise Refusal(rules.GIVES_LESS.format(what), compared=(units, "at least", limit))
-    settle(tx, reply.gets, what)
+            if bound.is_maximum:
+                raise Refusal(
+                    rules.TAKES_MORE.format(call_text), compared=(-units, "at most", -limit)
+                )
+            raise Refusal(rules.GIVES_LESS.format(call_text), compared=(units, "at least", limit))
+    settle_nested_call(tx, reply.gets, call_text)
     pairs = zip(signature.results, reply.results, strict=True)
     return signature.result([tx.types[type_].read(number) for type_, number in pairs])
 
 
-def _reply(tx: PlainCall, pending: Invoking, request: Request) -> Reply:
-    number, callers = pending.app.number, (*_callers.get(), tx.own[0])
-    name = tx.types[Token].read(number)
-    if number and number in callers:
+def _execute_request(tx: PlainCall, pending: Invoking, request: InterfaceRequest) -> InterfaceReply:
+    callee_token, callers = pending.app.number, (*_callers.get(), tx.own[0])
+    name = tx.types[Token].read(callee_token)
+    if callee_token and callee_token in callers:
         raise Refusal(rules.REENTRY.format(name))
-    found = tx.around.beyond.find(number) if tx.around and tx.around.beyond else None
-    if found is None:
+    callee = tx.around.resolver.find(callee_token) if tx.around and tx.around.resolver else None
+    if callee is None:
         raise Refusal(rules.NO_APP.format(pending.written))
-    if not isinstance(found, Found):
-        return found(request)
-    offered = found.app.layout.offers.get(pending.name)
-    if offered is None or offered.text != request.signature.text:
+    if not isinstance(callee, ResolvedApp):
+        return callee(request)
+    signature = callee.app.layout.offers.get(pending.name)
+    if signature is None or signature.text != request.signature.text:
         raise Refusal(rules.NO_ACTION.format(name, request.signature.text))
-    tx.met = [*tx.met, found]
-    outer = _callers.set(callers)
+    tx.met = [*tx.met, callee]
+    reset_token = _callers.set(callers)
     try:
-        run = run_inner(tx, found, pending.name, request.arguments)
+        run = run_nested_call(tx, callee, pending.name, request.arguments)
     finally:
-        _callers.reset(outer)
-    tx.called = [*tx.called, Called("", found, run)]
-    check_one_action(tx)
-    results = zip(offered.results, offered.values(run.answer), strict=True)
-    return Reply([run.types[type_].stored(value) for type_, value in results], run.released())
+        _callers.reset(reset_token)
+    tx.called = [*tx.called, NestedCall("", callee, run)]
+    check_one_action_per_app(tx)
+    results = zip(signature.results, signature.values(run.answer), strict=True)
+    return InterfaceReply(
+        [run.types[type_].stored(value) for type_, value in results],
+        run.get_sender_amounts_by_token(),
+    )
 
 
-def deploy(tx: PlainCall, child: object, named: Mapping[str, object]) -> object:
+def deploy_child(tx: PlainCall, child: object, kwargs: Mapping[str, object]) -> object:
     """Run the `start` of a new app, pay what it asks for, and return the app."""
     plain = tx.inputs[0]
-    app = rules.child_class(child, plain.children)
-    fields, arguments = (_stored(tx, each) for each in rules.deploy_arguments(app, child, named))
+    app = rules.resolve_child_class(child, plain.children)
+    fields, arguments = (
+        _encode_values(tx, typed_values)
+        for typed_values in rules.bind_deploy_arguments(app, child, kwargs)
+    )
     assert tx.around is not None  # every network gives it to an app that deploys
-    assert tx.around.beyond is not None
-    found = tx.around.beyond.child(plain.children[app])
-    _check_fields(found, fields)
-    found = found._replace(pool=found.app.first_pool(fields, int(tx.height)))
-    tx.met = [*tx.met, found]
-    run = run_inner(tx, found, DEPLOY, [*arguments.values()])
-    tx.called = [*tx.called, Called("", found, run)]
-    check_children([each.tx for each in callees(tx)])
-    settle(tx, run.released(), app.__name__)
-    return tx.types[app_type(cast(type, app))].read(found.around.token)
+    assert tx.around.resolver is not None
+    child_app = tx.around.resolver.child(plain.children[app])
+    _check_child_fields(child_app, fields)
+    child_app = child_app._replace(pool=child_app.app.build_initial_utxo(fields, int(tx.height)))
+    tx.met = [*tx.met, child_app]
+    run = run_nested_call(tx, child_app, DEPLOY, [*arguments.values()])
+    tx.called = [*tx.called, NestedCall("", child_app, run)]
+    check_unique_children([nested_call.tx for nested_call in walk_nested_calls(tx)])
+    settle_nested_call(tx, run.get_sender_amounts_by_token(), app.__name__)
+    return tx.types[make_app_id_class(cast(type, app))].read(child_app.around.token)
 
 
-def _check_fields(child: Found, fields: Mapping[str, int]) -> None:
-    """Refuse the fields that the circuit of a deploy refuses."""
+def _check_child_fields(child: ResolvedApp, fields: Mapping[str, int]) -> None:
+    """Reject the fields that the circuit of a deploy rejects."""
     tokens = [child.around.token] * child.app.layout.holds_own
     for name, type_ in child.app.kinds[0].classes.items():
         is_needed = issubclass(type_, Id) and not issubclass(type_, Text | Split | Choice)
@@ -133,14 +157,14 @@ def _check_fields(child: Found, fields: Mapping[str, int]) -> None:
             tokens.append(fields[name])
 
 
-def check_children(runs: Sequence[PlainCall]) -> None:
+def check_unique_children(runs: Sequence[PlainCall]) -> None:
     """Raise `InvalidInput` if two of the runs of one transaction deploy the same class."""
     apps = [run.inputs[0].layout.app for run in runs if run._deploys]
-    for each in (each for each in apps if apps.count(each) > 1):
-        misused(*rules.second_child(each.__name__))
+    for app in (app for app in apps if apps.count(app) > 1):
+        misused(*rules.explain_duplicate_child(app.__name__))
 
 
-def answer(tx: PlainCall, signature: Signature) -> object:
+def convert_interface_result(tx: PlainCall, signature: ActionSignature) -> object:
     """Return the result of an external action with the types of its interface."""
     if signature.shape is not None and tx.shows and type(tx.answer) is not signature.shape:
         _warn_of_swapped_results(tx.inputs[0].layout.app, signature, type(tx.answer))
@@ -148,10 +172,10 @@ def answer(tx: PlainCall, signature: Signature) -> object:
     return signature.result([tx.types[type_].assigned(value) for type_, value in pairs])
 
 
-def _warn_of_swapped_results(app: type, signature: Signature, returned: type) -> None:
-    """A simulated deploy checks only the annotation, and the action may return another class."""
-    text = signature.explain_swapped_results(app, returned)
-    if text and annotated_shape(app, signature.name) is not original(returned):
+def _warn_of_swapped_results(app: type, signature: ActionSignature, return_type: type) -> None:
+    """Warn if the returned class swaps results. A simulated deploy checks only annotations."""
+    text = signature.explain_swapped_results(app, return_type)
+    if text and get_result_tuple_class(app, signature.name) is not get_original_class(return_type):
         method = inspect.unwrap(getattr(app, signature.name))
         code = method.__code__
         # With its module's registry, Python shows the warning once, and not for each call.

@@ -13,24 +13,24 @@ from functools import cache
 from typing import Any
 
 from grail.contract.declarations.app_code import AppCode
-from grail.contract.forms.runs import ORIGINAL
+from grail.contract.forms.runs import ORIGINAL_CLASS_ATTRIBUTE
 from grail.contract.plain.constants import COLLECTIONS
 from grail.contract.plain.numbers import PlainNumber
 
-_CACHE = type(cache(int))
+_CACHE_TYPE = type(cache(int))
 
 
-def remove_leftovers(code: AppCode) -> None:
+def remove_simulated_values(code: AppCode) -> None:
     """Repair the flags that an app reaches, and clear its caches that hold a simulated value."""
     for value in code.objects:
         if isinstance(value, type) and issubclass(value, Flag):
-            _repair_combinations(value)
-        elif isinstance(value, _CACHE) and _holds_simulated_value(value):
+            _repair_flag_combinations(value)
+        elif isinstance(value, _CACHE_TYPE) and _holds_simulated_value(value):
             value.cache_clear()
 
 
-def _repair_combinations(flags: type[Flag]) -> None:
-    """Python keeps each combination of flags, with the very number that first asked for it."""
+def _repair_flag_combinations(flags: type[Flag]) -> None:
+    """Replace simulated numbers by `int`s in Python's cache of flag combinations."""
     members: Any = flags._value2member_map_
     for key, member in list(members.items()):
         if isinstance(member._value_, PlainNumber):
@@ -40,9 +40,9 @@ def _repair_combinations(flags: type[Flag]) -> None:
             members[int(key)] = member
 
 
-def _holds_simulated_value(cached: object) -> bool:
+def _holds_simulated_value(cached_function: object) -> bool:
     # Only the garbage collector can list a cache's entries.
-    pending = gc.get_referents(cached)
+    pending = gc.get_referents(cached_function)
     seen = set()
     while pending:
         value = pending.pop()
@@ -50,7 +50,9 @@ def _holds_simulated_value(cached: object) -> bool:
         if id(value) in seen:
             continue
         seen.add(id(value))
-        if kind.__module__.startswith("grail.contract.plain.") or ORIGINAL in vars(kind):
+        if kind.__module__.startswith("grail.contract.plain.") or ORIGINAL_CLASS_ATTRIBUTE in vars(
+            kind
+        ):
             return True
         if isinstance(value, (*COLLECTIONS, dict)) or is_dataclass(kind):
             pending += gc.get_referents(value)

@@ -9,7 +9,7 @@ from typing import Any
 from grail.contract.list_fields import Cells, Several
 from grail.contract.plain.field_types import FieldType
 from grail.contract.plain.ids import PlainId
-from grail.contract.plain.numbers import PlainNumber, Unsigned, is_signed, used
+from grail.contract.plain.numbers import PlainNumber, Unsigned, finalize_number, is_signed
 from grail.contract.plain.refusal import Refusal
 
 
@@ -18,83 +18,94 @@ class PlainCells(Cells):
 
     assigned_at, resized_at = ("", 0), None
 
-    def __init__(self, of: Several, items: list[Any], assigned: Callable[[Any], Any]) -> None:
-        self._of, self.items, self._assigned = of, items, assigned
+    def __init__(
+        self, declaration: Several, items: list[Any], coerce: Callable[[Any], Any]
+    ) -> None:
+        self._of, self.items, self._coerce = declaration, items, coerce
 
-    def _read(self, item: object) -> Any:
-        return self._assigned(item)
+    def _convert_item(self, item: object) -> Any:
+        return self._coerce(item)
 
-    def _written(self, item: object) -> object:
-        self._assigned(item)
+    def _register_item(self, item: object) -> object:
+        self._coerce(item)
         return item
 
     def __iter__(self) -> Iterator[Any]:
-        return map(self._assigned, self.items)
+        return map(self._coerce, self.items)
 
-    def __getitem__(self, at: Any) -> Any:
-        if type(at) is int:
-            return self._assigned(self.items[at])
-        if type(at) is slice:
-            return [*map(self._assigned, self.items[at])]
-        if isinstance(at, PlainNumber):
-            return [*map(self._assigned, self.items)][
-                self._place(at)
+    def __getitem__(self, index: Any) -> Any:
+        if type(index) is int:
+            return self._coerce(self.items[index])
+        if type(index) is slice:
+            return [*map(self._coerce, self.items[index])]
+        if isinstance(index, PlainNumber):
+            return [*map(self._coerce, self.items)][
+                self._check_index(index)
             ]  # the circuit reads every item
-        return self._assigned(self.items[at])
+        return self._coerce(self.items[index])
 
-    def __setitem__(self, at: Any, value: Any) -> None:
-        if type(at) is not int and not isinstance(at, PlainNumber):
-            super().__setitem__(at, value)
+    def __setitem__(self, index: Any, value: Any) -> None:
+        if type(index) is not int and not isinstance(index, PlainNumber):
+            super().__setitem__(index, value)
             return
         self._of.check_changeable()
-        if type(at) is int:
-            self._assigned(value)
+        if type(index) is int:
+            self._coerce(value)
         else:
-            at, value = self._place(at), self._assigned(value)
-            self.items[:] = [*map(self._assigned, self.items)]
-        self.items[at] = value
+            index, value = self._check_index(index), self._coerce(value)
+            self.items[:] = [*map(self._coerce, self.items)]
+        self.items[index] = value
 
-    def _place(self, at: Any) -> int:
-        index, count = int(at if type(at) is Unsigned else used(at)), len(self.items)
-        if not 0 <= index < count and not (is_signed(at) and -count <= index < 0):
-            limit = (index, "less than", count) if index >= 0 else (index, "at least", -count)
-            raise Refusal(f"{self._of.name} has {count} numbers, from 0 on", compared=limit)
+    def _check_index(self, number: Any) -> int:
+        index, count = (
+            int(number if type(number) is Unsigned else finalize_number(number)),
+            len(self.items),
+        )
+        if not 0 <= index < count and not (is_signed(number) and -count <= index < 0):
+            comparison = (index, "less than", count) if index >= 0 else (index, "at least", -count)
+            raise Refusal(f"{self._of.name} has {count} numbers, from 0 on", compared=comparison)
         return index
 
     def __contains__(self, value: object) -> bool:
-        return any(each == value for each in self)
+        return any(item == value for item in self)
 
     def index(self, value: Any, start: int = 0, stop: int = sys.maxsize) -> int:
         """Return the position of the first equal item, as `list.index` does."""
-        places = range(len(self.items))[start:stop]
-        for at in places:
-            if (item := self._assigned(self.items[at])) == value:
-                return Unsigned(at) if isinstance(item, PlainId | str) and len(places) > 1 else at
+        positions = range(len(self.items))[start:stop]
+        for position in positions:
+            if (item := self._coerce(self.items[position])) == value:
+                return (
+                    Unsigned(position)
+                    if isinstance(item, PlainId | str) and len(positions) > 1
+                    else position
+                )
         raise Refusal("the value is not in the list")
 
     def __repr__(self) -> str:
         return repr(self.items)
 
 
-class ListField:
-    """Stands for a list field in a coin's class. Its items begin at this `place` of the fields."""
+class PlainListField:
+    """The descriptor of a list field. Its items begin at `offset` in the coin's fields."""
 
-    def __init__(self, of: Several, type_: FieldType, place: int) -> None:
-        self.of, self.type = of, type_
-        self.places = slice(place, place + len(of.start))
+    def __init__(self, declaration: Several, type_: FieldType, offset: int) -> None:
+        self.of, self.type = declaration, type_
+        self.field_slice = slice(offset, offset + len(declaration.start))
 
     def __get__(self, coin: Any, _: object = None) -> Any:
         if coin is None:
             return self
-        items = [*map(self.type.read, coin._stored[self.places])]  # noqa: SLF001 -- its own coin
+        items = [*map(self.type.read, coin._stored[self.field_slice])]  # noqa: SLF001 -- its own coin
         cells = coin.__dict__[self.of.name] = PlainCells(self.of, items, self.type.assigned)
         return cells
 
     def bind(self, coin: Any, values: Any) -> PlainCells:
-        """Make the field refer to the list `values`. Refuses an item that does not fit."""
-        converted = [*map(self.type.assigned, self.of.by_name(values).values())]
+        """Make the field refer to the list `values`. Rejects an item that does not fit."""
+        converted_items = [*map(self.type.assigned, self.of.map_to_field_names(values).values())]
         items = values.items if isinstance(values, Cells) else values
-        cells = PlainCells(self.of, items if type(items) is list else converted, self.type.assigned)
+        cells = PlainCells(
+            self.of, items if type(items) is list else converted_items, self.type.assigned
+        )
         vars(coin)[self.of.name] = cells
         return cells
 
@@ -103,8 +114,8 @@ class ListField:
         if (cells := coin.__dict__.get(self.of.name)) is None:
             return
         if len(cells.items) != len(self.of.start):
-            self.of.by_name(cells)  # raises
+            self.of.map_to_field_names(cells)  # raises
         try:
-            coin._stored[self.places] = map(self.type.stored, cells)  # noqa: SLF001
+            coin._stored[self.field_slice] = map(self.type.stored, cells)  # noqa: SLF001
         except Refusal as exc:
             raise exc.at(cells.resized_at or cells.assigned_at) from None

@@ -8,9 +8,9 @@ from typing import Any
 from grail.contract.plain.field_types import FieldTypes
 from grail.contract.plain.ids import PlainPublicKey
 from grail.contract.plain.refusal import Refusal
-from grail.contract.signed.keys import satisfies
-from grail.contract.signed.parameter import ANOTHER_KEY, ELSEWHERE, MessageType, Signed
-from grail.contract.values import in_python
+from grail.contract.signed.keys import is_valid_signature
+from grail.contract.signed.parameter import WRONG_KEY, WRONG_SCOPE, MessageType, Signed
+from grail.contract.values import current_plain_call
 from grail.crypto.poseidon import poseidon
 
 
@@ -19,29 +19,33 @@ class PlainSigned(Signed[Any]):
 
     __slots__ = ("_inputs", "_shape")
 
-    def __init__(self, of: MessageType, types: FieldTypes, inputs: Mapping[str, int]) -> None:
-        fields = zip(of.parts, of.shape.names, strict=True)
-        super().__init__(of.record._make(types[type_].read(inputs[n]) for type_, n in fields))
-        self._shape, self._inputs = of.shape, inputs
+    def __init__(
+        self, message_type: MessageType, types: FieldTypes, inputs: Mapping[str, int]
+    ) -> None:
+        fields = zip(message_type.parts, message_type.shape.names, strict=True)
+        super().__init__(
+            message_type.record._make(types[type_].read(inputs[n]) for type_, n in fields)
+        )
+        self._shape, self._inputs = message_type.shape, inputs
 
     def require_signed(self, key: Any) -> None:
         """See `Signed.require_signed`."""
-        self._read()
-        self._verify(PlainPublicKey.assigned(key).number)
+        self._use_message()
+        self._verify_signature(PlainPublicKey.assigned(key).number)
 
-    def _read(self) -> Any:
+    def _use_message(self) -> Any:
         self._used_at = "", 0  # only the compiler needs the line
         return self._message
 
-    def _verify(self, key: int) -> None:
+    def _verify_signature(self, key: int) -> None:
         *fields, x, y, rx, ry, s = map(self._inputs.__getitem__, self._shape.inputs)
         if poseidon([x, y]) != key:
-            raise Refusal(ANOTHER_KEY)
-        digest = self._shape.digest(in_python.get().scope, fields)
-        if not satisfies(digest, x, y, rx, ry, s):
-            raise Refusal(ELSEWHERE)
+            raise Refusal(WRONG_KEY)
+        digest = self._shape.digest(current_plain_call.get().scope, fields)
+        if not is_valid_signature(digest, x, y, rx, ry, s):
+            raise Refusal(WRONG_SCOPE)
 
 
-def was_used(argument: object) -> bool:
+def is_used_message(argument: object) -> bool:
     """Return whether an argument is a message that its method has read or verified."""
     return isinstance(argument, PlainSigned) and argument._used_at is not None  # noqa: SLF001

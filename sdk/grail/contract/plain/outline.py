@@ -7,13 +7,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from grail.contract.abi.composites import Coins, Escrows, ForeignCoin
-from grail.contract.abi.parsing import field_text
+from grail.contract.abi.composites import EscrowsType, ForeignCoinType, GuardedCoinsType
+from grail.contract.abi.parsing import format_field_type
 from grail.contract.abi.scalars import IDENTITY, JOURNAL, U64
-from grail.contract.bytes32.halves import HIGH, wide_places
+from grail.contract.bytes32.halves import HIGH, list_high_piece_fields
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.declarations.chosen_tokens import Chosen
-from grail.contract.declarations.stored_names import stored_name
+from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.description import SATS as SATS_REF
 from grail.contract.description import (
     CoinClass,
@@ -22,7 +22,7 @@ from grail.contract.description import (
     FailingPath,
     Method,
 )
-from grail.contract.description_checks.sales import stated_by, with_trades
+from grail.contract.description_checks.sales import attach_trades, find_declared_trades
 from grail.contract.escrow import escrow_class, escrows_of
 from grail.contract.held import (
     Held,
@@ -30,14 +30,14 @@ from grail.contract.held import (
     Pooled,
     Sats,
     actions_of,
-    apps_of,
-    coin_field,
     coins_of,
     defaults_of,
     fields_of,
+    find_app_field_for_coin,
+    get_app_fields,
+    get_own_tokens,
     given_defaults,
     maps_of,
-    own_tokens_of,
     parameters,
     questions_of,
     several_of,
@@ -49,28 +49,44 @@ from grail.contract.own_tokens import identity
 from grail.contract.traced.call import TracedCall
 
 
-def outline(layout: Layout) -> Description:
+def describe_without_circuits(layout: Layout) -> Description:
     """Describe an app's coins and the parameters of its methods, without compiling anything.
 
     The result has no execution paths and no circuits. It serves to read arguments and show coins.
     """
-    app, left = layout.app, escrow_class(layout.app)
+    app, escrow_type = layout.app, escrow_class(layout.app)
     actions = {DEPLOY: app.start, **actions_of(app)}
     methods = {
         name: replace(describe_method(layout, method, name, []), is_action=name in actions)
         for name, method in {**actions, STATE: state_question, **questions_of(app)}.items()
     }
     coins = tuple(
-        CoinClass(each.__name__, kind.fields[:count], field_types(each, kind.fields[:count]))
-        for each, kind in zip(layout.classes, layout.kinds, strict=True)
-        for count in [len(fields_of(each))]  # plain Python has each `Bytes32` in one field
+        CoinClass(
+            coin_class.__name__,
+            kind.fields[:count],
+            list_field_type_names(coin_class, kind.fields[:count]),
+        )
+        for coin_class, kind in zip(layout.classes, layout.kinds, strict=True)
+        for count in [len(fields_of(coin_class))]  # plain Python has each `Bytes32` in one field
     )
-    terms = () if left is None else tuple((name, "u64") for name in fields_of(left))
-    escrow = None if left is None else CoinClass(left.__name__, terms, (U64.name,) * len(terms))
-    journal = Journal(tuple(each.shape for each in removing.maps_in(layout).values()), (), 0)
+    terms = () if escrow_type is None else tuple((name, "u64") for name in fields_of(escrow_type))
+    escrow = (
+        None
+        if escrow_type is None
+        else CoinClass(escrow_type.__name__, terms, (U64.name,) * len(terms))
+    )
+    journal = Journal(
+        tuple(map_declaration.shape for map_declaration in removing.resolve_maps(layout).values()),
+        (),
+        0,
+    )
     no_circuits: Any = None
-    found = Description(app.__name__, coins, escrow, layout.tokens, methods, no_circuits, journal)
-    return with_trades(replace(found, apps=apps_named(app)), stated_by(app), app)
+    description = Description(
+        app.__name__, coins, escrow, layout.tokens, methods, no_circuits, journal
+    )
+    return attach_trades(
+        replace(description, apps=get_app_field_class_names(app)), find_declared_trades(app), app
+    )
 
 
 # Every app's description has this docstring, so changing it would change the ids of all apps.
@@ -82,56 +98,81 @@ def describe_method(
     layout: Layout,
     method: Callable[..., Any],
     name: str,
-    ways: list[ExecutionPath | FailingPath],
+    paths: list[ExecutionPath | FailingPath],
     calls: Sequence[TracedCall] = (),
 ) -> Method:
     """Describe a method as data. For an action, `calls` has one run per execution path."""
     is_action = bool(calls)
-    given: dict[str, Any] = {}
+    parameter_types: dict[str, Any] = {}
     if name == DEPLOY:
         fields, defaults = fields_of(layout.app), defaults_of(layout.app)
-        fixed = {*defaults, *own_tokens_of(layout.app)}
-        given = {name: type_ for name, type_ in fields.items() if name not in fixed}
-        for map_name, of in maps_of(layout.app).items():
-            if of.is_given:  # the wallet computes the root and the size from the entries
-                given = {name: type_ for name, type_ in given.items() if name not in of.fields}
-                given[map_name] = Set if of.shape.is_set else Map
+        preset_fields = {*defaults, *get_own_tokens(layout.app)}
+        parameter_types = {
+            name: type_ for name, type_ in fields.items() if name not in preset_fields
+        }
+        for map_name, declaration in maps_of(layout.app).items():
+            if declaration.is_given:  # the wallet computes the root and the size from the entries
+                parameter_types = {
+                    name: type_
+                    for name, type_ in parameter_types.items()
+                    if name not in declaration.fields
+                }
+                parameter_types[map_name] = Set if declaration.shape.is_set else Map
     if name != STATE:
-        given |= dict(parameters(method, layout.app))
-    shown = {name: type_name(type_, layout.app) for name, type_ in given.items()}
-    counts = {
+        parameter_types |= dict(parameters(method, layout.app))
+    type_names = {
+        name: format_parameter_type(type_, layout.app) for name, type_ in parameter_types.items()
+    }
+    amount_tokens = {
         name: SATS_REF if isinstance(ref, Sats) else ref
         for call in calls
         for name, ref in call.counts.items()
         if not isinstance(ref, Chosen)
     }
-    left_out = {} if name == STATE else given_defaults(method, given)
-    about = inspect.getdoc(method) or ""
-    return Method(name, is_action, about, shown, counts, tuple(ways), left_out)
+    parameter_defaults = {} if name == STATE else given_defaults(method, parameter_types)
+    docstring = inspect.getdoc(method) or ""
+    return Method(
+        name, is_action, docstring, type_names, amount_tokens, tuple(paths), parameter_defaults
+    )
 
 
-def field_types(held: type[Held], fields: Sequence[tuple[str, str]]) -> tuple[str, ...]:
+def list_field_type_names(
+    utxo_class: type[Held], fields: Sequence[tuple[str, str]]
+) -> tuple[str, ...]:
     """Return each field's type name. For an item of the list `votes`, it is `Number[votes]`."""
-    part = {name: of for of, several in several_of(held).items() for name in several.names}
-    own = [field_text(stored_name(t), part.get(name, "")) for name, t in fields_of(held).items()]
-    own += [HIGH] * len(wide_places(own))
-    own += [(IDENTITY if n in identity.FIELDS else JOURNAL).name for n, _ in fields[len(own) :]]
-    return tuple(own[: len(fields)])
+    list_by_item = {
+        name: list_name
+        for list_name, declaration in several_of(utxo_class).items()
+        for name in declaration.names
+    }
+    type_names = [
+        format_field_type(get_stored_type_name(t), list_by_item.get(name, ""))
+        for name, t in fields_of(utxo_class).items()
+    ]
+    type_names += [HIGH] * len(list_high_piece_fields(type_names))
+    type_names += [
+        (IDENTITY if n in identity.FIELDS else JOURNAL).name for n, _ in fields[len(type_names) :]
+    ]
+    return tuple(type_names[: len(fields)])
 
 
-def type_name(hint: Any, app: type[Pooled]) -> str:
+def format_parameter_type(hint: Any, app: type[Pooled]) -> str:
     """Return the name of a parameter's type, such as `Loan, Loan` for a tuple of coins.
 
     A coin of another app has the name of the app field first: `box.Locker`.
     """
-    if of := coin_field(app, hint):
-        return ForeignCoin(of, hint.__name__).name
+    if app_field := find_app_field_for_coin(app, hint):
+        return ForeignCoinType(app_field, hint.__name__).name
     if escrows := escrows_of(hint):
-        return Escrows(escrows[0].__name__, is_list=hint is not escrows[0]).name
+        return EscrowsType(escrows[0].__name__, is_list=hint is not escrows[0]).name
     coins = coins_of(hint)
-    return Coins(tuple(coin.__name__ for coin in coins)).name if coins else stored_name(hint)
+    return (
+        GuardedCoinsType(tuple(coin.__name__ for coin in coins)).name
+        if coins
+        else get_stored_type_name(hint)
+    )
 
 
-def apps_named(app: type[Pooled]) -> dict[str, str]:
+def get_app_field_class_names(app: type[Pooled]) -> dict[str, str]:
     """Return the name of the class of each app field."""
-    return {name: other.__name__ for name, other in apps_of(app).items()}
+    return {name: other.__name__ for name, other in get_app_fields(app).items()}

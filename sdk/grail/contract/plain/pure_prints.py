@@ -10,25 +10,27 @@ from grail.contract.held import Sats
 from grail.contract.plain.coins import PlainHeld
 from grail.contract.plain.ids import PlainId, PlainText
 from grail.contract.plain.numbers import PlainNumber, Truth
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 
 _BUILTIN_SCALARS = frozenset({type(None), bool, int, float, str, bytes})
 _APP_SCALARS = (PlainNumber, Truth, PlainId, PlainText, Sats)
 
 
-def is_pure(look: FunctionType) -> bool:
-    """Return whether a look certainly has no side effect. See `debug.printing` for looks."""
-    code = look.__code__
-    used = summary(code)
-    if look.__defaults__ or "getattr" in used.globals:  # `locals()` and `super()` are defaults
+def is_pure_debug_code(debug_code: FunctionType) -> bool:
+    """Return whether debug code certainly has no side effect. See `debug.printing`."""
+    code = debug_code.__code__
+    code_summary = summarize_bytecode(code)
+    if (
+        debug_code.__defaults__ or "getattr" in code_summary.globals
+    ):  # `locals()` and `super()` are defaults
         return False
-    readable = {"allowed"}  # the guard's own method
-    for name in (*used.globals, *code.co_freevars):
-        value = source.value_of(look, name)
+    safe_attributes = {"allowed"}  # the guard's own method
+    for name in (*code_summary.globals, *code.co_freevars):
+        value = source.resolve_name(debug_code, name)
         if isinstance(value, PlainHeld):
-            readable.update(vars(value), ("holds", "height"))
+            safe_attributes.update(vars(value), ("holds", "height"))
         elif isinstance(value, Call):
-            readable.update(("sender", "height"))
+            safe_attributes.update(("sender", "height"))
         elif type(value) not in _BUILTIN_SCALARS and not isinstance(value, _APP_SCALARS):
             return False
-    return used.attributes <= readable
+    return code_summary.attributes <= safe_attributes

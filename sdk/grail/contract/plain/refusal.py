@@ -1,4 +1,4 @@
-"""The refusal of a call that runs as plain Python."""
+"""The rejection of a call that runs as plain Python."""
 
 from __future__ import annotations
 
@@ -9,24 +9,24 @@ from inspect import CO_OPTIMIZED
 from types import TracebackType
 
 from grail.calls.tracebacks import build_traceback
-from grail.contract.debug.messages import message_of, raised_by_author
-from grail.contract.debug.recorded import inputs_of
-from grail.contract.forms.enums import missing_member
+from grail.contract.debug.messages import format_rejection_message, is_raised_by_author
+from grail.contract.debug.recorded import record_call_inputs
+from grail.contract.forms.enums import explain_missing_member
 from grail.contract.language.running import NO_ITEM
-from grail.contract.values import in_python
+from grail.contract.values import current_plain_call
 from grail.errors import AmountTooLarge, RefusalKind, Unsatisfied
 from grail.zk import location
 from grail.zk.refusal_kinds import kind_of, with_field
 
-Compared = tuple[int, str, int]
+FailedComparison = tuple[int, str, int]
 """A comparison that failed: its left side, words such as "at least", and its right side."""
 
 
-TOO_MUCH = "the amount in a coin does not fit 64 bits"
+AMOUNT_OVERFLOW = "the amount in a coin does not fit 64 bits"
 
 
 class Refusal(Exception):
-    """The app refuses a call. This is cheap to raise; `error` makes what a user sees.
+    """The app rejects a call. This is cheap to raise; `error` builds the user's exception.
 
     - `values`: the operands of the operation that failed, by their roles.
     - `field`: the field whose new value does not fit, if that is the cause.
@@ -45,10 +45,10 @@ class Refusal(Exception):
         self,
         message: str,
         values: Mapping[str, int] | None = None,
-        compared: Compared | None = None,
+        compared: FailedComparison | None = None,
     ) -> None:
         self.message, self.values, self.compared = message, values or {}, compared
-        self.call = in_python.get()
+        self.call = current_plain_call.get()
 
     @property
     def words(self) -> str:
@@ -58,20 +58,22 @@ class Refusal(Exception):
     @property
     def has_authors_message(self) -> bool:
         """Whether a `raise`, an `assert` or a `tx.require` of the app has made the message."""
-        called = [step.tb_next.tb_frame.f_code.co_name for step in self.steps[-1:] if step.tb_next]
-        is_own = self.raised is not None or self._is_asserted or called == ["require"]
-        return is_own and self.message != "does not hold"
+        callee_names = [
+            step.tb_next.tb_frame.f_code.co_name for step in self.steps[-1:] if step.tb_next
+        ]
+        is_from_author = self.raised is not None or self._is_asserted or callee_names == ["require"]
+        return is_from_author and self.message != "does not hold"
 
     @property
     def kind(self) -> RefusalKind:
-        """Why the app refuses."""
+        """Why the app rejects the call."""
         return kind_of(self.message)
 
     def __str__(self) -> str:
         text = self.words
         if self.compared:
-            got, expected, limit = self.compared
-            text += f": got {got:,}, expected {f'{expected} {limit:,}'.lstrip()}"
+            actual, relation, limit = self.compared
+            text += f": got {actual:,}, expected {f'{relation} {limit:,}'.lstrip()}"
         return text
 
     def at(self, place: tuple[str, int]) -> Refusal:
@@ -82,21 +84,21 @@ class Refusal(Exception):
     @property
     def steps(self) -> list[TracebackType]:
         """The steps of the traceback that are in the app's own code, the innermost last."""
-        found, step = [], self.__traceback__
+        app_steps, step = [], self.__traceback__
         while step is not None and not location.is_of_language(step.tb_frame):
             step = step.tb_next  # the callers of the app
         while step is not None:
             if not location.is_of_language(step.tb_frame):
-                found.append(step)
+                app_steps.append(step)
             step = step.tb_next
-        return found
+        return app_steps
 
     @property
     def place(self) -> tuple[str, int]:
-        """The file and line of the app's code that refuses."""
-        return self._blamed(self.steps)
+        """The file and line of the app's code that rejects the call."""
+        return self._find_blamed_line(self.steps)
 
-    def _blamed(self, steps: list[TracebackType]) -> tuple[str, int]:
+    def _find_blamed_line(self, steps: list[TracebackType]) -> tuple[str, int]:
         if self._place is None and steps:
             return steps[-1].tb_frame.f_code.co_filename, steps[-1].tb_lineno
         return self._place or ("", 0)
@@ -104,14 +106,14 @@ class Refusal(Exception):
     def error(self) -> Unsatisfied:
         """Return the error for the user. Its traceback has the app's own frames."""
         text, values = str(self), {role: int(number) for role, number in self.values.items()}
-        call, steps = None if self.call is None else inputs_of(self.call), self.steps
+        call, steps = None if self.call is None else record_call_inputs(self.call), self.steps
         if has_secrets := call is not None and call.has_secrets:
             assert call is not None
-            hidden = call.replay.hidden_message(self)
-            text, values = (text, values) if hidden is None else (hidden, {})
-        error = location.unsatisfied(text, *self._blamed(steps), values, kind=self.kind)
+            redacted_text = call.replay.redact_message(self)
+            text, values = (text, values) if redacted_text is None else (redacted_text, {})
+        error = location.unsatisfied(text, *self._find_blamed_line(steps), values, kind=self.kind)
         if self.callers:
-            lines = (f"called at {location.place(*each)}" for each in self.callers)
+            lines = (f"called at {location.place(*caller_line)}" for caller_line in self.callers)
             error.args = ("; ".join([error.args[0], *lines]),)
         if error.kind is RefusalKind.AMOUNT:
             error = AmountTooLarge(str(error), file=error.file, line=error.line, values=values)
@@ -124,41 +126,41 @@ class Refusal(Exception):
         return error
 
 
-def refusal_for(error: Exception) -> Refusal | None:
-    """Return the refusal that a method's error stands for, or None if the error is a mistake."""
+def convert_to_rejection(error: Exception) -> Refusal | None:
+    """Return the rejection that a method's error stands for, or None if the error is a bug."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     if isinstance(error, AssertionError):
-        refusal = Refusal(message_of(error))
-        refusal._is_asserted = True  # noqa: SLF001 -- its own module
-    elif raised_by_author(error):
-        refusal = Refusal(message_of(error))
-        refusal.raised = error
+        rejection = Refusal(format_rejection_message(error))
+        rejection._is_asserted = True  # noqa: SLF001 -- its own module
+    elif is_raised_by_author(error):
+        rejection = Refusal(format_rejection_message(error))
+        rejection.raised = error
     elif isinstance(error, ValueError) and str(error).endswith((" not in list", " not in tuple")):
-        refusal = Refusal("the value is not in the list")
-    elif message := missing_member(error):
-        refusal = Refusal(message)
+        rejection = Refusal("the value is not in the list")
+    elif message := explain_missing_member(error):
+        rejection = Refusal(message)
     elif isinstance(error, IndexError | KeyError) and not location.is_of_language(frames[-1]):
-        refusal = Refusal(NO_ITEM)
-        refusal.raised = error
+        rejection = Refusal(NO_ITEM)
+        rejection.raised = error
     else:
         return None
-    refusal.__traceback__ = error.__traceback__
-    error.__traceback__ = build_traceback(refusal.steps)
-    return refusal
+    rejection.__traceback__ = error.__traceback__
+    error.__traceback__ = build_traceback(rejection.steps)
+    return rejection
 
 
-def is_looking() -> bool:
-    """Whether a person only looks at a value, as in a debugger, and no method computes with it.
+def is_inspecting() -> bool:
+    """Whether a value is only being inspected, as in a debugger, and not used by a method.
 
     Numbers and ids then act as Python's own do: they refuse nothing, and a quotient stays unused.
     """
-    call = in_python.get()
+    call = current_plain_call.get()
     if call is None or call.is_looking:
         return True
     frame = sys._getframe(1)  # noqa: SLF001 -- `inspect.stack()` is 1,000 times slower
-    while frame.f_back and frame.f_code.co_filename.startswith(_HERE):
+    while frame.f_back and frame.f_code.co_filename.startswith(_PACKAGE_DIR):
         frame = frame.f_back
     return not frame.f_code.co_flags & CO_OPTIMIZED  # what a debugger evaluates is no function
 
 
-_HERE = __file__.removesuffix("refusal.py")
+_PACKAGE_DIR = __file__.removesuffix("refusal.py")

@@ -18,25 +18,30 @@ MAX_COMPARED = 1_000
 class Remembered:
     """The mutable containers that an app's functions can reach, and their first contents."""
 
-    def __init__(self, named: Iterable[tuple[str, Any]]) -> None:
-        self._all = [(name, live, copy.copy(live)) for name, live in named]
-        small = [each for each in self._all if len(each[1]) <= MAX_COMPARED]
-        self._live, self._saved = [each[1] for each in small], [each[2] for each in small]
-        self._large = [live for _, live, _ in self._all if len(live) > MAX_COMPARED]
+    def __init__(self, named_containers: Iterable[tuple[str, Any]]) -> None:
+        self._all = [
+            (name, container, copy.copy(container)) for name, container in named_containers
+        ]
+        small_entries = [entry for entry in self._all if len(entry[1]) <= MAX_COMPARED]
+        self._live, self._saved = (
+            [entry[1] for entry in small_entries],
+            [entry[2] for entry in small_entries],
+        )
+        self._large = [container for _, container, _ in self._all if len(container) > MAX_COMPARED]
         self._lengths = [*map(len, self._large)]
 
     def restore(self) -> list[str]:
-        """Put back what has changed, and return its names."""
-        if _same(self._live, self._saved) and [*map(len, self._large)] == self._lengths:
+        """Restore the containers that have changed, and return their names."""
+        if _are_equal(self._live, self._saved) and [*map(len, self._large)] == self._lengths:
             return []
-        changed = [each for each in self._all if not _same(each[1], each[2])]
-        for _, live, saved in changed:
-            live.clear()
-            (live.extend if hasattr(live, "extend") else live.update)(saved)
-        return [name for name, _, _ in changed]
+        changed_entries = [entry for entry in self._all if not _are_equal(entry[1], entry[2])]
+        for _, container, saved in changed_entries:
+            container.clear()
+            (container.extend if hasattr(container, "extend") else container.update)(saved)
+        return [name for name, _, _ in changed_entries]
 
 
-def _same(live: object, saved: object) -> bool:
+def _are_equal(current: object, saved: object) -> bool:
     with suppress(ValueError):  # an item was replaced by an array, whose `==` is no bool
-        return live == saved
+        return current == saved
     return False

@@ -15,17 +15,17 @@ Content = Mapping[Numbers, Numbers]
 
 Among the writes of a call, a key that leaves its map has the value ()."""
 
-SHORT_LOG = 64
+UNDO_LOG_SLACK = 64
 """An undo log may have this many rows more than its map has entries."""
 
 
-def written(content: Content, writes: Content) -> dict[Numbers, Numbers]:
+def apply_map_writes(content: Content, writes: Content) -> dict[Numbers, Numbers]:
     """Return a copy of a map's entries, after these writes."""
-    found = {**content, **writes}
+    entries = {**content, **writes}
     for key, values in writes.items():
         if not values:
-            del found[key]
-    return found
+            del entries[key]
+    return entries
 
 
 class _UndoLog(list[tuple[Numbers, Numbers | None]]):
@@ -53,7 +53,7 @@ class Stored(dict[Numbers, Numbers]):
     def write(self, writes: Content) -> None:
         """Store what a call has written. After an interrupt, a second call completes the first."""
         if self._undo is not None:
-            self._log(writes)
+            self._record_undo(writes)
         if (keys := self._sorted) is not None:
             self._sorted = None
             for key, values in writes.items():
@@ -68,18 +68,18 @@ class Stored(dict[Numbers, Numbers]):
                 self.pop(key, None)
         self._sorted = keys
 
-    def undo_log(self) -> _UndoLog:
+    def open_undo_log(self) -> _UndoLog:
         """Return the log of the writes to come. It is kept only while a snapshot refers to it."""
         if self._undo is None or (log := self._undo()) is None:
             log = _UndoLog()
             log.entries, self._undo = self, ref(log)
         return log
 
-    def _log(self, writes: Content) -> None:
+    def _record_undo(self, writes: Content) -> None:
         log = None if self._undo is None else self._undo()
         if log is None:
             self._undo = None
-        elif len(log) > len(self) + SHORT_LOG:  # a copy now takes less memory than the log
+        elif len(log) > len(self) + UNDO_LOG_SLACK:  # a copy now takes less memory than the log
             log.entries, self._undo = Stored(self), None
         else:
             log.has_removals = log.has_removals or not all(writes.values())
@@ -93,30 +93,30 @@ class Snapshot(Mapping[Numbers, Numbers]):
     """A map's entries as they are now, with `writes` on top. Later writes do not change them."""
 
     def __init__(self, stored: Stored, writes: Content | None = None) -> None:
-        self._log = stored.undo_log()
+        self._log = stored.open_undo_log()
         self._seen, self._size = len(self._log), len(stored)
         self._differing: dict[Numbers, Numbers | None] = {**(writes or {})}
         self._added = [key for key, row in self._differing.items() if row and key not in stored]
         self._gone = sum(not row and key in stored for key, row in self._differing.items())
         self._sorted: list[Numbers] | None = None
 
-    def _differences(self) -> Mapping[Numbers, Numbers | None]:
+    def _refresh_overrides(self) -> Mapping[Numbers, Numbers | None]:
         log = self._log
         if self._seen < len(log):
-            for key, before in log[self._seen :]:
-                self._differing.setdefault(key, before)
+            for key, old_row in log[self._seen :]:
+                self._differing.setdefault(key, old_row)
             self._seen = len(log)
         return self._differing
 
     def __getitem__(self, key: Numbers) -> Numbers:
-        if not (found := self._differences().get(key, self._log.entries.get(key))):
+        if not (row := self._refresh_overrides().get(key, self._log.entries.get(key))):
             raise KeyError(key)
-        return found
+        return row
 
     def __iter__(self) -> Iterator[Numbers]:
         if self._gone or self._log.has_removals:
-            every = {**self._log.entries, **self._differences()}
-            return iter([key for key, values in every.items() if values])
+            entries = {**self._log.entries, **self._refresh_overrides()}
+            return iter([key for key, values in entries.items() if values])
         return iter([*islice(self._log.entries, self._size), *self._added])
 
     def __len__(self) -> int:
@@ -124,8 +124,8 @@ class Snapshot(Mapping[Numbers, Numbers]):
 
     def sorted_keys(self) -> Sequence[Numbers]:
         """Return the keys in their order."""
-        is_same = not (self._added or self._gone or self._log.has_removals)
-        if is_same and len(self._log.entries) == self._size:
+        has_same_keys = not (self._added or self._gone or self._log.has_removals)
+        if has_same_keys and len(self._log.entries) == self._size:
             return self._log.entries.sorted_keys()
         if self._sorted is None:
             self._sorted = sorted(self)

@@ -1,1 +1,1 @@
-"""What the compiler asks of Python itself: a function's source and code, debuggers, reloads."""
+"""Introspection for the compiler: functions' source and bytecode, debuggers and reloads."""

@@ -17,31 +17,33 @@ from pathlib import Path
 from types import FunctionType
 from weakref import WeakKeyDictionary
 
-_defined: WeakKeyDictionary[type, float] = WeakKeyDictionary()
+_definition_times: WeakKeyDictionary[type, float] = WeakKeyDictionary()
 
 
-def note_definition(cls: type) -> None:
+def record_definition_time(cls: type) -> None:
     """Record when a class was defined. Only later edits of its file can have made it stale."""
-    _defined[cls] = time.time()
+    _definition_times[cls] = time.time()
 
 
 def update_annotations(cls: type) -> None:
     """Give a class and its methods the annotations of its file, if `%autoreload` has loaded it."""
-    body = _reloaded_body(cls)
+    body = _parse_reloaded_class(cls)
     if body is None:
         return
-    fields = [each for each in body if isinstance(each, ast.AnnAssign)]
-    cls.__annotations__ = _texts((ast.unparse(each.target), each.annotation) for each in fields)
+    fields = [statement for statement in body if isinstance(statement, ast.AnnAssign)]
+    cls.__annotations__ = _unparse_annotations(
+        (ast.unparse(field.target), field.annotation) for field in fields
+    )
     for node in body:
         if isinstance(node, ast.FunctionDef):
             method = inspect.unwrap(vars(cls).get(node.name))  # type: ignore[arg-type]
-            given = (*node.args.posonlyargs, *node.args.args, *node.args.kwonlyargs)
+            parameters = (*node.args.posonlyargs, *node.args.args, *node.args.kwonlyargs)
             if isinstance(method, FunctionType):
-                types = [(each.arg, each.annotation) for each in given]
-                method.__annotations__ = _texts([*types, ("return", node.returns)])
+                types = [(parameter.arg, parameter.annotation) for parameter in parameters]
+                method.__annotations__ = _unparse_annotations([*types, ("return", node.returns)])
 
 
-def _texts(annotations: Iterable[tuple[str, ast.expr | None]]) -> dict[str, str]:
+def _unparse_annotations(annotations: Iterable[tuple[str, ast.expr | None]]) -> dict[str, str]:
     """Return annotations as `from __future__ import annotations` keeps them, but never quoted."""
     return {
         name: str(node.value) if isinstance(node, ast.Constant) else ast.unparse(node)
@@ -50,15 +52,15 @@ def _texts(annotations: Iterable[tuple[str, ast.expr | None]]) -> dict[str, str]
     }
 
 
-def _reloaded_body(cls: type) -> list[ast.stmt] | None:
+def _parse_reloaded_class(cls: type) -> list[ast.stmt] | None:
     """Return the statements of a class, if its file was edited and reloaded since it was made."""
     with suppress(AttributeError, KeyError, OSError, SyntaxError, TypeError, ValueError):
         magics = sys.modules["IPython"].get_ipython().magics_manager.registry["AutoreloadMagics"]
         reloader = magics._reloader  # noqa: SLF001 -- IPython has no public way to ask
         file = Path(vars(sys.modules[cls.__module__])["__file__"])
-        edited = file.stat().st_mtime
-        is_loaded = reloader.modules_mtimes[cls.__module__] == edited
-        if not is_loaded or str(file) in reloader.failed or edited <= _defined[cls]:
+        modified_at = file.stat().st_mtime
+        is_loaded = reloader.modules_mtimes[cls.__module__] == modified_at
+        if not is_loaded or str(file) in reloader.failed or modified_at <= _definition_times[cls]:
             return None
         with tokenize.open(file) as text:
             body = ast.parse(text.read()).body

@@ -9,27 +9,27 @@ import warnings
 from contextlib import suppress
 from weakref import WeakKeyDictionary
 
-Line = tuple[str, int]
+SourceLine = tuple[str, int]
 
-_defined: WeakKeyDictionary[type, Line] = WeakKeyDictionary()
+_definition_lines: WeakKeyDictionary[type, SourceLine] = WeakKeyDictionary()
 
 
-def note_definition(cls: type) -> None:
-    """Call this in `__init_subclass__`, while the `class` statement runs."""
+def record_definition_line(cls: type) -> None:
+    """Record the file and line of a `class` statement. Call this in `__init_subclass__`."""
     frame = sys._getframe(1)  # noqa: SLF001 -- inspect.stack() is slow
     while frame.f_back and frame.f_code.co_name in {"__init_subclass__", "__new__"}:
         frame = frame.f_back
-    _defined[cls] = frame.f_code.co_filename, frame.f_lineno
+    _definition_lines[cls] = frame.f_code.co_filename, frame.f_lineno
 
 
-def line_of(cls: type, member: str) -> Line | None:
+def find_member_line(cls: type, member: str) -> SourceLine | None:
     """Return the line at which a class itself declares a field or a method, if its source tells."""
-    in_module = getattr(sys.modules.get(cls.__module__), "__file__", None) or ""
-    file, line = _defined.get(cls, (in_module, 0))
+    module_file = getattr(sys.modules.get(cls.__module__), "__file__", None) or ""
+    file, line = _definition_lines.get(cls, (module_file, 0))
     with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):
         nodes = ast.walk(ast.parse("".join(linecache.getlines(file))))
         classes = (n for n in nodes if isinstance(n, ast.ClassDef) and n.name == cls.__name__)
-        for node in min(classes, key=lambda each: abs(each.lineno - line)).body:
+        for node in min(classes, key=lambda candidate: abs(candidate.lineno - line)).body:
             match node:
                 case (
                     ast.AnnAssign(ast.Name(name))

@@ -9,31 +9,33 @@ from typing import Any
 
 
 @contextmanager
-def tracing(function: Any) -> Iterator[None]:
+def use_trace_function(function: Any) -> Iterator[None]:
     """Run a block with this trace function, as `sys.settrace` takes it."""
     # debugpy replaces `sys.settrace` by a function that warns, and keeps the original here.
     holder = getattr(sys.modules.get("pydevd_tracing"), "TracingFunctionHolder", None)
-    settrace, before = getattr(holder, "_original_tracing", None) or sys.settrace, sys.gettrace()
+    settrace, previous = getattr(holder, "_original_tracing", None) or sys.settrace, sys.gettrace()
     settrace(function)
     try:
         yield
     finally:
-        settrace(before)
+        settrace(previous)
 
 
 @contextmanager
-def paused() -> Iterator[None]:
+def suspend_breakpoints() -> Iterator[None]:
     """Run a block in which no breakpoint of pdb or debugpy stops. Other tracers go on."""
     tracer = sys.gettrace()
     classes = type(getattr(tracer, "__self__", tracer)).__mro__
-    is_debugger = any(each.__module__ == "bdb" or "pydev" in each.__module__ for each in classes)
+    is_debugger = any(
+        class_.__module__ == "bdb" or "pydev" in class_.__module__ for class_ in classes
+    )
     monitoring = getattr(sys, "monitoring", None)  # debuggers use it from Python 3.12 on
     events = monitoring and monitoring.get_events(monitoring.DEBUGGER_ID)
     if monitoring and events:
         monitoring.set_events(monitoring.DEBUGGER_ID, 0)
     try:
         if is_debugger:
-            with tracing(None):
+            with use_trace_function(None):
                 yield
         else:
             yield

@@ -1,6 +1,6 @@
 """Summarises what a function's bytecode uses, in the same terms on every version of Python.
 
-Bytecode is there even where the source is not. Other modules ask `summary`, and read none.
+Bytecode is there even where the source is not. Other modules ask `summarize_bytecode`, and read none.
 """
 
 from __future__ import annotations
@@ -13,16 +13,16 @@ from itertools import pairwise
 from types import CodeType, TracebackType
 from typing import NamedTuple
 
-Path = tuple[str, ...]
+AttributePath = tuple[str, ...]
 """A variable and its attributes: `self.pool.fee` is ("self", "pool", "fee"), `f(tx)` has ("tx",).
 
 It begins with "" if its first value is computed, or is a variable of an inner function.
 """
 
-_GLOBALS = ("LOAD_GLOBAL", "LOAD_NAME")
-_VARIABLES = ("LOAD_FAST", "LOAD_DEREF", "STORE_FAST_LOAD_FAST", *_GLOBALS)
+_GLOBAL_LOADS = ("LOAD_GLOBAL", "LOAD_NAME")
+_VARIABLE_LOADS = ("LOAD_FAST", "LOAD_DEREF", "STORE_FAST_LOAD_FAST", *_GLOBAL_LOADS)
 _WITHOUT_EFFECT = ("NOP", "EXTENDED_ARG")
-_ATTRIBUTES = ("LOAD_ATTR", "LOAD_METHOD")
+_ATTRIBUTE_LOADS = ("LOAD_ATTR", "LOAD_METHOD")
 
 
 class Import(NamedTuple):
@@ -32,7 +32,7 @@ class Import(NamedTuple):
     names: tuple[str, ...]
 
 
-class Summary(NamedTuple):
+class BytecodeSummary(NamedTuple):
     """What some code uses, in the order of its instructions."""
 
     names: tuple[str, ...]
@@ -43,7 +43,7 @@ class Summary(NamedTuple):
     cells: tuple[str, ...]
     """The variables that it reads, and shares with an inner or an outer function."""
     stored_cells: tuple[str, ...]
-    paths: tuple[Path, ...]
+    paths: tuple[AttributePath, ...]
     constants: tuple[object, ...]
     imports: tuple[Import, ...]
     opnames: tuple[str, ...]
@@ -56,7 +56,7 @@ class Summary(NamedTuple):
     @property
     def has_loop(self) -> bool:
         """Whether it has a `for`, a `while` or a comprehension."""
-        return any("BACKWARD" in each for each in self.opnames)
+        return any("BACKWARD" in opname for opname in self.opnames)
 
     @property
     def has_handler(self) -> bool:
@@ -65,44 +65,58 @@ class Summary(NamedTuple):
 
 
 @lru_cache(2048)
-def summary(code: CodeType) -> Summary:
+def summarize_bytecode(code: CodeType) -> BytecodeSummary:
     """Summarise a function's code, with that of the functions inside it."""
-    whole = own_summary(code)
-    for inner in (each for each in code.co_consts if isinstance(each, CodeType)):
-        part = summary(inner)
+    combined = summarize_own_bytecode(code)
+    for inner in (constant for constant in code.co_consts if isinstance(constant, CodeType)):
+        part = summarize_bytecode(inner)
         local = {*inner.co_varnames, *inner.co_cellvars}
         paths = tuple(("", *path[1:]) if path[0] in local else path for path in part.paths)
-        both = zip(whole, part._replace(paths=paths), strict=True)
-        whole = Summary._make((*first, *second) for first, second in both)
-    return whole
+        pairs = zip(combined, part._replace(paths=paths), strict=True)
+        combined = BytecodeSummary._make((*first, *second) for first, second in pairs)
+    return combined
 
 
 @lru_cache(2048)
-def own_summary(code: CodeType) -> Summary:
+def summarize_own_bytecode(code: CodeType) -> BytecodeSummary:
     """Summarise a function's code, without that of the functions inside it."""
-    steps = [each for each in dis.get_instructions(code) if each.opname != "EXTENDED_ARG"]
+    instructions = [
+        instruction
+        for instruction in dis.get_instructions(code)
+        if instruction.opname != "EXTENDED_ARG"
+    ]
 
-    def operands(*opnames: str) -> tuple[str, ...]:
-        return tuple(dict.fromkeys(each.argval for each in steps if each.opname in opnames))
+    def collect_operands(*opnames: str) -> tuple[str, ...]:
+        return tuple(
+            dict.fromkeys(
+                instruction.argval for instruction in instructions if instruction.opname in opnames
+            )
+        )
 
-    return Summary(
+    return BytecodeSummary(
         names=code.co_names,
-        globals=operands(*_GLOBALS),
-        stored_globals=operands("STORE_GLOBAL"),
-        cells=operands("LOAD_DEREF"),
-        stored_cells=operands("STORE_DEREF"),
-        paths=tuple(dict.fromkeys(path for path in _paths(steps) if path != ("",))),
-        constants=(*code.co_consts, *operands("LOAD_SMALL_INT")),
-        imports=tuple(_imports(steps)),
-        opnames=tuple(dict.fromkeys(each.opname for each in steps)),
+        globals=collect_operands(*_GLOBAL_LOADS),
+        stored_globals=collect_operands("STORE_GLOBAL"),
+        cells=collect_operands("LOAD_DEREF"),
+        stored_cells=collect_operands("STORE_DEREF"),
+        paths=tuple(
+            dict.fromkeys(path for path in _iter_attribute_paths(instructions) if path != ("",))
+        ),
+        constants=(*code.co_consts, *collect_operands("LOAD_SMALL_INT")),
+        imports=tuple(_iter_imports(instructions)),
+        opnames=tuple(dict.fromkeys(instruction.opname for instruction in instructions)),
     )
 
 
 def find_first_strings(code: CodeType, method: str) -> Iterator[str]:
-    """Yield each string literal with which the arguments of a call of this method begin."""
-    steps = [each for each in dis.get_instructions(code) if each.opname != "EXTENDED_ARG"]
-    for load, argument in pairwise(steps):
-        is_method = load.opname in _ATTRIBUTES and load.argval == method
+    """Yield each string literal that begins the arguments of a call of this method."""
+    instructions = [
+        instruction
+        for instruction in dis.get_instructions(code)
+        if instruction.opname != "EXTENDED_ARG"
+    ]
+    for load, argument in pairwise(instructions):
+        is_method = load.opname in _ATTRIBUTE_LOADS and load.argval == method
         if is_method and argument.opname == "LOAD_CONST" and isinstance(argument.argval, str):
             yield argument.argval
 
@@ -131,23 +145,29 @@ def is_at_raise(step: TracebackType) -> bool:
     return step.tb_frame.f_code.co_code[step.tb_lasti] == dis.opmap["RAISE_VARARGS"]
 
 
-def _paths(steps: Sequence[dis.Instruction]) -> Iterator[Path]:
-    path: Path = ("",)
-    for step in steps:
-        name, operand = step.opname, step.argval
-        if name in _ATTRIBUTES:
+def _iter_attribute_paths(instructions: Sequence[dis.Instruction]) -> Iterator[AttributePath]:
+    path: AttributePath = ("",)
+    for instruction in instructions:
+        name, operand = instruction.opname, instruction.argval
+        if name in _ATTRIBUTE_LOADS:
             path += (operand,)
         elif (name, operand) != ("COPY", 1):  # `self.n += 1` copies `self`
             yield (*path, operand) if name == "STORE_ATTR" else path
             path = ("", operand) if name == "LOAD_SUPER_ATTR" else ("",)
-            if name.startswith(_VARIABLES):  # since Python 3.13, one step may have two variables
+            if name.startswith(
+                _VARIABLE_LOADS
+            ):  # since Python 3.13, one step may have two variables
                 *first, last = operand if isinstance(operand, tuple) else (operand,)
-                yield from ((each,) for each in first if name.startswith("LOAD"))
+                yield from ((variable,) for variable in first if name.startswith("LOAD"))
                 path = (last,)
 
 
-def _imports(steps: Sequence[dis.Instruction]) -> Iterator[Import]:
-    for level, names, step in zip(steps, steps[1:], steps[2:], strict=False):
-        if step.opname == "IMPORT_NAME":
+def _iter_imports(instructions: Sequence[dis.Instruction]) -> Iterator[Import]:
+    for level, names, instruction in zip(
+        instructions, instructions[1:], instructions[2:], strict=False
+    ):
+        if instruction.opname == "IMPORT_NAME":
             dots = "." * level.argval if isinstance(level.argval, int) else ""
-            yield Import(dots + step.argval, names.argval if type(names.argval) is tuple else ())
+            yield Import(
+                dots + instruction.argval, names.argval if type(names.argval) is tuple else ()
+            )

@@ -11,40 +11,40 @@ from contextlib import AbstractContextManager, contextmanager
 from types import CodeType, FunctionType
 from weakref import WeakKeyDictionary
 
-Codes = Mapping[FunctionType, CodeType]
+CodeReplacements = Mapping[FunctionType, CodeType]
 
-of_layout: WeakKeyDictionary[object, Codes] = WeakKeyDictionary()
+replacements_by_layout: WeakKeyDictionary[object, CodeReplacements] = WeakKeyDictionary()
 """For the `Layout` of each compilation, the code that replaces that of its functions."""
 
-_swapping = threading.RLock()
+_swap_lock = threading.RLock()
 
 
-def installed(layout: object) -> AbstractContextManager[None]:
-    """Run a block with the code that `of_layout` has for this app."""
-    return swapped(of_layout.get(layout, {}))
+def use_replacement_code(layout: object) -> AbstractContextManager[None]:
+    """Run a block with the code that `replacements_by_layout` has for this app."""
+    return swap_function_code(replacements_by_layout.get(layout, {}))
 
 
 @contextmanager
-def swapped(codes: Codes) -> Iterator[None]:
+def swap_function_code(codes: CodeReplacements) -> Iterator[None]:
     """Run a block in which these functions have this code."""
     if not codes:
         yield
         return
-    with _swapping:
-        own = {function: function.__code__ for function in codes}
+    with _swap_lock:
+        originals = {function: function.__code__ for function in codes}
         try:
             for function, code in codes.items():
                 function.__code__ = code
             yield
         finally:
-            for function, code in own.items():
+            for function, code in originals.items():
                 function.__code__ = code
 
 
 @contextmanager
 def replace_attribute(owner: type, name: str, replacement: object) -> Iterator[None]:
     """Run a block in which a class has another attribute."""
-    with _swapping:
+    with _swap_lock:
         original = vars(owner)[name]
         setattr(owner, name, replacement)
         try:

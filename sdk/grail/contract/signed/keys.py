@@ -1,4 +1,4 @@
-"""The keys that sign messages and prices, and the check of a signature in both meanings.
+"""The keys that sign messages and prices, and signature checks in circuits and in Python.
 
 An app stores a key as the Poseidon hash of its point on BabyJubJub. The caller gives the point.
 """
@@ -20,29 +20,29 @@ class PublicKey(Id):
     """The key with which a wallet signs messages: `wallet.public_key(app)`."""
 
 
-def key_number(public: babyjub.Point) -> int:
+def hash_public_key(public: babyjub.Point) -> int:
     """Return the number by which apps know a key."""
     return poseidon([public.x, public.y])
 
 
-def storable_key(secret: bytes) -> babyjub.SigningKey:
+def derive_storable_key(secret: bytes) -> babyjub.SigningKey:
     """Derive a key whose number fits a field's 253 bits. A third of all hashes are longer."""
-    while key_number((key := babyjub.SigningKey(secret)).public) >> 253:
+    while hash_public_key((key := babyjub.SigningKey(secret)).public) >> 253:
         secret = sha256(secret).digest()
     return key
 
 
-def state_signed(
-    refusal: str, *signed: tuple[Field, tuple[Field, Field, Field, Field, Field]]
+def constrain_signatures(
+    message: str, *signatures: tuple[Field, tuple[Field, Field, Field, Field, Field]]
 ) -> None:
     """Constrain each digest to be signed. It comes with the key's x and y, and R's x, y and s."""
-    with existing_circuit(signed[0][0], *signed[0][1]).statement(refusal):
-        for digest, (x, y, rx, ry, s) in signed:
+    with existing_circuit(signatures[0][0], *signatures[0][1]).statement(message):
+        for digest, (x, y, rx, ry, s) in signatures:
             assert_signed(Point.checked(x, y), digest, Point.checked(rx, ry), s)
 
 
-def satisfies(digest: int, x: int, y: int, rx: int, ry: int, s: int) -> bool:  # noqa: PLR0917
-    """Return whether these numbers satisfy the constraints of `state_signed`."""
+def is_valid_signature(digest: int, x: int, y: int, rx: int, ry: int, s: int) -> bool:  # noqa: PLR0917
+    """Return whether these numbers satisfy the constraints of `constrain_signatures`."""
     try:
         babyjub.verify(babyjub.Point(x, y), digest, babyjub.Signature(babyjub.Point(rx, ry), s))
     except GrailError:

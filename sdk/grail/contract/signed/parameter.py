@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from functools import reduce
 from typing import Any, Generic, Protocol, TypeVar
 
-from grail.contract.abi.message_shape import MAX_FIELDS, SIGNATURE, MessageShape
+from grail.contract.abi.message_shape import MAX_FIELDS, SIGNATURE_INPUTS, MessageShape
 from grail.contract.bytes32.traced import Bytes32
-from grail.contract.declarations.stored_names import stored_name
-from grail.contract.declarations.type_hints import type_hints
-from grail.contract.language.running import fork
-from grail.contract.signed.keys import PublicKey, state_signed
+from grail.contract.declarations.stored_names import get_stored_type_name
+from grail.contract.declarations.type_hints import resolve_type_hints
+from grail.contract.language.running import require_fork
+from grail.contract.signed.keys import PublicKey, constrain_signatures
 from grail.contract.values import misused
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import Name
@@ -24,9 +24,9 @@ from grail.zk.gadgets.poseidon import poseidon
 
 M = TypeVar("M")
 
-ANOTHER_KEY = "a message that another key has signed"
+WRONG_KEY = "a message that another key has signed"
 
-ELSEWHERE = "a message that was signed for another app or network"
+WRONG_SCOPE = "a message that was signed for another app or network"
 
 
 class Signed(Generic[M]):
@@ -43,25 +43,25 @@ class Signed(Generic[M]):
         self._used_at: tuple[str, int] | None = None
 
     def require_signed(self, key: Any) -> None:
-        """Refuse the message unless this `PublicKey` has signed it, for this app and network."""
+        """Reject the message unless this `PublicKey` has signed it, for this app and network."""
         raise NotImplementedError
 
-    def _read(self) -> Any:
+    def _use_message(self) -> Any:
         self._used_at = self._used_at or location.app_line()
         return self._message
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__") or name in Signed.__slots__:  # `copy` asks an empty object
             raise AttributeError(name)
-        found = getattr(self._message, name)
-        self._read()
-        return found
+        value = getattr(self._message, name)
+        self._use_message()
+        return value
 
     def __iter__(self) -> Iterator[Any]:
-        return iter(self._read())
+        return iter(self._use_message())
 
-    def __getitem__(self, at: int) -> Any:
-        return self._read()[at]
+    def __getitem__(self, index: int) -> Any:
+        return self._use_message()[index]
 
     def __len__(self) -> int:
         return len(self._message)
@@ -81,13 +81,13 @@ class Signed(Generic[M]):
         return f"signed {self._message!r}"
 
 
-class Tracing(Protocol):
+class TracingCall(Protocol):
     """What a message needs of a `TracedCall`."""
 
     def fact(self, number: Name, /) -> Field:
         """Return a fact of the transaction."""
 
-    def leaves_out(self, check: Callable[..., object], *about: Field) -> bool:
+    def leaves_out(self, check: Callable[..., object], *inputs: Field) -> bool:
         """Return whether this run skips slow checks."""
 
 
@@ -102,43 +102,45 @@ class MessageType:
     @property
     def __name__(self) -> str:
         """The type's name in a description."""
-        return self.shape.described
+        return self.shape.type_name
 
-    def given(self, call: Tracing, private: Callable[[str], Field]) -> Signed[Any]:
+    def given(self, call: TracingCall, private: Callable[[str], Field]) -> Signed[Any]:
         """Read the message from the caller's private inputs."""
         inputs: list[Field] = []
 
-        def noted(name: str) -> Field:
+        def read_input(name: str) -> Field:
             inputs.append(private(name))
             return inputs[-1]
 
         message = self.record._make(
-            Bytes32.argument(name, noted) if type_ is Bytes32 else type_.read(noted(name))
+            Bytes32.argument(name, read_input) if type_ is Bytes32 else type_.read(read_input(name))
             for name, type_ in zip(self.shape.names, self.parts, strict=True)
         )
-        return _Traced(message, self.shape, call, [*inputs, *map(private, SIGNATURE)])
+        return _Traced(message, self.shape, call, [*inputs, *map(private, SIGNATURE_INPUTS)])
 
 
 class _Traced(Signed[Any]):
     __slots__ = ("_call", "_inputs", "_is_checked", "_shape")
 
     def __init__(
-        self, message: object, of: MessageShape, call: Tracing, inputs: Sequence[Field]
+        self, message: object, shape: MessageShape, call: TracingCall, inputs: Sequence[Field]
     ) -> None:
         super().__init__(message)
-        self._shape, self._call, self._inputs, self._is_checked = of, call, inputs, False
+        self._shape, self._call, self._inputs, self._is_checked = shape, call, inputs, False
 
     def require_signed(self, key: Any) -> None:
-        fork("a signature's check")  # else a check on one side would count for both
+        require_fork("a signature's check")  # else a check on one side would count for both
         self._is_checked, call = True, self._call
-        about = PublicKey.assigned(key).field, call.fact(Name.SELF), call.fact(Name.NET)
-        if not call.leaves_out(self._verify, *about, *self._inputs):
-            self._verify(*about)
+        key_and_scope = PublicKey.assigned(key).field, call.fact(Name.SELF), call.fact(Name.NET)
+        if not call.leaves_out(self._verify_signature, *key_and_scope, *self._inputs):
+            self._verify_signature(*key_and_scope)
 
-    def _verify(self, key: Field, *scope: Field) -> None:
+    def _verify_signature(self, key: Field, *scope: Field) -> None:
         *fields, x, y, rx, ry, s = self._inputs
-        poseidon([x, y]).assert_equal(key, ANOTHER_KEY)
-        state_signed(ELSEWHERE, (poseidon(self._shape.hashed(scope, fields)), (x, y, rx, ry, s)))
+        poseidon([x, y]).assert_equal(key, WRONG_KEY)
+        constrain_signatures(
+            WRONG_SCOPE, (poseidon(self._shape.list_hash_inputs(scope, fields)), (x, y, rx, ry, s))
+        )
 
     def check_used(self) -> None:
         """Raise `InvalidInput` if the method read the message without verifying its signature."""
@@ -150,30 +152,32 @@ class _Traced(Signed[Any]):
             )
 
 
-def message_type(what: str, hint: object, classes: Mapping[object, Any]) -> MessageType:
-    """Return the type of the parameter `what`, which is `Signed`. Raises `InvalidInput`."""
+def build_message_type(label: str, hint: object, classes: Mapping[object, Any]) -> MessageType:
+    """Return the type of the parameter `label`, which is `Signed`. Raises `InvalidInput`."""
     [record] = typing.get_args(hint) or (None,)
     names = getattr(record, "_fields", ()) if isinstance(record, type) else ()
-    hints = type_hints(record) if names else {}
+    hints = resolve_type_hints(record) if names else {}
     width = len(names) + sum(hints.get(name) is Bytes32 for name in names)
     if not 0 < width <= MAX_FIELDS or not hints.keys() >= {*names}:
         raise InvalidInput(
-            f"{what}: expected Signed[..] of a NamedTuple with 1 to {MAX_FIELDS} typed fields, "
+            f"{label}: expected Signed[..] of a NamedTuple with 1 to {MAX_FIELDS} typed fields, "
             "of which a Bytes32 counts twice",
             hint="write `class Voucher(NamedTuple): total: U64`, and then Signed[Voucher]",
         )
     for name in names:
         if hasattr(_Traced, name):
             raise InvalidInput(
-                f"{what}: every signed message already has an attribute {name!r}",
+                f"{label}: every signed message already has an attribute {name!r}",
                 hint="choose another name for the field",
             )
         if hints[name] not in classes.keys():  # noqa: SIM118 -- which have no long text
             raise InvalidInput(
-                f"{what}: a message cannot hold {name}, a {getattr(hints[name], '__name__', '?')}",
+                f"{label}: a message cannot hold {name}, a {getattr(hints[name], '__name__', '?')}",
                 hint="use U64, U128, I64, bool, str, Owner, Token, Hash, Bytes32 or PublicKey; "
                 "name a coin by its serial number",
             )
     parts = tuple(classes[hints[name]] for name in names)
-    fields = tuple((name, stored_name(part)) for name, part in zip(names, parts, strict=True))
+    fields = tuple(
+        (name, get_stored_type_name(part)) for name, part in zip(names, parts, strict=True)
+    )
     return MessageType(record, parts, MessageShape(record.__name__, fields))

@@ -1,4 +1,4 @@
-"""A signed message as one word of text, which people pass on and actions take.
+"""Encodes a signed message as one string without spaces, for users to pass to actions.
 
 The text has the script of each owner, not only its hash, so that any wallet can pay that owner.
 """
@@ -12,10 +12,10 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from grail.contract.abi.message_shape import MessageShape
-from grail.contract.abi.parsing import described_message
+from grail.contract.abi.parsing import parse_message_shape
 from grail.contract.abi.scalars import OWNER, PUBLIC_KEY
 from grail.contract.abi.types import Scalar
-from grail.contract.signed.keys import key_number
+from grail.contract.signed.keys import hash_public_key
 from grail.crypto import babyjub
 from grail.display.user_input import joined
 from grail.errors import GrailError, InvalidInput
@@ -23,14 +23,14 @@ from grail.protocol.charms.app import script_fe
 
 PREFIX = "signed:"
 
-MAX_TEXT = 10_000
+MAX_MESSAGE_LENGTH = 10_000
 """Maximum number of characters of a message. One with two numbers has about 300."""
 
-_PARTS = re.compile(r"[\w.-]+", re.ASCII)
+_PAYLOAD_PATTERN = re.compile(r"[\w.-]+", re.ASCII)
 
 
-class Content(NamedTuple):
-    """What a text says. `inputs` has the numbers for `shape.inputs`, `scripts` the owners'."""
+class ParsedMessage(NamedTuple):
+    """A parsed message: the numbers for `shape.inputs`, and its owners' `scripts`."""
 
     shape: MessageShape
     inputs: tuple[int, ...]
@@ -39,24 +39,27 @@ class Content(NamedTuple):
 
 
 class SignedMessage(str):  # noqa: SLOT000 -- it keeps names
-    """The result of `wallet.sign`: a text, whose `repr` shows the fields."""
+    """The result of `wallet.sign`: a string, whose `repr` shows the fields."""
 
     _names: Mapping[str, str] = MappingProxyType({})
     """What the signer has called the owners and tokens, by field. The text has only their ids."""
 
     def __repr__(self) -> str:
-        shape, inputs, _, key = parse(self)
+        shape, inputs, _, key = parse_message(self)
         fields = zip(shape.types.items(), inputs, strict=False)
-        listed = ", ".join(f"{f}={self._names.get(f) or _shown(t, n)}" for (f, t), n in fields)
-        return f"<{shape.name}({listed}), signed by {_shown(PUBLIC_KEY, key)}>"
+        arguments = ", ".join(
+            f"{name}={self._names.get(name) or _format_field(type_, number)}"
+            for (name, type_), number in fields
+        )
+        return f"<{shape.name}({arguments}), signed by {_format_field(PUBLIC_KEY, key)}>"
 
 
-def _shown(type_: Scalar, number: int) -> str:
+def _format_field(type_: Scalar, number: int) -> str:
     value = type_.brief(number, lambda *_: "")
     return f"{value:_}" if type(value) is int else str(value)
 
 
-def sign(
+def sign_message(
     key: babyjub.SigningKey,
     shape: MessageShape,
     scope: tuple[int, int],
@@ -65,52 +68,55 @@ def sign(
 ) -> SignedMessage:
     """Sign a message for an app and a network. A value is a stored number, or an owner's script."""
     cells = [n if isinstance(n, bytes) else n.to_bytes(-(-n.bit_length() // 8)) for n in values]
-    signature = key.sign(shape.digest(scope, _numbers(shape, cells)))
-    end = b"".join([*(n.to_bytes(32) for n in scope), key.public.pack(), signature.pack()])
-    parts = (urlsafe_b64encode(each) for each in (shape.described.encode(), *cells, end))
+    signature = key.sign(shape.digest(scope, _decode_fields(shape, cells)))
+    trailer = b"".join([*(n.to_bytes(32) for n in scope), key.public.pack(), signature.pack()])
+    parts = (urlsafe_b64encode(part) for part in (shape.type_name.encode(), *cells, trailer))
     message = SignedMessage(PREFIX + b".".join(parts).decode().replace("=", ""))
     vars(message)["_names"] = dict(names or {})
     return message
 
 
-def parse(text: str) -> Content:
+def parse_message(text: str) -> ParsedMessage:
     """Read a message, also with line breaks in it. Raises `InvalidInput` if it was changed.
 
     This does not check who has signed, and for which app: the app's circuit does.
     """
-    word = joined(text) if len(text) <= MAX_TEXT else ""
-    if not word.startswith(PREFIX):
+    compact = joined(text) if len(text) <= MAX_MESSAGE_LENGTH else ""
+    if not compact.startswith(PREFIX):
         raise InvalidInput(
             f"got {text[:30]!r}, expected a signed message, which begins with {PREFIX!r}",
             hint="give the result of wallet.sign(app, message), or of `grail app sign`",
         )
     try:
-        return _verified(word.removeprefix(PREFIX))
+        return _decode_and_verify(compact.removeprefix(PREFIX))
     except (ValueError, GrailError):
         raise InvalidInput(
             "the signed message was cut off or changed", hint="copy the whole text again"
         ) from None
 
 
-def _verified(word: str) -> Content:
-    if not _PARTS.fullmatch(word):
+def _decode_and_verify(payload: str) -> ParsedMessage:
+    if not _PAYLOAD_PATTERN.fullmatch(payload):
         raise ValueError
-    described, *cells, end = (urlsafe_b64decode(each + "==") for each in word.split("."))
-    if (shape := described_message(described.decode())) is None:
+    type_name, *cells, trailer = (urlsafe_b64decode(part + "==") for part in payload.split("."))
+    if (shape := parse_message_shape(type_name.decode())) is None:
         raise ValueError
-    numbers, scope = _numbers(shape, cells), (int.from_bytes(end[:32]), int.from_bytes(end[32:64]))
-    public, signature = babyjub.Point.unpack(end[64:96]), babyjub.Signature.unpack(end[96:])
+    numbers, scope = (
+        _decode_fields(shape, cells),
+        (int.from_bytes(trailer[:32]), int.from_bytes(trailer[32:64])),
+    )
+    public, signature = babyjub.Point.unpack(trailer[64:96]), babyjub.Signature.unpack(trailer[96:])
     babyjub.verify(public, shape.digest(scope, numbers), signature)
     inputs = (*numbers, public.x, public.y, signature.r8.x, signature.r8.y, signature.s)
     owners = (cell for t, cell in zip(shape.types.values(), cells, strict=True) if t is OWNER)
-    return Content(shape, inputs, tuple(filter(None, owners)), key_number(public))
+    return ParsedMessage(shape, inputs, tuple(filter(None, owners)), hash_public_key(public))
 
 
-def _numbers(shape: MessageShape, cells: Sequence[bytes]) -> list[int]:
+def _decode_fields(shape: MessageShape, cells: Sequence[bytes]) -> list[int]:
     """Return the stored numbers of the fields. Raises `ValueError` for one that does not fit."""
-    found = []
+    numbers = []
     for type_, cell in zip(shape.types.values(), cells, strict=True):
-        found.append(script_fe(cell) if type_ is OWNER and cell else int.from_bytes(cell))
-        if found[-1] >> type_.bits:
+        numbers.append(script_fe(cell) if type_ is OWNER and cell else int.from_bytes(cell))
+        if numbers[-1] >> type_.bits:
             raise ValueError
-    return found
+    return numbers

@@ -14,16 +14,16 @@ from functools import partial
 from typing import Any, Protocol, cast
 
 from grail.contract.any_token.traced import AnyTokens
-from grail.contract.bytes32.halves import high_fields
+from grail.contract.bytes32.halves import list_high_field_names
 from grail.contract.bytes32.traced import Split, read_argument
-from grail.contract.call import DEPLOY, STATE, Call, checked_result
+from grail.contract.call import DEPLOY, STATE, Call, validate_result
 from grail.contract.declarations.chosen_tokens import Chosen, Units
-from grail.contract.declarations.list_parameters import ListType, length_input
+from grail.contract.declarations.list_parameters import ListType, make_length_input_name
 from grail.contract.escrow import Escrow, escrows_of
 from grail.contract.forms.enums import Choice
-from grail.contract.forms.packed import Packed, validate_given
-from grail.contract.forms.references import release
-from grail.contract.functions.text_length import as_len
+from grail.contract.forms.packed import Packed, validate_initial_value
+from grail.contract.forms.references import release_records
+from grail.contract.functions.text_length import patch_len
 from grail.contract.held import (
     CARRIER,
     FIELD_CLASSES,
@@ -35,19 +35,19 @@ from grail.contract.held import (
     Pooled,
     Sats,
     TokenRef,
-    apps_of,
     carrier_of,
-    coin_field,
     coins_of,
+    current_traced_call,
     defaults_of,
     elements_of,
     fields_of,
+    find_app_field_for_coin,
+    get_app_fields,
     is_action,
     is_static,
     maps_of,
     parameters,
     place,
-    running,
     set_field,
     several_of,
     token_ref,
@@ -56,32 +56,32 @@ from grail.contract.held import (
 from grail.contract.language import signs
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import (
-    any_tokens,
-    fork,
-    guard,
-    merging,
+    current_any_tokens,
+    current_flow,
+    current_open_apps,
+    get_branch_guard,
     record_error,
-    with_apps,
+    require_fork,
 )
-from grail.contract.language.texts import unmarked
+from grail.contract.language.texts import clean_message
 from grail.contract.maps import entries
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import Note
 from grail.contract.maps.proven import Proven
 from grail.contract.maps.recorder import Recorder
-from grail.contract.maps.removing import maps_in
+from grail.contract.maps.removing import resolve_maps
 from grail.contract.merging import hooks, numbers, plan
 from grail.contract.merging import running as merged
 from grail.contract.merging.enum_tests import replace_enum_contains
-from grail.contract.merging.flow import Flow, Log
-from grail.contract.merging.states import Attributes
+from grail.contract.merging.flow import Log, MergedFlow
+from grail.contract.merging.states import TrackedAttributes
 from grail.contract.other_apps import rules as other_apps
 from grail.contract.other_apps.links import Links
 from grail.contract.own_tokens import identity
 from grail.contract.reflection import traced_code
 from grail.contract.traced.payments import Move
 from grail.contract.traced.refusals import RefusedHere as RefusedHere  # noqa: PLC0414
-from grail.contract.traced.refusals import refusal_of
+from grail.contract.traced.refusals import convert_to_traced_rejection
 from grail.contract.values import (
     U64,
     Condition,
@@ -90,16 +90,16 @@ from grail.contract.values import (
     Owner,
     Text,
     Token,
-    answering,
     as_condition,
     as_number,
+    branch_decider,
     divide,
     has_wide,
     misused,
     rounded_up,
     state_that,
 )
-from grail.contract.watching.outside import Outside
+from grail.contract.watching.outside import ExternalContainers
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import IN, OUT, OWN, AppRef, Fact, FieldRef, Name
 from grail.protocol.charms.public_inputs import MAX_ROWS
@@ -115,7 +115,7 @@ MAX_QUESTIONS = 24
 ANSWERS = (int, str, Number, Condition, Id)
 """The types of the values that a method may return."""
 
-ANOTHER_WAY = "the method goes another way"
+WRONG_PATH_MESSAGE = "the method goes another way"
 
 NEVER = 1 << 32
 """The value in `questions` for a branch without a constraint: a later branch implies it."""
@@ -156,34 +156,36 @@ class Brought(Protocol):
 class Others(Protocol):
     """The app fields of one run. `grail.contract.traced.interfaces` has the implementation."""
 
-    def coin(self, name: str, held: type[Held], of: str) -> object:
-        """Return the argument `name`, a coin of the app that the field `of` names."""
+    def coin(self, name: str, coin_class: type[Held], app_field: str) -> object:
+        """Return the argument `name`, a coin of the app that `app_field` names."""
 
-    def carry_out(self, action: object) -> object:
+    def execute_action(self, action: object) -> object:
         """Run another app's action, and return its result."""
 
     def invoke(self, action: object, pay: object, get: object) -> object:
         """Call an action of an app value within bounds, and return its result."""
 
-    def deploy(self, child: object, named: Mapping[str, object]) -> object:
+    def deploy(self, child: object, kwargs: Mapping[str, object]) -> object:
         """Run the `start` of a new app, and return the app."""
 
-    def answer(self, signature: Any, given: Mapping[str, object], result: object) -> object:
+    def convert_interface_result(
+        self, signature: Any, named_arguments: Mapping[str, object], result: object
+    ) -> object:
         """Return the result of an external action with the types of its interface."""
 
     def finish(self) -> None:
-        """End the run. Raises `InvalidInput` for what the method has left open."""
+        """End the run. Raises `InvalidInput` for an unexecuted call or an unpassed coin."""
 
     def facts(self) -> list[Fact]:
         """Return the facts about other apps that the run needs."""
 
-    def only_read(self) -> list[str]:
+    def list_read_only_fields(self) -> list[str]:
         """Return the fields whose apps the run reads, but does not call."""
 
-    def links(self) -> Links:
+    def build_links(self) -> Links:
         """Return the calls and reads at all depths, for the app's description."""
 
-    def outcomes(self) -> Iterator[tuple[Field, Field, str]]:
+    def iter_equations(self) -> Iterator[tuple[Field, Field, str]]:
         """Yield each fact of a callee's outputs, the value that it must have, and a message."""
 
 
@@ -194,24 +196,24 @@ class TracedCall(Call):
         self,
         layout: Layout,
         facts: Facts,
-        way: tuple[bool, ...] = (),
+        path: tuple[bool, ...] = (),
         *,
         trial: bool = False,
         places: Places | None = None,
     ) -> None:
-        """`way` has the results of the method's first conditions. Later ones are taken as True.
+        """`path` has the results of the method's first conditions. Later ones are taken as True.
 
         A `trial` only finds out what the method reads and does. So it may skip slow checks that
         need no branch, such as the verification of a signature.
         """
-        self._begin()
+        self._init_effects()
         self._trial = trial
         self.places = places or Places()
         self.left_out: list[tuple[Callable[..., object], tuple[Field, ...]]] = []
         """Checks that a trial skipped, each with its arguments."""
         self._layout = layout
         self._facts = facts
-        self._way = way
+        self._way = path
         self._known: dict[Fact, object] = {}
         self.went: list[bool] = []
         self._encoded = 0
@@ -249,7 +251,7 @@ class TracedCall(Call):
         """What the pool has got from its callees and has collected, and so not from the sender."""
         self.proves: bool | None = None
         """Whether the circuit proves the entries of maps."""
-        maps = [each.shape for each in maps_in(layout).values()]
+        maps = [declaration.shape for declaration in resolve_maps(layout).values()]
         self.recorder = Recorder(maps, facts.private_field)
         self.tokens = AnyTokens(layout, lambda: self.pool, self.own_token)
         self._own: dict[str, Token] = {}
@@ -257,13 +259,16 @@ class TracedCall(Call):
         """The errors that the compiler has raised inside the running function of the app."""
 
     @contextmanager
-    def entered(self) -> Iterator[None]:
+    def activate(self) -> Iterator[None]:
         """Run a block as this app's code."""
-        wide = has_wide.set(self._layout.has_wide)  # first, since it raises for a wrong type
-        token, outer = answering.set(self._decide), running.set(self)
-        noting = signs.noting.set(self.signs)
-        choosing = any_tokens.set(self.tokens if self._layout.any_token else None)
-        calling = with_apps.set(self.others)
+        wide_token = has_wide.set(self._layout.has_wide)  # first, since it raises for a wrong type
+        branch_token, running_token = (
+            branch_decider.set(self._decide_branch),
+            current_traced_call.set(self),
+        )
+        signs_token = signs.current_log.set(self.signs)
+        any_tokens_token = current_any_tokens.set(self.tokens if self._layout.any_token else None)
+        apps_token = current_open_apps.set(self.others)
         has_enums = self._layout.code.has_enums
         try:
             with replace_enum_contains() if has_enums else nullcontext():
@@ -271,117 +276,139 @@ class TracedCall(Call):
         except (RefusedHere, AssertionError):
             raise
         except Exception as exc:  # of a `raise`, or of `index` where no item is equal
-            if (refusal := refusal_of(exc)) is None:
+            if (rejection := convert_to_traced_rejection(exc)) is None:
                 raise
-            raise refusal from None
+            raise rejection from None
         finally:
-            release(self)
-            answering.reset(token)
-            has_wide.reset(wide)
-            running.reset(outer)
-            signs.noting.reset(noting)
-            any_tokens.reset(choosing)
-            with_apps.reset(calling)
+            release_records(self)
+            branch_decider.reset(branch_token)
+            has_wide.reset(wide_token)
+            current_traced_call.reset(running_token)
+            signs.current_log.reset(signs_token)
+            current_any_tokens.reset(any_tokens_token)
+            current_open_apps.reset(apps_token)
 
     def run(self, name: str) -> None:
         """Run the method with this name. Raises `RefusedHere`, and `InvalidInput` for a misuse."""
-        self.plan, self.method_name = self._plan_of(name), name
-        with self.entered():
-            unchanged = Outside(self._layout).unchanged(place(self._method(name)))
-            with unchanged, as_len(self._layout), traced_code.installed(self._layout):
-                self._run(name)
+        self.plan, self.method_name = self._get_merge_plan(name), name
+        with self.activate():
+            mutation_check = ExternalContainers(self._layout).forbid_changes(
+                place(self._get_method(name))
+            )
+            with (
+                mutation_check,
+                patch_len(self._layout),
+                traced_code.use_replacement_code(self._layout),
+            ):
+                self._run_method(name)
             if self.others is not None:
                 self.others.finish()
-            for each in maps_of(self._layout.app):
-                entries.finish(vars(self.pool)[each])
-            self.recorder.close_gaps()
+            for map_name in maps_of(self._layout.app):
+                entries.flush_map(vars(self.pool)[map_name])
+            self.recorder.compact_entries()
             for coin in self.live:
-                for several in several_of(type(coin)).values():
-                    several.store(coin)
+                for list_field in several_of(type(coin)).values():
+                    list_field.store(coin)
             for coin in self.answered if self._layout.holds_own else ():
-                if (held := units_of(coin).pop(OWN).element).terms:
-                    enforce_zero(held, identity.IN_ESCROW)
+                if (own_units := units_of(coin).pop(OWN).element).terms:
+                    enforce_zero(own_units, identity.IN_ESCROW)
             if self._layout.any_token:
-                paid = [units for _, units in self.paid]
-                self.tokens.finish(self.live, self.answered, paid)
+                payments = [units for _, units in self.paid]
+                self.tokens.finish(self.live, self.answered, payments)
 
-    def _method(self, name: str) -> Callable[..., object]:
+    def _get_method(self, name: str) -> Callable[..., object]:
         app = self._layout.app
         return {DEPLOY: app.start, STATE: app.before}.get(name) or getattr(app, name)
 
-    def _run(self, name: str) -> None:
+    def _run_method(self, name: str) -> None:
         app = self._layout.app
         if name == DEPLOY:
             self._deploys = True
-            self.pool = self._created(app)
+            self.pool = self._create_main_utxo(app)
             self._open_maps(name)
             self._open_apps()
-            self.invoke(self.plan, self.pool.start, self, **self._arguments(app.start))
+            self.invoke(self.plan, self.pool.start, self, **self._read_arguments(app.start))
             return
         self.pool = cast(Pooled, self._take(app))
         if self._layout.is_open:
             self.tokens.take(self.pool, 0, 0, self.fact)
         self._open_maps(name)
         self._open_apps()
-        hints = parameters(self._method(name), app) if self.plan and name != STATE else ()
+        hints = parameters(self._get_method(name), app) if self.plan and name != STATE else ()
         self._takes_note = any(hint is Note for _, hint in hints)
         self.invoke(self.plan, self.pool.before, self)
         if name == STATE:
             return
         method = getattr(app, name)
-        given = self._arguments(method)
+        arguments = self._read_arguments(method)
         self.in_action = is_action(method)
-        about = (self.pool, self) if is_action(method) else (self.pool,)
-        result = self.invoke(self.plan, method, *about[is_static(app, name) :], **given)
-        self.answer = checked_result(self._settled(result), ANSWERS, method, self)
-        if self.others is not None and (offered := self._layout.offers.get(name)):
+        leading_arguments = (self.pool, self) if is_action(method) else (self.pool,)
+        result = self.invoke(
+            self.plan, method, *leading_arguments[is_static(app, name) :], **arguments
+        )
+        self.answer = validate_result(self._finalize_result(result), ANSWERS, method, self)
+        if self.others is not None and (signature := self._layout.offers.get(name)):
             self.returned_type = type(self.answer)
-            self.answer = self.others.answer(offered, given, self.answer)
+            self.answer = self.others.convert_interface_result(signature, arguments, self.answer)
 
-    def _plan_of(self, name: str) -> plan.Plan | None:
-        return plan.of_layout.get(self._layout, {}).get(name)
+    def _get_merge_plan(self, name: str) -> plan.Plan | None:
+        return plan.plans_by_layout.get(self._layout, {}).get(name)
 
-    def _settled(self, result: object) -> object:
-        return result if self.plan is None else numbers.settled(result)
+    def _finalize_result(self, result: object) -> object:
+        return result if self.plan is None else numbers.finalize_result(result)
 
     def invoke(
-        self, how: plan.Plan | None, function: Callable[..., Any], /, *given: Any, **named: Any
+        self,
+        merge_plan: plan.Plan | None,
+        function: Callable[..., Any],
+        /,
+        *args: Any,
+        **kwargs: Any,
     ) -> Any:
         """Call a function of the app. With a plan, its branches merge."""
-        if how is None:
-            return merged.run(None, function, *given, **named)
-        own = [Attributes(self, ("minted", "burned")), Attributes(self.recorder, ("usage",))]
-        own += [Attributes(b, ("_used_at",)) for b in self._brought if hasattr(b, "_used_at")]
-        flow = Flow(
-            existing_circuit(*(each for each in self._known.values() if isinstance(each, Field))),
-            how,
-            lambda: [*own, *self.ever, *self.live, *self.answered],
+        if merge_plan is None:
+            return merged.call_app_function(None, function, *args, **kwargs)
+        tracked_attributes = [
+            TrackedAttributes(self, ("minted", "burned")),
+            TrackedAttributes(self.recorder, ("usage",)),
+        ]
+        tracked_attributes += [
+            TrackedAttributes(b, ("_used_at",)) for b in self._brought if hasattr(b, "_used_at")
+        ]
+        flow = MergedFlow(
+            existing_circuit(
+                *(value for value in self._known.values() if isinstance(value, Field))
+            ),
+            merge_plan,
+            lambda: [*tracked_attributes, *self.ever, *self.live, *self.answered],
             self.merged,
-            merges_tokens=not apps_of(self._layout.app),
+            merges_tokens=not get_app_fields(self._layout.app),
         )
-        return merged.run(flow, function, *given, **named)
+        return merged.call_app_function(flow, function, *args, **kwargs)
 
     def _open_apps(self) -> None:
         if self._layout.open_apps is not None:
             self.others = self._layout.open_apps(self)
-            with_apps.set(self.others)  # until the end of `entered`
+            current_open_apps.set(self.others)  # until the end of `entered`
 
     def _open_maps(self, method: str) -> None:
         if self.proves is None:  # a run for another app has that app's value
-            acts = method == DEPLOY or is_action(getattr(self._layout.app, method, None))
-            self.proves = acts and not self._trial
-        for name, each in maps_in(self._layout).items():
-            found = vars(self.pool)[name] = self._entries(each, proven=self.proves)
+            changes_state = method == DEPLOY or is_action(getattr(self._layout.app, method, None))
+            self.proves = changes_state and not self._trial
+        for name, declaration in resolve_maps(self._layout).items():
+            map_entries = vars(self.pool)[name] = self._make_map_entries(
+                declaration, proven=self.proves
+            )
             if method == DEPLOY:
-                entries.begin(found)
+                entries.mark_deploying(map_entries)
 
-    def _entries(self, of: Declared, *, proven: bool) -> entries.Entries:
-        return (Proven if proven else entries.Entries)(of, vars(self.pool), self.recorder)
+    def _make_map_entries(self, declaration: Declared, *, proven: bool) -> entries.Entries:
+        return (Proven if proven else entries.Entries)(declaration, vars(self.pool), self.recorder)
 
-    def check_signed(self) -> None:
+    def check_arguments_verified(self) -> None:
         """Raise `InvalidInput` if the method used a price or a secret without verifying it."""
-        for each in self._brought:
-            each.check_used()
+        for argument in self._brought:
+            argument.check_used()
 
     def leaves_out(self, check: Callable[..., object], *about: Field) -> bool:
         """Return whether this is a trial, which skips slow checks. Records the skipped check."""
@@ -404,32 +431,32 @@ class TracedCall(Call):
 
     def close(self, coin: Guarded) -> None:
         """Close a guarded coin. The sender gets everything that the coin still holds."""
-        fork("tx.close")
+        require_fork("tx.close")
         super().close(coin)
 
     def _check_keys(self, holding: Mapping[object, object]) -> None:
-        fork("tx.open")
-        self.tokens.check_keys(holding)
+        require_fork("tx.open")
+        self.tokens.check_distinct_tokens(holding)
 
     def _height(self) -> U64:
-        return cast(U64, self._once(Fact(Name.HEIGHT, ()), _height))
+        return cast(U64, self._read_fact_once(Fact(Name.HEIGHT, ()), _read_height))
 
     def _sender(self) -> Owner:
-        if Name.SIGNER not in self.known and self._takes_note:
-            fork("tx.sender, in an action that takes a note")  # other calls stay unsigned
-        return cast(Owner, self._once(Fact(Name.SIGNER, (0,)), Owner.read))
+        if Name.SIGNER not in self.read_fact_names and self._takes_note:
+            require_fork("tx.sender, in an action that takes a note")  # other calls stay unsigned
+        return cast(Owner, self._read_fact_once(Fact(Name.SIGNER, (0,)), Owner.read))
 
     def _require(self, condition: bool, message: str) -> None:
         text = format(message) if isinstance(message, Id) else message  # a branch has chosen it
-        found, message = as_condition(condition), unmarked(text)
-        if found.answer is not None:  # `and` or `or` has already branched on this condition
-            if not found.answer:
+        test, message = as_condition(condition), clean_message(text)
+        if test.answer is not None:  # `and` or `or` has already branched on this condition
+            if not test.answer:
                 raise RefusedHere(message, *location.app_line())
             return
-        if found.yes.field.is_constant and not found.yes.field.value:
+        if test.yes.field.is_constant and not test.yes.field.value:
             raise RefusedHere(message, *location.app_line())
-        for each in hooks.conjuncts(found):
-            state_that(each, message)
+        for conjunct in hooks.iter_conjuncts(test):
+            state_that(conjunct, message)
 
     @staticmethod
     def _quotient(dividend: U64, divisor: U64) -> U64:
@@ -437,22 +464,22 @@ class TracedCall(Call):
 
     def _take_out(self, coin: Held, token: Token | Sats, ref: TokenRef, out: Number) -> None:
         self._counted(out, ref)
-        self.tokens.note_payment(coin, ref)
-        held = units_of(coin)[ref] if isinstance(ref, Chosen) else coin.holds(token)
-        state_that(out <= held, "more than is there")
-        before = units_of(coin)[ref].uint
-        units_of(coin)[ref] = Number(UInt(before.field - out.uint.field, before.bound))
+        self.tokens.record_payment(coin, ref)
+        balance = units_of(coin)[ref] if isinstance(ref, Chosen) else coin.holds(token)
+        state_that(out <= balance, "more than is there")
+        old_balance = units_of(coin)[ref].uint
+        units_of(coin)[ref] = Number(UInt(old_balance.field - out.uint.field, old_balance.bound))
 
     def _moved(
         self, coin: Held, token: TokenRef, sign: int, amount: Number, *, asked: bool = False
     ) -> None:
-        if guard() is not None:
+        if get_branch_guard() is not None:
             return
         self.moves.append(Move((id(coin), token), sign, amount.element, location.app_line(), asked))
 
     def _send(self, coin: Held, token: TokenRef, amount: Number, to: Owner | None) -> None:
         if to is not None:
-            fork("a payment `to=` an owner")
+            require_fork("a payment `to=` an owner")
             units = Units()
             units[token] = amount
             self.paid.append((Owner.assigned(to), units))
@@ -468,41 +495,43 @@ class TracedCall(Call):
             self._moved(coin, ref, -1, amount)
 
     def _publish(self, name: str, values: Mapping[str, object]) -> None:
-        numbers.each_kind(values, partial(self.recorder.emit, name))
+        numbers.call_for_each_kind(values, partial(self.recorder.emit, name))
 
     def _call(self, action: object) -> object:
         if self.others is None:
-            other_apps.not_an_action()
-        fork("tx.call")
-        return self.others.carry_out(action)
+            other_apps.reject_non_action()
+        require_fork("tx.call")
+        return self.others.execute_action(action)
 
     def _invoke(self, action: object, pay: object, get: object) -> object:
         if self.others is None:
-            other_apps.not_an_action()
-        fork("tx.call")
+            other_apps.reject_non_action()
+        require_fork("tx.call")
         return self.others.invoke(action, pay, get)
 
     def _deploy(self, app: object, parameters: Mapping[str, object]) -> object:
         if self.others is None:
-            other_apps.unknown_child(app)
-        fork("tx.deploy")
+            other_apps.reject_unknown_child(app)
+        require_fork("tx.deploy")
         return self.others.deploy(app, parameters)
 
     def _collect(self, ref: TokenRef) -> U64:
         if isinstance(ref, Chosen):
-            other_apps.unnamed_collect()
-        fork("tx.collect")
+            other_apps.reject_chosen_token_collect()
+        require_fork("tx.collect")
         fact = Fact(Name.RECEIVED, () if isinstance(ref, Sats) else (ref,))
         if fact in self._known:
             return cast(U64, as_number(0))
-        got = Number.read(self.fact(fact.number, *fact.args).named("collected"))
-        units_of(self.pool)[ref] += got
-        self.gained[ref] = got.element + self.gained.get(ref, 0)
-        return cast(U64, got)
+        amount = Number.read(self.fact(fact.number, *fact.args).named("collected"))
+        units_of(self.pool)[ref] += amount
+        self.gained[ref] = amount.element + self.gained.get(ref, 0)
+        return cast(U64, amount)
 
-    def _give(self, coin: Guarded, name: str, given: object) -> None:
+    def _give(self, coin: Guarded, name: str, value: object) -> None:
         lists = several_of(type(coin))
-        for item, owner in (lists[name].by_name(given) if name in lists else {name: given}).items():
+        for item, owner in (
+            lists[name].map_to_field_names(value) if name in lists else {name: value}
+        ).items():
             set_field(coin, item, owner)
         if name in lists:
             vars(coin).pop(name, None)  # the list is read from its items again
@@ -520,13 +549,13 @@ class TracedCall(Call):
             layout.wanted.add(name)
         if name not in self._own:
             if layout.identity is None:  # the compiler will trace again, with the hidden field
-                found = self._facts.private_field(name)
+                element = self._facts.private_field(name)
             elif name in layout.identity:
                 side = OUT if self._deploys else IN
-                found = self.fact(Name.STATE, side, 0, 0, layout.kinds[0].index(name))
+                element = self.fact(Name.STATE, side, 0, 0, layout.kinds[0].index(name))
             else:
                 misused(f"this app does not know its {name}", "deploy its class again")
-            self._own[name] = Token(found.named(name.replace(" ", "_")), OWN)
+            self._own[name] = Token(element.named(name.replace(" ", "_")), OWN)
         return self._own[name].field
 
     def own_token(self, name: str = "") -> Token | None:
@@ -538,71 +567,82 @@ class TracedCall(Call):
         self.own(identity.TOKEN)
         return self._own[identity.TOKEN]
 
-    def state_of(self, coin: Held) -> list[Field]:
-        """Return a coin's fields after the run. The pool's last fields are hidden ones."""
+    def get_output_fields(self, coin: Held) -> list[Field]:
+        """Return a coin's fields after the run. The main UTXO's last fields are hidden ones."""
         if coin is not self.pool:
             return elements_of(coin)
-        journal, own = self._layout.journal, map(self.own, self._layout.identity or ())
-        return [*elements_of(coin), *own, *(self.recorder.fields(journal) if journal else ())]
+        journal, own_ids = self._layout.journal, map(self.own, self._layout.identity or ())
+        return [*elements_of(coin), *own_ids, *(self.recorder.fields(journal) if journal else ())]
 
     def fact(self, number: Name, *args: int | AppRef) -> Field:
         """Return a fact of the transaction. Each fact is read only once."""
-        return cast(Field, self._once(Fact(number, args), lambda field: field))
+        return cast(Field, self._read_fact_once(Fact(number, args), lambda field: field))
 
-    def _once(self, fact: Fact, read: Callable[[Field], object]) -> object:
+    def _read_fact_once(self, fact: Fact, decode: Callable[[Field], object]) -> object:
         if fact not in self._known:
-            self._known[fact] = read(self._facts.fact(fact))
+            self._known[fact] = decode(self._facts.fact(fact))
         return self._known[fact]
 
     @property
-    def known(self) -> frozenset[Name]:
+    def read_fact_names(self) -> frozenset[Name]:
         """The names of the facts that the method has read."""
         return frozenset(fact.number for fact in self._known)
 
-    def about_others(self) -> list[Fact]:
+    def list_cross_app_facts(self) -> list[Fact]:
         """Return the facts `call`, `read` and `received` that the method needs."""
         received = [fact for fact in self._known if fact.number == Name.RECEIVED]
         return received + (self.others.facts() if self.others else [])
 
-    def _take(self, held: type[Held]) -> Held:
+    def _take(self, coin_class: type[Held]) -> Held:
         """Take a guarded coin from the inputs. It becomes an output again, unless it is closed."""
-        coin, kind = held.__new__(held), self._layout.number(held)
-        j = self.taken[kind]
+        coin, kind = coin_class.__new__(coin_class), self._layout.number(coin_class)
+        coin_index = self.taken[kind]
         self.taken[kind] += 1
-        for i, (name, type_) in enumerate(fields_of(held).items()):
-            value = self._field(type_, name, (IN, kind, j), i)
+        for i, (name, type_) in enumerate(fields_of(coin_class).items()):
+            value = self._read_field(type_, name, (IN, kind, coin_index), i)
             if isinstance(value, Token) and not kind:
                 value.ref = self._layout.kinds[0].token(name)
             vars(coin)[name] = value
-        where = "the pool" if not kind else f"the {held.__name__.lower()}"
+        coin_label = "the pool" if not kind else f"the {coin_class.__name__.lower()}"
         units_of(coin).update(
             {
                 ref: Number.read(
-                    self.fact(Name.UNITS, IN, kind, j, ref).named(self._what(ref, where))
+                    self.fact(Name.UNITS, IN, kind, coin_index, ref).named(
+                        self._label_amount(ref, coin_label)
+                    )
                 )
                 for ref in self._layout.refs
             }
         )
-        sats = Number.read(self.fact(Name.SATS, IN, kind, j).named(f"sats of {where}"))
+        sats = Number.read(
+            self.fact(Name.SATS, IN, kind, coin_index).named(f"sats of {coin_label}")
+        )
         units_of(coin)[SATS] = sats
         if kind and self._layout.any_token:
-            self.tokens.take(coin, kind, j, self.fact)
+            self.tokens.take(coin, kind, coin_index, self.fact)
         self.live.append(coin)
         self.ever.append(coin)
         return coin
 
-    def _field(self, type_: FieldClass, name: str, port: tuple[int, int, int], at: int) -> object:
-        """Read the field at this position of a coin. `port` has its side, kind and number."""
-        found = self.fact(Name.STATE, *port, at).named(name)
+    def _read_field(
+        self, type_: FieldClass, name: str, coin_position: tuple[int, int, int], index: int
+    ) -> object:
+        """Read a coin's field. `coin_position` has the coin's side, kind and number."""
+        element = self.fact(Name.STATE, *coin_position, index).named(name)
         if not issubclass(type_, Split):
-            return type_.read(found)
-        higher = map(self._layout.kinds[port[1]].index, high_fields(name, type_.COUNT))
-        return type_.of(*(self.fact(Name.STATE, *port, each) for each in higher), found)
+            return type_.read(element)
+        high_indexes = map(
+            self._layout.kinds[coin_position[1]].index, list_high_field_names(name, type_.COUNT)
+        )
+        return type_.of(
+            *(self.fact(Name.STATE, *coin_position, high_index) for high_index in high_indexes),
+            element,
+        )
 
-    def _what(self, ref: TokenRef, where: str) -> str:
+    def _label_amount(self, ref: TokenRef, coin_label: str) -> str:
         """Return the name for a token's units in a coin, for errors."""
         names = [name for name, _ in self._layout.kinds[0].fields]
-        name = f"{names[ref.field] if isinstance(ref, FieldRef) else 'shares'} in {where}"
+        name = f"{names[ref.field] if isinstance(ref, FieldRef) else 'shares'} in {coin_label}"
         self.counts[name] = ref
         return name
 
@@ -611,131 +651,152 @@ class TracedCall(Call):
         if name.isidentifier() and not isinstance(ref, Chosen):
             self.counts[name] = ref
 
-    def _answer(self, held: type[Escrow], count: int) -> list[Escrow]:
+    def _open_escrows(self, escrow_class: type[Escrow], count: int) -> list[Escrow]:
         """Take up to `count` escrows from the transaction's inputs."""
         if self.answered:
             misused(
                 "the action takes escrows in two parameters",
                 "take all escrows in one parameter, such as orders: list[Order]",
             )
-        refs, terms = self._layout.tokens, fields_of(held)
+        refs, terms = self._layout.tokens, fields_of(escrow_class)
         width = 3 + 2 * len(refs) + len(terms)
-        exact = self.places.exact and count > 1
+        is_exact = self.places.exact and count > 1
         if count > 1:
-            most = self.places.most
-            too_many = f"{most} of {held.__name__} at once, at most"
-            count = self._how_many(most, too_many) if exact else min(count, most)
-        there, *elements = self._facts.parts(Fact(Name.ROWS, refs), 1 + width * count, width)
-        if exact:
-            self._answered(there - count, count)
-        where = f"the {held.__name__.lower()}"
+            max_count = self.places.most
+            limit_message = f"{max_count} of {escrow_class.__name__} at once, at most"
+            count = (
+                self._decode_count_from_path(max_count, limit_message)
+                if is_exact
+                else min(count, max_count)
+            )
+        presence, *elements = self._facts.parts(Fact(Name.ROWS, refs), 1 + width * count, width)
+        if is_exact:
+            self._enforce_count(presence - count, count)
+        coin_label = f"the {escrow_class.__name__.lower()}"
         for i in range(count):
             present, sats, _paid, *rest = elements[i * width : (i + 1) * width]
-            coin, units = held.__new__(held), rest[: 2 * len(refs) : 2]
-            if not exact:
-                there = Bool.checked(present).field
-                vars(coin)["@carrier"] = Number(UInt(there * CARRIER, CARRIER))
-            for ref, each in zip(refs, units, strict=True):
-                units_of(coin)[ref] = _left(each, self._what(ref, where))
+            coin, units = escrow_class.__new__(escrow_class), rest[: 2 * len(refs) : 2]
+            if not is_exact:
+                presence = Bool.checked(present).field
+                vars(coin)["@carrier"] = Number(UInt(presence * CARRIER, CARRIER))
+            for ref, amount in zip(refs, units, strict=True):
+                units_of(coin)[ref] = _read_escrow_number(
+                    amount, self._label_amount(ref, coin_label)
+                )
             if self._layout.holds_own:
                 units_of(coin)[OWN] = as_number(0)
-            units_of(coin)[SATS] = _left(sats, f"sats of {where}")
+            units_of(coin)[SATS] = _read_escrow_number(sats, f"sats of {coin_label}")
             for name, term in zip(terms, rest[2 * len(refs) :], strict=True):
-                vars(coin)[name] = _left(term, name)
+                vars(coin)[name] = _read_escrow_number(term, name)
             self.answered.append(coin)
         # a copy: if the method reordered the list itself, owners would get each other's payments
         return [*self.answered] if Correction.ORDERS_COPY.applies else self.answered
 
-    def _how_many(self, most: int, too_many: str) -> int:
-        """Return a count n up to `most`. The path encodes it as n - 1 False branches, then True."""
-        rest = self._way[len(self.went) :]
-        count = next((i for i, answer in enumerate(rest) if answer), len(rest)) + 1
-        if count > most:
-            self.went += rest
-            raise RefusedHere(too_many, "", 0)
+    def _decode_count_from_path(self, max_count: int, limit_message: str) -> int:
+        """Return a count n up to `max_count`. The path encodes it as n - 1 False, then True."""
+        remaining_path = self._way[len(self.went) :]
+        count = (
+            next((i for i, decision in enumerate(remaining_path) if decision), len(remaining_path))
+            + 1
+        )
+        if count > max_count:
+            self.went += remaining_path
+            raise RefusedHere(limit_message, "", 0)
         return count
 
-    def _answered(self, off: Field, count: int) -> None:
-        """Constrain `off` to 0, and record the branches that encode `count`."""
-        self.questions += [*[NEVER] * (count - 1), len(existing_circuit(off).constraints)]
+    def _enforce_count(self, difference: Field, count: int) -> None:
+        """Constrain `difference` to 0, and record the branches that encode `count`."""
+        self.questions += [*[NEVER] * (count - 1), len(existing_circuit(difference).constraints)]
         self.went += [*[False] * (count - 1), True]
-        enforce_zero(off, ANOTHER_WAY)
+        enforce_zero(difference, WRONG_PATH_MESSAGE)
 
-    def _answer_one(self, held: type[Escrow]) -> Escrow:
-        [found] = self._answer(held, 1)
-        there = carrier_of(found).element
-        there.assert_equal(CARRIER, f"there is no {held.__name__.lower()}")
-        return found
+    def _open_single_escrow(self, escrow_class: type[Escrow]) -> Escrow:
+        [escrow] = self._open_escrows(escrow_class, 1)
+        carrier_sats = carrier_of(escrow).element
+        carrier_sats.assert_equal(CARRIER, f"there is no {escrow_class.__name__.lower()}")
+        return escrow
 
     def _fill(self, coin: Held) -> None:
         units_of(coin).update(dict.fromkeys(self._layout.refs, as_number(0)))
         units_of(coin)[SATS] = as_number(CARRIER)
 
-    def _created(self, app: type[Pooled]) -> Pooled:
+    def _create_main_utxo(self, app: type[Pooled]) -> Pooled:
         self.fact(Name.FRESH).assert_equal(1, "an app begins where its identity does")
-        pool = app.__new__(app)
-        ids = [self.own(identity.TOKEN)] if self._layout.holds_own else []
+        main_utxo = app.__new__(app)
+        token_ids = [self.own(identity.TOKEN)] if self._layout.holds_own else []
         for i, (name, type_) in enumerate(fields_of(app).items()):
             if name in defaults_of(app):
-                set_field(pool, name, defaults_of(app)[name])
+                set_field(main_utxo, name, defaults_of(app)[name])
                 continue
-            value = self._field(type_, name, (OUT, 0, 0), i)
+            value = self._read_field(type_, name, (OUT, 0, 0), i)
             if isinstance(value, Packed):
                 value.check()
             if isinstance(value, Id) and not isinstance(value, Text | Split | Choice):
                 value.field.assert_nonzero(f"{name} is missing")
             if isinstance(value, Token):
                 value.ref = self._layout.kinds[0].token(name)
-                for other in ids:  # if two fields named one token, its units would count twice
+                for (
+                    other
+                ) in token_ids:  # if two fields named one token, its units would count twice
                     (value.field - other).assert_nonzero(f"{name} is a token that has a name")
-                ids.append(value.field)
-            vars(pool)[name] = value
-        set_field(pool, "last_block", self.height)
-        self._fill(pool)
-        self.live.append(pool)
+                token_ids.append(value.field)
+            vars(main_utxo)[name] = value
+        set_field(main_utxo, "last_block", self.height)
+        self._fill(main_utxo)
+        self.live.append(main_utxo)
         for name in fields_of(app):
-            if isinstance(value := vars(pool)[name], Packed) and name not in defaults_of(app):
-                validate_given(value)
-        return pool
+            if isinstance(value := vars(main_utxo)[name], Packed) and name not in defaults_of(app):
+                validate_initial_value(value)
+        return main_utxo
 
-    def _arguments(self, method: Callable[..., object]) -> dict[str, object]:
-        given = parameters(method, self._layout.app)
-        return {name: self._argument(name, hint) for name, hint in given}
+    def _read_arguments(self, method: Callable[..., object]) -> dict[str, object]:
+        parameter_types = parameters(method, self._layout.app)
+        return {name: self._read_argument(name, hint) for name, hint in parameter_types}
 
-    def _list(self, name: str, of: ListType) -> list[object]:
+    def _read_list_argument(self, name: str, list_type: ListType) -> list[object]:
         """Return a list with the length of this execution path."""
-        private = self._facts.private_field
-        count = self._how_many(len(of.lengths), f"{name} must have {of.length}")
-        length = self.lengths[name] = of.lengths[count - 1]
-        self._answered(private(length_input(name)) - length, count)
+        read_input = self._facts.private_field
+        count = self._decode_count_from_path(
+            len(list_type.lengths), f"{name} must have {list_type.length_text}"
+        )
+        length = self.lengths[name] = list_type.lengths[count - 1]
+        self._enforce_count(read_input(make_length_input_name(name)) - length, count)
         self._encoded += count
-        return of.made(of.input_names(name, length), partial(read_argument, private=private))
+        return list_type.build_list(
+            list_type.list_input_names(name, length), partial(read_argument, private=read_input)
+        )
 
-    def _argument(self, name: str, hint: type | ListType) -> object:
+    def _read_argument(self, name: str, hint: type | ListType) -> object:
         if isinstance(hint, ListType):
-            return self._list(name, hint)
-        if left := escrows_of(hint):
-            return self._answer(*left) if hint is not left[0] else self._answer_one(left[0])
-        if self.others is not None and (of := coin_field(self._layout.app, hint)):
-            return self.others.coin(name, hint, of)
-        if several := coins_of(hint):
-            taken = tuple(map(self._take, several))
-            return taken if hint not in several else taken[0]
+            return self._read_list_argument(name, hint)
+        if escrow_spec := escrows_of(hint):
+            return (
+                self._open_escrows(*escrow_spec)
+                if hint is not escrow_spec[0]
+                else self._open_single_escrow(escrow_spec[0])
+            )
+        if self.others is not None and (
+            app_field := find_app_field_for_coin(self._layout.app, hint)
+        ):
+            return self.others.coin(name, hint, app_field)
+        if coin_classes := coins_of(hint):
+            coins = tuple(map(self._take, coin_classes))
+            return coins if hint not in coin_classes else coins[0]
         if hasattr(hint, "given"):
 
-            def part(of: str) -> Field:
-                return self._facts.private_field(f"{name}.{of}")
+            def read_part(part_name: str) -> Field:
+                return self._facts.private_field(f"{name}.{part_name}")
 
-            brought = hint.given(self, part)
-            self._brought.append(brought)
-            return brought
+            argument = hint.given(self, read_part)
+            self._brought.append(argument)
+            return argument
         return read_argument(FIELD_CLASSES[hint], name, self._facts.private_field)
 
-    def _decide(self, condition: Condition) -> bool:
+    def _decide_branch(self, condition: Condition) -> bool:
         """Return a branch's result on this execution path, and constrain the condition to it."""
         if condition.answer is not None:
             return condition.answer
-        flow = merging.get()
+        flow = current_flow.get()
         if flow is not None and flow.without_source:
             misused(
                 f"the branches of {flow.without_source[-1]} cannot be merged without its source",
@@ -744,44 +805,46 @@ class TracedCall(Call):
         cause = (
             "" if flow is None else flow.why or "a condition inside a function of Python or the SDK"
         )
-        fork(cause)
+        require_fork(cause)
         if condition.answer is not None:
             return condition.answer
-        at = len(self.went)
+        index = len(self.went)
         self.causes.append(cause)
         self.asked.append(location.app_line())
-        if at - self._encoded >= MAX_QUESTIONS:
-            what = f"too many branches on one execution path, expected at most {MAX_QUESTIONS}"
-            error = merged.too_many(f"{location.place(*location.app_line())}: {what}", [self])
+        if index - self._encoded >= MAX_QUESTIONS:
+            problem = f"too many branches on one execution path, expected at most {MAX_QUESTIONS}"
+            error = merged.make_too_many_paths_error(
+                f"{location.place(*location.app_line())}: {problem}", [self]
+            )
             raise record_error(error)
-        answer = self._way[at] if at < len(self._way) else True
-        condition.answer = answer
-        self.went.append(answer)
+        decision = self._way[index] if index < len(self._way) else True
+        condition.answer = decision
+        self.went.append(decision)
         field = condition.yes.field
         self.questions.append(len(existing_circuit(field).constraints))
-        enforce_zero(field - int(answer), ANOTHER_WAY, **condition.compared)
-        return answer
+        enforce_zero(field - int(decision), WRONG_PATH_MESSAGE, **condition.compared)
+        return decision
 
-    def outcome(self) -> Iterator[tuple[Fact, Field]]:
+    def iter_output_facts(self) -> Iterator[tuple[Fact, Field]]:
         """Yield everything that the guarded outputs hold: each field, each token and the sats."""
-        count: Counter[int] = Counter()
+        kind_counts: Counter[int] = Counter()
         for coin in self.live:
             kind = self._layout.number(type(coin))
-            j = count[kind]
-            count[kind] += 1
-            for i, element in enumerate(self.state_of(coin)):
-                yield Fact(Name.STATE, (OUT, kind, j, i)), element
+            coin_index = kind_counts[kind]
+            kind_counts[kind] += 1
+            for i, element in enumerate(self.get_output_fields(coin)):
+                yield Fact(Name.STATE, (OUT, kind, coin_index, i)), element
             for ref in self._layout.refs:
-                yield Fact(Name.UNITS, (OUT, kind, j, ref)), units_of(coin)[ref].element
+                yield Fact(Name.UNITS, (OUT, kind, coin_index, ref)), units_of(coin)[ref].element
             for ref, token in self.tokens.named.items():
-                yield Fact(Name.UNITS, (OUT, kind, j, ref)), units_of(coin)[token].element
-            yield Fact(Name.SATS, (OUT, kind, j)), units_of(coin)[SATS].element
+                yield Fact(Name.UNITS, (OUT, kind, coin_index, ref)), units_of(coin)[token].element
+            yield Fact(Name.SATS, (OUT, kind, coin_index)), units_of(coin)[SATS].element
 
 
-def _left(field: Field, name: str) -> Number:
+def _read_escrow_number(field: Field, name: str) -> Number:
     """Return an order's amount or field. It is a constant 0 if the order is known to be absent."""
     return as_number(field.value) if field.is_constant else Number.read(field.named(name))
 
 
-def _height(field: Field) -> Number:
+def _read_height(field: Field) -> Number:
     return Number(UInt.awaiting(field.named("height"), 32))

@@ -21,17 +21,17 @@ from functools import partial
 from itertools import zip_longest
 from typing import Any, NamedTuple, NoReturn, cast
 
-from grail.contract.abi.results import mapped
-from grail.contract.bytes32.halves import high_fields, input_names
+from grail.contract.abi.results import map_leaves
+from grail.contract.bytes32.halves import list_high_field_names, list_piece_input_names
 from grail.contract.bytes32.traced import Split, read_argument
-from grail.contract.call import STATE, checked_result
-from grail.contract.declarations.list_parameters import ListType, length_input
-from grail.contract.declarations.methods import getter_of
+from grail.contract.call import STATE, validate_result
+from grail.contract.declarations.list_parameters import ListType, make_length_input_name
+from grail.contract.declarations.methods import find_property_getter
 from grail.contract.description import Description, ExecutionPath
-from grail.contract.forms.containers import raw
-from grail.contract.forms.packed import unpacked
-from grail.contract.forms.passing import incoming
-from grail.contract.functions.text_length import as_len
+from grail.contract.forms.containers import get_raw_attribute
+from grail.contract.forms.packed import unpack_value
+from grail.contract.forms.passing import unpack_incoming
+from grail.contract.functions.text_length import patch_len
 from grail.contract.held import (
     CARRIER,
     FIELD_CLASSES,
@@ -41,30 +41,30 @@ from grail.contract.held import (
     Pooled,
     Sats,
     actions_of,
-    apps_of,
     coins_of,
     fields_of,
+    get_app_fields,
+    get_own_tokens,
+    get_stored_types,
     is_static,
     maps_of,
-    own_tokens_of,
     questions_of,
     several_of,
-    stored_types,
     units_of,
 )
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import fork, guard
-from grail.contract.merging.numbers import settled
+from grail.contract.language.running import get_branch_guard, require_fork
+from grail.contract.merging.numbers import finalize_result
 from grail.contract.merging.plan import Plan
 from grail.contract.other_apps import reads, rules
-from grail.contract.other_apps.links import Links, Use, prefix
+from grail.contract.other_apps.links import Links, Use, make_input_prefix
 from grail.contract.other_apps.reads import Fields, OtherList, OtherMap
 from grail.contract.other_apps.rules import Pending
-from grail.contract.own_tokens.fields import supply_field
+from grail.contract.own_tokens.fields import make_supply_field_name
 from grail.contract.reflection import traced_code
 from grail.contract.traced.call import ANSWERS, Facts, RefusedHere, TracedCall
-from grail.contract.traced.changes import Changes, elements
-from grail.contract.traced.settling import released, settle
+from grail.contract.traced.changes import Changes, flatten_to_elements
+from grail.contract.traced.settling import compute_sender_amount, settle_nested_call
 from grail.contract.values import U64, Condition, Id, Token, misused
 from grail.protocol.charms.app import TOKEN
 from grail.protocol.charms.fact_list import (
@@ -86,19 +86,19 @@ ZERO = Field.constant(0)
 
 
 @dataclass(frozen=True)
-class Compiled:
+class CompiledClass:
     """The class of an app field, compiled."""
 
     layout: Layout
     description: Description
-    others: Mapping[str, Compiled] = field(default_factory=dict)
+    others: Mapping[str, CompiledClass] = field(default_factory=dict)
     """The classes of its own app fields."""
 
     @property
     def mints(self) -> bool:
         """Whether an action changes the supply of the app's own token."""
         actions = self.description.compiled.bundle.actions.values()
-        return any(TOKEN in each.changes for each in actions)
+        return any(TOKEN in action.changes for action in actions)
 
 
 # ---------------------------------------------------------------------- the other app's facts
@@ -107,16 +107,20 @@ class Compiled:
 class _Called:
     """The facts of a callee: the elements of the caller's fact `call`, and the arguments."""
 
-    def __init__(self, outer: Facts, at: int, callee: Description, given: dict[str, Field]) -> None:
-        self._outer, self._at, self._given = outer, at, given
+    def __init__(
+        self, outer: Facts, field_index: int, callee: Description, arguments: dict[str, Field]
+    ) -> None:
+        self._outer, self._at, self._given = outer, field_index, arguments
         self._action: Action | None = None
         self._facts: dict[Fact, Sequence[Field]] = {}
         # A trial does not know the callee's execution path yet, and declares no facts.
         for link, count in getattr(outer, "widths", tuple)():
-            if link.number == Name.CALL and link.args[0] == at:
+            if link.number == Name.CALL and link.args[0] == field_index:
                 self._action = callee.compiled.bundle.actions[link.args[3]]
-                left = iter(outer.parts(link, count))
-                self._facts = {fact: [next(left) for _ in range(n)] for fact, n in self.widths()}
+                remaining = iter(outer.parts(link, count))
+                self._facts = {
+                    fact: [next(remaining) for _ in range(n)] for fact, n in self.widths()
+                }
 
     def widths(self) -> list[tuple[Fact, int]]:
         action = self._action
@@ -133,25 +137,25 @@ class _Called:
     def private_field(self, name: str, /) -> Field:
         if name in self._given:
             return self._given[name]
-        return self._outer.private_field(prefix(self._at, called=True) + name)
+        return self._outer.private_field(make_input_prefix(self._at, called=True) + name)
 
 
 class _Read:
-    """The facts of an app that is read: its pool."""
+    """The facts of an app that is only read: those of its main UTXO."""
 
-    def __init__(self, outer: Facts, at: int, elements: Mapping[Fact, Field]) -> None:
-        self._outer, self._at, self._elements = outer, at, elements
+    def __init__(self, outer: Facts, field_index: int, elements: Mapping[Fact, Field]) -> None:
+        self._outer, self._at, self._elements = outer, field_index, elements
 
     def fact(self, fact: Fact, /) -> Field:
         if fact not in self._elements:
-            rules.beyond_a_read("the sender")
+            rules.reject_use_during_read("the sender")
         return self._elements[fact]
 
     def parts(self, *_: object) -> NoReturn:
-        rules.beyond_a_read("a third app")
+        rules.reject_use_during_read("a third app")
 
     def private_field(self, name: str, /) -> Field:
-        return self._outer.private_field(prefix(self._at, called=False) + name)
+        return self._outer.private_field(make_input_prefix(self._at, called=False) + name)
 
 
 class _Inner(TracedCall):
@@ -169,56 +173,58 @@ class _Inner(TracedCall):
         self.merged = outer.merged
         self.left_out, self.spans, self.proves = outer.left_out, outer.spans, outer.proves
 
-    def _arguments(self, method: Callable[..., object]) -> dict[str, object]:
-        known = len(self.ever)
-        given = self.given = super()._arguments(method)
-        self.changes = Changes(self.pool, self.ever[known:])
-        return given
+    def _read_arguments(self, method: Callable[..., object]) -> dict[str, object]:
+        coin_count = len(self.ever)
+        arguments = self.given = super()._read_arguments(method)
+        self.changes = Changes(self.pool, self.ever[coin_count:])
+        return arguments
 
-    def _plan_of(self, name: str) -> Plan | None:
+    def _get_merge_plan(self, name: str) -> Plan | None:
         # An action must go the way of one of its own circuits. A read has no such circuit.
-        return self._outer.plan if name == STATE else super()._plan_of(name)
+        return self._outer.plan if name == STATE else super()._get_merge_plan(name)
 
-    def _settled(self, result: object) -> object:
+    def _finalize_result(self, result: object) -> object:
         return result
 
     def _height(self) -> U64:
         return self._outer._height()
 
-    def _decide(self, condition: Condition) -> bool:
+    def _decide_branch(self, condition: Condition) -> bool:
         if condition.answer is None:
-            fork("a condition inside a function of Python or the SDK")
+            require_fork("a condition inside a function of Python or the SDK")
         if condition.answer is None:
-            self.went.append(self._outer._decide(condition))
+            self.went.append(self._outer._decide_branch(condition))
         return bool(condition.answer)
 
-    def _list(self, name: str, of: ListType) -> list[object]:
-        length, private = self.lengths[name], self._facts.private_field
-        self.went += [*[False] * of.lengths.index(length), True]
-        return of.made(of.input_names(name, length), partial(read_argument, private=private))
+    def _read_list_argument(self, name: str, list_type: ListType) -> list[object]:
+        length, read_input = self.lengths[name], self._facts.private_field
+        self.went += [*[False] * list_type.lengths.index(length), True]
+        return list_type.build_list(
+            list_type.list_input_names(name, length), partial(read_argument, private=read_input)
+        )
 
 
 # ---------------------------------------------------------------------- what a method sees
 
 
-def _foreign(value: Any) -> Any:
+def _strip_token_ref(value: Any) -> Any:
     """Return a value for use in another app, where a token's field has no meaning."""
     return Token(value.field) if isinstance(value, Token) else value
 
 
-def _map(field: str, name: str, look: reads.Look) -> OtherMap:
-    return OtherMap(field, name, lambda use: _foreign(look(use)))
+def _wrap_foreign_map(field: str, name: str, access_map: reads.LiveReader) -> OtherMap:
+    return OtherMap(field, name, lambda access: _strip_token_ref(access_map(access)))
 
 
 class _ThirdApp:
     """An app field of another app. Only its token is known."""
 
     def __init__(self, field: str, app: type[Pooled], other: OtherApp) -> None:
-        self._field, self._app, self._token = field, app, _foreign(other._token)
+        self._field, self._app, self._token = field, app, _strip_token_ref(other._token)
 
     def __getattr__(self, name: str) -> Token:
-        if not reads.means_shares(self._field, self._app, name):
-            rules.beyond_a_read("a third app")
+        if not reads.refers_to_own_token(self._field, self._app, name):
+            rules.reject_use_during_read("a third app")
         return cast(Token, self._token)
 
 
@@ -235,81 +241,87 @@ class OtherCoin:
     _taken: tuple[Changes, Held] | None = None
     """Once the app has been called: what its action did, and the coin as that has left it."""
 
-    def __init__(self, name: str, held: type[Held], field: str, facts: Facts) -> None:
-        private = facts.private_field
-        vars(self).update(_name=name, _held=held, _field=field, _private=private, _seen={})
+    def __init__(self, name: str, coin_class: type[Held], field: str, facts: Facts) -> None:
+        read_input = facts.private_field
+        vars(self).update(_name=name, _held=coin_class, _field=field, _private=read_input, _seen={})
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
-        return reads.as_read(self._held, name, self._flat(name))
+        return reads.wrap_foreign_field(self._held, name, self._read_raw_field(name))
 
-    def _flat(self, name: str) -> Any:
+    def _read_raw_field(self, name: str) -> Any:
         if name in several_of(self._held):
-            return self._list(name)
+            return self._read_list(name)
         if name not in fields_of(self._held):
             fields = ", ".join(fields_of(self._held))
             misused(f"{self._name}.{name} is no field of this coin", f"read one of: {fields}")
-        if changed := self._changed(name):
-            return _foreign(raw(changed[1], name))
+        if change := self._find_change(name):
+            return _strip_token_ref(get_raw_attribute(change[1], name))
         vars(self).setdefault("_read_at", location.app_line())
         if issubclass(type_ := fields_of(self._held)[name], Split):
-            return type_.of(*map(self._stored, (*high_fields(name, type_.COUNT), name)))
-        return type_.read(self._stored(name))
+            return type_.of(
+                *map(self._read_field_input, (*list_high_field_names(name, type_.COUNT), name))
+            )
+        return type_.read(self._read_field_input(name))
 
-    def _changed(self, name: str) -> tuple[Changes, Held] | None:
-        taken = self._taken
-        return taken if taken and taken[0].of_field(taken[1], name) else None
+    def _find_change(self, name: str) -> tuple[Changes, Held] | None:
+        change = self._taken
+        return change if change and change[0].may_change_field(change[1], name) else None
 
-    def _list(self, name: str) -> OtherList:
+    def _read_list(self, name: str) -> OtherList:
         items = [getattr(self, item) for item in several_of(self._held)[name].names]
         was_taken = self._taken is not None
 
-        def look(use: Callable[[Any], Any]) -> Any:
-            changed = None if was_taken else self._changed(name)
-            return use(map(_foreign, changed[0].first_list(changed[1], name)) if changed else items)
+        def access_list(access: Callable[[Any], Any]) -> Any:
+            change = None if was_taken else self._find_change(name)
+            return access(
+                map(_strip_token_ref, change[0].get_initial_list(change[1], name))
+                if change
+                else items
+            )
 
-        return OtherList(items, look)
+        return OtherList(items, access_list)
 
-    def _stored(self, name: str) -> Field:
+    def _read_field_input(self, name: str) -> Field:
         if not self._is_passed:
-            fork("a read of another app's coin")
+            require_fork("a read of another app's coin")
         if name not in self._seen:
             self._seen[name] = self._private(f"{self._name}.{name}")
         return self._seen[name]
 
     def __setattr__(self, name: str, _: object) -> NoReturn:
-        rules.read_only(self._name, name)
+        rules.reject_foreign_write(self._name, name)
 
 
-Changed = Callable[[Changes], bool]
+ChangePredicate = Callable[[Changes], bool]
 """Says whether a call may have changed what is read."""
 
 
-class _Seen(NamedTuple):
+class _TracedRead(NamedTuple):
     """A read of an app as the transaction finds it. `read` repeats it on another run."""
 
     what: str
-    changed: Changed
+    may_change: ChangePredicate
     read: Callable[[_Inner], Any]
     elements: list[object]
-    when: Field | None = None
+    condition: Field | None = None
 
 
 @dataclass(eq=False)
-class _Field:
+class _AppField:
     """An app field in one run of a method, with the read and the call of that app."""
 
     call: TracedCall
     name: str
     token: Token
-    other: Compiled
+    other: CompiledClass
     pending: list[Pending] = field(default_factory=list)
     read: tuple[Fact, _Inner] | None = None
     called: tuple[Fact, _Inner, Use] | None = None
     coins: list[tuple[OtherCoin, int, int]] = field(default_factory=list)
     """The coins that the callee took, each with its kind and its number among that kind."""
-    seen: list[_Seen] = field(default_factory=list)
+    seen: list[_TracedRead] = field(default_factory=list)
 
     @property
     def at(self) -> int:
@@ -323,258 +335,323 @@ class _Field:
     def circuit(self) -> Circuit:
         return existing_circuit(self.token.field)
 
-    def span(self, what: str) -> AbstractContextManager[object]:
-        return spanned(self.call, self.circuit, f"{self.name}.{what}")
+    def record_span(self, method_name: str) -> AbstractContextManager[object]:
+        return record_callee_span(self.call, self.circuit, f"{self.name}.{method_name}")
 
-    def current(self) -> _Inner:
+    def get_current_run(self) -> _Inner:
         """Return the run of the method's own call of the app, or else that of a read."""
         if self.called is not None:
             return self.called[1]
         if self.read is None:
-            fork("the first read of another app")
+            require_fork("the first read of another app")
             if self.call._deploys:
-                rules.read_in_start()
-            bundle, outer = self.other.description.compiled.bundle, self.call._facts
+                rules.reject_read_in_start()
+            bundle, caller_facts = self.other.description.compiled.bundle, self.call._facts
             facts = pool_facts(bundle.kinds[0])
             link = Fact(Name.READ, (self.at, bundle.class_id, len(facts)))
-            given = dict(zip(facts, outer.parts(link, len(facts)), strict=True))
-            run = _Inner(self.call, self.other.layout, _Read(outer, self.at, given), {})
-            with self.span("before"):
+            fact_values = dict(zip(facts, caller_facts.parts(link, len(facts)), strict=True))
+            run = _Inner(
+                self.call, self.other.layout, _Read(caller_facts, self.at, fact_values), {}
+            )
+            with self.record_span("before"):
                 run.run(STATE)
             self.read = link, run
         return self.read[1]
 
-    def newest(self, changed: Changed) -> _Inner:
-        """Return the run that has the present value of something."""
-        return (None if self.called else self.apps.last_call(self, changed)) or self.current()
+    def find_latest_run(self, may_change: ChangePredicate) -> _Inner:
+        """Return the run that has the current value of the state that `may_change` tests."""
+        return (
+            None if self.called else self.apps.find_changing_call(self, may_change)
+        ) or self.get_current_run()
 
-    def look(self, run: _Inner, what: str, changed: Changed, read: Callable[[_Inner], Any]) -> Any:
-        """Read something of a run. A caller compares it with its own earlier calls."""
+    def look(
+        self, run: _Inner, label: str, may_change: ChangePredicate, read: Callable[[_Inner], Any]
+    ) -> Any:
+        """Read from a run's state, and record it for the check against stale reads."""
         value = read(run)
         if self.read is not None and run is self.read[1]:
-            what = f"{self.other.description.name}.{what}"
-            self.seen.append(_Seen(what, changed, read, elements(settled(value)), guard()))
+            label = f"{self.other.description.name}.{label}"
+            self.seen.append(
+                _TracedRead(
+                    label,
+                    may_change,
+                    read,
+                    flatten_to_elements(finalize_result(value)),
+                    get_branch_guard(),
+                )
+            )
         return value
 
     def value(self, name: str) -> Any:
         """Return a field, a list or a map of the other app."""
-        return reads.as_read(self.other.layout.app, name, self._flat(name))
+        return reads.wrap_foreign_field(self.other.layout.app, name, self._read_raw_member(name))
 
-    def _flat(self, name: str) -> Any:
+    def _read_raw_member(self, name: str) -> Any:
         app = self.other.layout.app
         if name not in fields_of(app) and name not in maps_of(app) and name not in several_of(app):
-            rules.unknown(app, name)
-        if name in _other_apps(app):
-            other = vars(self.current().pool)[name]
-            return _ThirdApp(f"{self.name}.{name}", apps_of(app)[name], other)
+            rules.reject_unknown_member(app, name)
+        if name in _get_visible_app_fields(app):
+            other = vars(self.get_current_run().pool)[name]
+            return _ThirdApp(f"{self.name}.{name}", get_app_fields(app)[name], other)
 
-        def changed(changes: Changes) -> bool:
-            return changes.of_field(changes.pool, name)
+        def may_change(changes: Changes) -> bool:
+            return changes.may_change_field(changes.pool, name)
 
-        def now(run: _Inner) -> Any:
-            return raw(run.pool, name)
+        def read_raw_value(run: _Inner) -> Any:
+            return get_raw_attribute(run.pool, name)
 
-        named = self.newest(changed)
+        initial_run = self.find_latest_run(may_change)
         if name not in maps_of(app) and name not in several_of(app):
-            return _foreign(self.look(named, name, changed, now))
+            return _strip_token_ref(self.look(initial_run, name, may_change, read_raw_value))
 
-        def look(use: Callable[[Any], Any]) -> Any:
+        def access_container(access: Callable[[Any], Any]) -> Any:
             if name in maps_of(app):
-                fork("a read of another app's map")
-            later = self.apps.last_call(self, changed)
-            if later is None or later is named:
-                return self.look(named, name, changed, lambda run: use(now(run)))
+                require_fork("a read of another app's map")
+            later_run = self.apps.find_changing_call(self, may_change)
+            if later_run is None or later_run is initial_run:
+                return self.look(
+                    initial_run, name, may_change, lambda run: access(read_raw_value(run))
+                )
             is_map = name in maps_of(app)
-            return use(now(later) if is_map else later.changes.first_list(later.pool, name))
+            return access(
+                read_raw_value(later_run)
+                if is_map
+                else later_run.changes.get_initial_list(later_run.pool, name)
+            )
 
         if name in maps_of(app):
-            return _map(self.name, name, look)
-        return OtherList(now(named), lambda use: look(lambda items: use(map(_foreign, items))))
+            return _wrap_foreign_map(self.name, name, access_container)
+        return OtherList(
+            read_raw_value(initial_run),
+            lambda access: access_container(lambda items: access(map(_strip_token_ref, items))),
+        )
 
     def holds(self, token: Token | Sats) -> Any:
-        """Return how many units of a token, or how many sats, the other app's pool holds."""
+        """Return the other app's balance of a token or of sats in its main UTXO."""
 
-        def changed(changes: Changes) -> bool:
-            return changes.of_holdings(sats=isinstance(token, Sats))
+        def may_change(changes: Changes) -> bool:
+            return changes.may_change_holdings(sats=isinstance(token, Sats))
 
-        def read(run: _Inner) -> Any:
-            wanted = token
+        def read_balance(run: _Inner) -> Any:
+            callee_token = token
             if isinstance(token, Token):
                 if token.field is self.token.field:
                     return units_of(run.pool)[OWN]
-                own = (each for each in vars(run.pool).values() if isinstance(each, Token))
-                wanted = next((each for each in own if each.field is token.field), _foreign(token))
-            with run.entered():
-                return run.pool.holds(wanted)
+                field_tokens = (
+                    candidate
+                    for candidate in vars(run.pool).values()
+                    if isinstance(candidate, Token)
+                )
+                callee_token = next(
+                    (candidate for candidate in field_tokens if candidate.field is token.field),
+                    _strip_token_ref(token),
+                )
+            with run.activate():
+                return run.pool.holds(callee_token)
 
-        fork("a read of what another app holds")
-        return self.look(self.newest(changed), "holds(..)", changed, read)
+        require_fork("a read of what another app holds")
+        return self.look(self.find_latest_run(may_change), "holds(..)", may_change, read_balance)
 
-    def ask(self, name: str, /, *given: object, **named: object) -> Any:
-        """Return the answer to a question."""
-        fork("a question to another app")
-        run = self.newest(Changes.of_pool)
+    def call_view(self, name: str, /, *args: object, **kwargs: object) -> Any:
+        """Call a view method of the other app, and return its result."""
+        require_fork("a question to another app")
+        run = self.find_latest_run(Changes.may_change_main_utxo)
         app = self.other.layout.app
-        bound = {} if getter_of(app, name) else rules.bound(app, name, given, named)
-        asked = partial(self._answer, name, bound)
-        return incoming(self.look(run, f"{name}(..)", Changes.of_pool, asked))
+        arguments = (
+            {} if find_property_getter(app, name) else rules.bind_arguments(app, name, args, kwargs)
+        )
+        evaluate = partial(self._evaluate_view, name, arguments)
+        return unpack_incoming(
+            self.look(run, f"{name}(..)", Changes.may_change_main_utxo, evaluate)
+        )
 
-    def _answer(self, name: str, given: Mapping[str, tuple[Any, Any]], run: _Inner) -> Any:
-        """Run a question on a copy of a run's pool, since it may assign fields."""
+    def _evaluate_view(
+        self, name: str, typed_arguments: Mapping[str, tuple[Any, Any]], run: _Inner
+    ) -> Any:
+        """Run a view on a copy of a run's main UTXO, since it may assign fields."""
         app = self.other.layout.app
         arguments: dict[str, Any] = {}
-        for each, (hint, value) in given.items():
+        for member, (hint, value) in typed_arguments.items():
             if coins_of(hint):
-                rules.beyond_a_read("a coin")
+                rules.reject_use_during_read("a coin")
             is_list = isinstance(hint, ListType)
-            arguments[each] = (
-                hint.made(self._rows(each, hint, value), lambda _, n: unpacked(n, is_argument=True))
+            arguments[member] = (
+                hint.build_list(
+                    self._convert_list_argument(member, hint, value),
+                    lambda _, n: unpack_value(n, is_argument=True),
+                )
                 if is_list
-                else unpacked(FIELD_CLASSES[hint].assigned(_foreign(value)), is_argument=True)
+                else unpack_value(
+                    FIELD_CLASSES[hint].assigned(_strip_token_ref(value)), is_argument=True
+                )
             )
-        pool, was = object.__new__(app), vars(run.pool)
-        vars(pool).update({each: was[each] for each in (*fields_of(app), "_units")})
-        for each in maps_of(app):
-            vars(pool)[each] = _map(self.name, each, partial(_applied, was[each]))
-        for each, third in _other_apps(app).items():
-            vars(pool)[each] = _ThirdApp(each, third, was[each])
-        method = getter_of(app, name) or getattr(app, name)
-        own_code = traced_code.installed(run._layout)
-        with self.span(name), run.entered(), as_len(run._layout), own_code:
-            answer = run.invoke(
-                self.call.plan, method, *[pool][is_static(app, name) :], **arguments
+        instance, original_fields = object.__new__(app), vars(run.pool)
+        vars(instance).update(
+            {member: original_fields[member] for member in (*fields_of(app), "_units")}
+        )
+        for member in maps_of(app):
+            vars(instance)[member] = _wrap_foreign_map(
+                self.name, member, partial(_access_entries, original_fields[member])
             )
-            return mapped(checked_result(answer, ANSWERS, method, run), _foreign)
+        for member, third_app in _get_visible_app_fields(app).items():
+            vars(instance)[member] = _ThirdApp(member, third_app, original_fields[member])
+        method = find_property_getter(app, name) or getattr(app, name)
+        code_patch = traced_code.use_replacement_code(run._layout)
+        with self.record_span(name), run.activate(), patch_len(run._layout), code_patch:
+            result = run.invoke(
+                self.call.plan, method, *[instance][is_static(app, name) :], **arguments
+            )
+            return map_leaves(validate_result(result, ANSWERS, method, run), _strip_token_ref)
 
-    def _rows(self, name: str, of: ListType, value: Any) -> list[list[Any]]:
+    def _convert_list_argument(self, name: str, list_type: ListType, value: Any) -> list[list[Any]]:
         """Return the items of a list argument, each as its values with their declared types."""
-        rows = [of.cells(item) for item in value]
-        if len(rows) not in of.lengths or any(len(row) != len(of.parts) for row in rows):
+        rows = [list_type.split_item(item) for item in value]
+        if len(rows) not in list_type.lengths or any(
+            len(row) != len(list_type.parts) for row in rows
+        ):
             misused(
-                f"{self.name}: {name} has {len(rows)} items, expected a {of}", "pass such a list"
+                f"{self.name}: {name} has {len(rows)} items, expected a {list_type}",
+                "pass such a list",
             )
         return [
-            [t.assigned(_foreign(v)) for t, v in zip(of.parts, row, strict=True)] for row in rows
+            [t.assigned(_strip_token_ref(v)) for t, v in zip(list_type.parts, row, strict=True)]
+            for row in rows
         ]
 
-    def action(self, name: str, /, *given: object, **named: object) -> Pending:
+    def action(self, name: str, /, *args: object, **kwargs: object) -> Pending:
         """Return an action with its arguments, for `tx.call`."""
-        fork("tx.call")
-        arguments = rules.bound(self.other.layout.app, name, given, named)
+        require_fork("tx.call")
+        arguments = rules.bind_arguments(self.other.layout.app, name, args, kwargs)
         self.pending.append(Pending(self.name, name, arguments, location.app_line()))
         return self.pending[-1]
 
-    def carry_out(self, pending: Pending) -> object:
+    def execute_action(self, pending: Pending) -> object:
         """Run the callee's action, and return its result."""
         if self.called is not None:
-            rules.called_twice(self.name)
+            rules.reject_second_call(self.name)
         self.pending.remove(pending)
-        name, described = pending.name, self.other.description
-        values, lengths = self._passed(pending)
+        name, description = pending.name, self.other.description
+        values, lengths = self._convert_arguments(pending)
         # Each argument gets a wire of its own. With a constant, the method could skip a branch,
         # and would then not go the way of any of the callee's circuits.
-        inputs = (pair for each in values.items() for pair in _elements(*each))
-        given = {n: self.circuit.materialise(each).named(n) for n, each in inputs}
-        facts = _Called(self.call._facts, self.at, described, given)
+        inputs = (
+            pair for named_value in values.items() for pair in _flatten_argument(*named_value)
+        )
+        argument_wires = {n: self.circuit.materialise(element).named(n) for n, element in inputs}
+        facts = _Called(self.call._facts, self.at, description, argument_wires)
         run = _Inner(self.call, self.other.layout, facts, lengths)
-        with self.span(name):
+        with self.record_span(name):
             run.run(name)
-        for each, (hint, price) in pending.given.items():
-            if rules.takes_price(hint):
-                price.passed_on(run.given[each])
-        [way] = [each for each in described.method(name).ways if each.answers == tuple(run.went)]
-        bundle = described.compiled.bundle
-        action = bundle.action(cast(ExecutionPath, way).action)
+        for parameter, (hint, price) in pending.given.items():
+            if rules.is_price_type(hint):
+                price.passed_on(run.given[parameter])
+        [path] = [
+            candidate
+            for candidate in description.method(name).ways
+            if candidate.answers == tuple(run.went)
+        ]
+        bundle = description.compiled.bundle
+        action = bundle.action(cast(ExecutionPath, path).action)
         count = sum(width(fact, action) for fact in action.facts)
         link = Fact(Name.CALL, (self.at, bundle.class_id, count, action.number))
-        given |= {length_input(each): Field.constant(n) for each, n in lengths.items()}
-        arguments = tuple((n, tuple(wire.terms.items())) for n, wire in given.items())
+        argument_wires |= {
+            make_length_input_name(list_name): Field.constant(n) for list_name, n in lengths.items()
+        }
+        arguments = tuple((n, tuple(wire.terms.items())) for n, wire in argument_wires.items())
         coins = tuple(coin._name for coin, _, _ in self.coins)
-        self.apps.check_reads(self.name, run)
+        self.apps.check_stale_reads(self.name, run)
         self.called = link, run, Use((self.at,), name, arguments, coins)
         if Correction.FRESH_READS.applies:
-            for (coin, _, _), taken in zip(self.coins, run.changes.coins, strict=True):
-                vars(coin)["_taken"] = run.changes, taken
-        if self.name in own_tokens_of(self.call._layout.app):  # the sender gets or gives the units
+            for (coin, _, _), live_coin in zip(self.coins, run.changes.coins, strict=True):
+                vars(coin)["_taken"] = run.changes, live_coin
+        if self.name in get_own_tokens(self.call._layout.app):  # the sender gets or gives the units
             ref = cast(FieldRef, self.token.ref)
-            self.call.gained[ref] = released(run, OWN) + self.call.gained.get(ref, ZERO)
+            self.call.gained[ref] = compute_sender_amount(run, OWN) + self.call.gained.get(
+                ref, ZERO
+            )
         else:
-            settle(self.call, run, self.token, self.name)
-        return incoming(mapped(run.answer, _foreign))
+            settle_nested_call(self.call, run, self.token, self.name)
+        return unpack_incoming(map_leaves(run.answer, _strip_token_ref))
 
-    def _passed(self, pending: Pending) -> tuple[dict[str, Any], dict[str, int]]:
+    def _convert_arguments(self, pending: Pending) -> tuple[dict[str, Any], dict[str, int]]:
         """Return the values by the names of the callee's inputs, and the lengths of its lists."""
         values: dict[str, Any] = {}
         lengths: dict[str, int] = {}
         for name, (hint, value) in pending.given.items():
             if isinstance(hint, ListType):
-                rows = self._rows(name, hint, value)
+                rows = self._convert_list_argument(name, hint, value)
                 lengths[name] = len(rows)
-                for names, row in zip(hint.input_names(name, len(rows)), rows, strict=True):
+                for names, row in zip(hint.list_input_names(name, len(rows)), rows, strict=True):
                     values |= zip(names, row, strict=True)
             elif classes := coins_of(hint):
                 coins = value if isinstance(value, tuple | list) else [value]
                 if len(coins) != len(classes):
-                    rules.wrong_coin(self.name, name, classes[0].__name__)
-                for coin, held in zip(coins, classes, strict=True):
-                    self._pass(name, coin, held)
-            elif rules.takes_price(hint):
-                rules.check_price(self.name, name, hint, value)
-                values |= {f"{name}.{part}": Id(each) for part, each in value.inputs.items()}
+                    rules.reject_wrong_coin(self.name, name, classes[0].__name__)
+                for coin, coin_class in zip(coins, classes, strict=True):
+                    self._pass_coin(name, coin, coin_class)
+            elif rules.is_price_type(hint):
+                rules.check_price_argument(self.name, name, hint, value)
+                values |= {f"{name}.{part}": Id(element) for part, element in value.inputs.items()}
             else:
-                values[name] = FIELD_CLASSES[hint].assigned(_foreign(value))
+                values[name] = FIELD_CLASSES[hint].assigned(_strip_token_ref(value))
         return values, lengths
 
-    def _pass(self, name: str, coin: object, held: type[Held]) -> None:
-        if not isinstance(coin, OtherCoin) or coin._is_passed or coin._held is not held:
-            rules.wrong_coin(self.name, name, held.__name__)
+    def _pass_coin(self, name: str, coin: object, coin_class: type[Held]) -> None:
+        if not isinstance(coin, OtherCoin) or coin._is_passed or coin._held is not coin_class:
+            rules.reject_wrong_coin(self.name, name, coin_class.__name__)
         if coin._field != self.name:
-            rules.wrong_coin(self.name, name, held.__name__)
+            rules.reject_wrong_coin(self.name, name, coin_class.__name__)
         vars(coin)["_is_passed"] = True
-        kind = self.other.layout.number(held)
-        self.coins.append((coin, kind, sum(kind == each for _, each, _ in self.coins)))
+        kind = self.other.layout.number(coin_class)
+        self.coins.append((coin, kind, sum(kind == other_kind for _, other_kind, _ in self.coins)))
 
 
-def spanned(call: TracedCall, circuit: Circuit, what: str) -> AbstractContextManager[object]:
-    """Record the range of another app's code. The caller need not use its comparisons."""
+def record_callee_span(
+    call: TracedCall, circuit: Circuit, label: str
+) -> AbstractContextManager[object]:
+    """Record the constraint range of another app's code. Its comparisons may stay unused."""
     one = Field.constant(1)
-    first, compared = len(circuit.constraints), len(circuit.comparisons)
-    with circuit.statement(what):
+    first_constraint, comparison_count = len(circuit.constraints), len(circuit.comparisons)
+    with circuit.statement(label):
         circuit.enforce(one, one, one)
 
-    def end() -> None:
-        call.spans.append((first, len(circuit.constraints)))
-        del circuit.comparisons[compared:]
+    def close_span() -> None:
+        call.spans.append((first_constraint, len(circuit.constraints)))
+        del circuit.comparisons[comparison_count:]
 
     stack = ExitStack()  # in a generator, the first constraint would get a line of contextlib
-    stack.callback(end)
+    stack.callback(close_span)
     return stack
 
 
-def _other_apps(app: type[Pooled]) -> dict[str, type[Pooled]]:
+def _get_visible_app_fields(app: type[Pooled]) -> dict[str, type[Pooled]]:
     """Return the app fields that a method sees as apps. It sees an own token as a token."""
-    return {name: of for name, of in apps_of(app).items() if name not in own_tokens_of(app)}
+    return {
+        name: app_class
+        for name, app_class in get_app_fields(app).items()
+        if name not in get_own_tokens(app)
+    }
 
 
-def _elements(name: str, value: Any) -> Iterable[tuple[str, Field]]:
+def _flatten_argument(name: str, value: Any) -> Iterable[tuple[str, Field]]:
     """Return the private inputs of an argument."""
     if isinstance(value, Split):
-        return zip(input_names(name, value.COUNT), value.pieces, strict=True)
+        return zip(list_piece_input_names(name, value.COUNT), value.pieces, strict=True)
     return [(name, value.element)]
 
 
-def _applied(entries: object, use: Callable[[Any], Any]) -> Any:
-    return use(entries)
+def _access_entries(entries: object, access: Callable[[Any], Any]) -> Any:
+    return access(entries)
 
 
 class OtherApp:
-    """The value of an app field: the fields, questions and actions of that app, and its `token`."""
+    """The value of an app field: the fields, views and actions of that app, and its `token`."""
 
-    _of: _Field
+    _of: _AppField
     _token: Token
 
-    def __init__(self, of: _Field) -> None:
-        vars(self).update(_of=of, _token=of.token, holds=of.holds)
+    def __init__(self, app_field: _AppField) -> None:
+        vars(self).update(_of=app_field, _token=app_field.token, holds=app_field.holds)
 
     def _as_app(self) -> tuple[type, Token]:
         return self._of.other.layout.app, self._token
@@ -582,25 +659,25 @@ class OtherApp:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
-        of, app = self._of, self._of.other.layout.app
-        if reads.means_shares(of.name, app, name, mints=of.other.mints):
-            return of.token
+        app_field, app = self._of, self._of.other.layout.app
+        if reads.refers_to_own_token(app_field.name, app, name, mints=app_field.other.mints):
+            return app_field.token
         if name == "state" and not reads.has_member(app, name):
-            return Fields(of.value)
+            return Fields(app_field.value)
         if name in actions_of(app):
-            return partial(of.action, name)
-        if getter_of(app, name):
-            return of.ask(name)
+            return partial(app_field.action, name)
+        if find_property_getter(app, name):
+            return app_field.call_view(name)
         if name in questions_of(app):
-            return partial(of.ask, name)
+            return partial(app_field.call_view, name)
         if name in fields_of(app) or name in maps_of(app) or name in several_of(app):
-            return of.value(name)
+            return app_field.value(name)
         if not isinstance(constant := getattr(app, name, None), int | str | tuple):
-            rules.unknown(app, name)
+            rules.reject_unknown_member(app, name)
         return constant
 
     def __setattr__(self, name: str, _: object) -> NoReturn:
-        rules.read_only(self._of.name, name)
+        rules.reject_foreign_write(self._of.name, name)
 
     def __repr__(self) -> str:
         return f"the app {self._of.name}"
@@ -613,147 +690,179 @@ Equation = tuple[Field, Field, str]
 
 
 class OtherApps:
-    """All app fields of one run. It puts an `OtherApp` into each of these fields of the pool."""
+    """All app fields of one run. It puts an `OtherApp` into each of them in the main UTXO."""
 
-    def __init__(self, compiled: Mapping[str, Compiled], call: TracedCall) -> None:
-        pool, self._call = vars(call.pool), call
-        named = compiled.items()
-        self._fields = {name: _Field(call, name, pool[name], other) for name, other in named}
+    def __init__(self, compiled: Mapping[str, CompiledClass], call: TracedCall) -> None:
+        main_fields, self._call = vars(call.pool), call
+        classes = compiled.items()
+        self._fields = {
+            name: _AppField(call, name, main_fields[name], other) for name, other in classes
+        }
         self._coins: list[OtherCoin] = []
-        self._same: dict[tuple[_Field, _Field], bool] = {}
+        self._same: dict[tuple[_AppField, _AppField], bool] = {}
         app = call._layout.app
-        self._supplies = {name: pool[supply_field(name)].element for name in own_tokens_of(app)}
-        pool.update({name: OtherApp(self._fields[name]) for name in _other_apps(app)})
+        self._supplies = {
+            name: main_fields[make_supply_field_name(name)].element for name in get_own_tokens(app)
+        }
+        main_fields.update(
+            {name: OtherApp(self._fields[name]) for name in _get_visible_app_fields(app)}
+        )
 
-    def coin(self, name: str, held: type[Held], of: str) -> OtherCoin:
-        """Return the argument `name`, a coin of the app that the field `of` names."""
-        self._coins.append(OtherCoin(name, held, of, self._call._facts))
+    def coin(self, name: str, coin_class: type[Held], app_field: str) -> OtherCoin:
+        """Return the argument `name`, a coin of the app that `app_field` names."""
+        self._coins.append(OtherCoin(name, coin_class, app_field, self._call._facts))
         return self._coins[-1]
 
-    def carry_out(self, action: object) -> object:
+    def execute_action(self, action: object) -> object:
         """Run another app's action, and return its result."""
-        of = self._fields.get(action.field) if isinstance(action, Pending) else None
-        if of is None or not isinstance(action, Pending):
-            rules.not_an_action()
-        if action not in of.pending:
-            rules.called_twice(of.name)
-        return of.carry_out(action)
+        app_field = self._fields.get(action.field) if isinstance(action, Pending) else None
+        if app_field is None or not isinstance(action, Pending):
+            rules.reject_non_action()
+        if action not in app_field.pending:
+            rules.reject_second_call(app_field.name)
+        return app_field.execute_action(action)
 
-    def _all_fields(self) -> Iterator[_Field]:
+    def _walk_app_fields(self) -> Iterator[_AppField]:
         """Yield the app fields of this run, and of the calls that have ended, at all depths."""
-        for of in self._fields.values():
-            yield of
-            if of.called is not None and (others := of.called[1].others) is not None:
-                yield from cast(OtherApps, others)._all_fields()
+        for app_field in self._fields.values():
+            yield app_field
+            if app_field.called is not None and (others := app_field.called[1].others) is not None:
+                yield from cast(OtherApps, others)._walk_app_fields()
 
-    def last_call(self, of: _Field, changed: Changed) -> _Inner | None:
+    def find_changing_call(
+        self, app_field: _AppField, may_change: ChangePredicate
+    ) -> _Inner | None:
         """Return the run of an earlier call of a field's app, if it may have changed something.
 
         If the call went through another field of that class, this is a branch of the method.
         """
         if not Correction.FRESH_READS.applies:
             return None
-        about = of.other.description.compiled.bundle.about
-        for each in self._all_fields():
-            if each.called is None or each.other.description.compiled.bundle.about != about:
+        description_hash = app_field.other.description.compiled.bundle.about
+        for candidate in self._walk_app_fields():
+            if (
+                candidate.called is None
+                or candidate.other.description.compiled.bundle.about != description_hash
+            ):
                 continue
-            if changed(each.called[1].changes) and (each is of or self._is_same(of, each)):
-                return each.called[1]
+            if may_change(candidate.called[1].changes) and (
+                candidate is app_field or self._is_same_app(app_field, candidate)
+            ):
+                return candidate.called[1]
         return None
 
-    def _is_same(self, one: _Field, other: _Field) -> bool:
-        if one.call is other.call:  # a deploy proves that an app's tokens differ
+    def _is_same_app(self, first: _AppField, second: _AppField) -> bool:
+        if first.call is second.call:  # a deploy proves that an app's tokens differ
             return False
-        if (one, other) not in self._same:
-            with one.circuit.statement(reads.SAME_APP):
-                is_same = Condition(equal(one.token.field, other.token.field))
-            self._same[one, other] = self._call._decide(is_same)
-        return self._same[one, other]
+        if (first, second) not in self._same:
+            with first.circuit.statement(reads.SAME_APP):
+                is_same = Condition(equal(first.token.field, second.token.field))
+            self._same[first, second] = self._call._decide_branch(is_same)
+        return self._same[first, second]
 
-    def check_reads(self, callee: str, run: _Inner) -> None:
+    def check_stale_reads(self, callee: str, run: _Inner) -> None:
         """Require that a callee and its callees have read nothing that earlier calls changed."""
-        for of in cast(OtherApps, run.others)._all_fields() if run.others else ():
-            for what, changed, read, seen, when in of.seen:
-                if (earlier := self.last_call(of, changed)) is None:
+        for app_field in cast(OtherApps, run.others)._walk_app_fields() if run.others else ():
+            for label, may_change, read, old_elements, condition in app_field.seen:
+                if (earlier_run := self.find_changing_call(app_field, may_change)) is None:
                     continue
-                message = reads.STALE.format(callee=callee, what=what)
-                now = elements(settled(read(earlier)))
-                for got, expected in zip_longest(seen, now):
-                    if isinstance(got, Field) and isinstance(expected, Field):
-                        enforce_zero((got - expected) * (1 if when is None else when), message)
-                    elif type(got) is not type(expected) or got != expected:
+                message = reads.STALE_READ.format(callee=callee, what=label)
+                new_elements = flatten_to_elements(finalize_result(read(earlier_run)))
+                for actual, expected in zip_longest(old_elements, new_elements):
+                    if isinstance(actual, Field) and isinstance(expected, Field):
+                        enforce_zero(
+                            (actual - expected) * (1 if condition is None else condition), message
+                        )
+                    elif type(actual) is not type(expected) or actual != expected:
                         raise RefusedHere(message, *location.app_line())
 
     def finish(self) -> None:
-        """Prove the fields of passed coins. Raises `InvalidInput` for what the method left open.
+        """Prove the fields of passed coins. Raises `InvalidInput` for unused calls or coins.
 
         First, each minter whose token's supply may have changed is called.
         """
-        for name, before in self._supplies.items():
-            supply, minter = vars(self._call.pool)[supply_field(name)], self._fields[name]
-            if supply.element.terms != before.terms:
-                minter.carry_out(minter.action("set_supply", supply))
-        for of in self._fields.values():
-            for each in of.pending:
-                rules.never_called(each)
-            for coin, kind, j in of.coins if of.called else ():
-                run, names = cast(Any, of.called)[1], [*stored_types(coin._held)]
-                for name, given in coin._seen.items():
-                    taken = run.fact(Name.STATE, IN, kind, j, names.index(name))
-                    given.assert_equal(taken, f"{of.name} takes another coin as {coin._name}")
+        for name, initial_supply in self._supplies.items():
+            supply, minter = vars(self._call.pool)[make_supply_field_name(name)], self._fields[name]
+            if supply.element.terms != initial_supply.terms:
+                minter.execute_action(minter.action("set_supply", supply))
+        for app_field in self._fields.values():
+            for pending in app_field.pending:
+                rules.reject_uncalled_action(pending)
+            for coin, kind, coin_index in app_field.coins if app_field.called else ():
+                run, names = cast(Any, app_field.called)[1], [*get_stored_types(coin._held)]
+                for name, claimed_value in coin._seen.items():
+                    actual_value = run.fact(Name.STATE, IN, kind, coin_index, names.index(name))
+                    claimed_value.assert_equal(
+                        actual_value, f"{app_field.name} takes another coin as {coin._name}"
+                    )
         for coin in self._coins:
             if coin._seen and not coin._is_passed:
-                rules.coin_not_passed(coin._name, coin._read_at)
+                rules.reject_unpassed_coin(coin._name, coin._read_at)
 
     def facts(self) -> list[Fact]:
         """Return the facts `call` and `read` that the run needs."""
-        return [each[0] for of in self._fields.values() for each in (of.read, of.called) if each]
+        return [
+            access[0]
+            for app_field in self._fields.values()
+            for access in (app_field.read, app_field.called)
+            if access
+        ]
 
-    def only_read(self) -> list[str]:
+    def list_read_only_fields(self) -> list[str]:
         """Return the fields whose apps the run reads, but does not call."""
-        return [name for name, of in self._fields.items() if of.read and not of.called]
+        return [
+            name
+            for name, app_field in self._fields.items()
+            if app_field.read and not app_field.called
+        ]
 
-    def links(self) -> Links:
+    def build_links(self) -> Links:
         """Return the calls and reads at all depths, for the app's description."""
-        return Links(tuple(self._uses()), tuple(self._call.spans))
+        return Links(tuple(self._iter_app_uses()), tuple(self._call.spans))
 
-    def _uses(self) -> Iterator[Use]:
-        for of in self._fields.values():
-            if of.read is not None:
-                yield Use((of.at,), accesses=tuple(of.read[1].recorder.accesses))
-            if of.called is not None:
-                _, run, use = of.called
+    def _iter_app_uses(self) -> Iterator[Use]:
+        for app_field in self._fields.values():
+            if app_field.read is not None:
+                yield Use((app_field.at,), accesses=tuple(app_field.read[1].recorder.accesses))
+            if app_field.called is not None:
+                _, run, use = app_field.called
                 yield replace(use, accesses=tuple(run.recorder.accesses))
-                for each in run.others.links().uses if run.others else ():
-                    yield Use((of.at, *each.route), each.method, accesses=each.accesses)
+                for nested_use in run.others.build_links().uses if run.others else ():
+                    yield Use(
+                        (app_field.at, *nested_use.route),
+                        nested_use.method,
+                        accesses=nested_use.accesses,
+                    )
 
-    def outcomes(self) -> Iterator[Equation]:
+    def iter_equations(self) -> Iterator[Equation]:
         """Yield the equations that make each callee do exactly what the caller's run computed.
 
         A callee's own proof ties the outcome of its callees to other arguments, which are private.
         So the equations cover the callees at every depth.
         """
-        for of in self._fields.values():
-            if of.called is None:
+        for app_field in self._fields.values():
+            if app_field.called is None:
                 continue
-            _, run, use = of.called
-            yield from equations(run, run._facts, f"{of.name}.{use.method} does another thing")
+            _, run, use = app_field.called
+            yield from iter_callee_equations(
+                run, run._facts, f"{app_field.name}.{use.method} does another thing"
+            )
 
 
-def equations(run: TracedCall, facts: Any, message: str) -> Iterator[Equation]:
+def iter_callee_equations(run: TracedCall, facts: Any, message: str) -> Iterator[Equation]:
     """Yield the equations between the facts of a callee's action, and a run of that action."""
-    for fact, value in run.outcome():
+    for fact, value in run.iter_output_facts():
         yield facts.fact(fact), value, message
     if run.changes_supply:
         before, after = (facts.fact(Fact(Name.SUPPLY, (side, OWN))) for side in (IN, OUT))
         yield after - before, run.minted.element - run.burned.element, message
     for fact, count in facts.widths():
         if fact.number == Name.PAY:
-            to, units = run.paid[cast(int, fact.args[0])]
-            script, sats, *paid = facts.parts(fact, count)
-            yield script, to.field, message
+            recipient, units = run.paid[cast(int, fact.args[0])]
+            script, sats, *amounts = facts.parts(fact, count)
+            yield script, recipient.field, message
             yield sats, (units[SATS].element if SATS in units else ZERO) + CARRIER, message
-            listed = dict(zip(fact.refs, paid, strict=True))
-            for ref, amount in run.tokens.counted(units, listed).items():
-                yield listed[ref], ZERO if amount is None else amount.element, message
-    yield from run.others.outcomes() if run.others else ()
+            amounts_by_token = dict(zip(fact.refs, amounts, strict=True))
+            for ref, amount in run.tokens.compute_payment_amounts(units, amounts_by_token).items():
+                yield amounts_by_token[ref], ZERO if amount is None else amount.element, message
+    yield from run.others.iter_equations() if run.others else ()

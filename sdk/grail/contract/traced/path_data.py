@@ -33,45 +33,49 @@ from grail.zk import location
 from grail.zk.circuit import Circuit, Field
 
 
-def noted(
+def describe_execution_path(
     layout: Layout, call: TracedCall, circuit: Circuit, inputs: Sequence[Input], action: str
 ) -> ExecutionPath:
     """Describe an execution path as data."""
     coins = tuple(
         CoinAfter(
             layout.number(type(coin)),
-            tuple(map(_terms, call.state_of(coin))),
-            tuple((ref, _terms(units_of(coin)[ref].element)) for ref in layout.refs)
-            + _chosen(call.tokens.kept(coin)),
-            _terms(units_of(coin)[SATS].element),
+            tuple(map(_to_terms, call.get_output_fields(coin))),
+            tuple((ref, _to_terms(units_of(coin)[ref].element)) for ref in layout.refs)
+            + _describe_dynamic_amounts(call.tokens.kept(coin)),
+            _to_terms(units_of(coin)[SATS].element),
         )
         for coin in call.live
     )
     payments = tuple(
         PaymentOut(
-            _terms(to.field),
-            tuple((r, _terms(n.element)) for r, n in units.items() if isinstance(r, str | FieldRef))
-            + _chosen([(token.value, n) for token, n in units.others.items()]),
-            _terms(CARRIER + (units[SATS].element if SATS in units else Field.constant(0))),
+            _to_terms(recipient.field),
+            tuple(
+                (r, _to_terms(n.element)) for r, n in units.items() if isinstance(r, str | FieldRef)
+            )
+            + _describe_dynamic_amounts([(token.value, n) for token, n in units.others.items()]),
+            _to_terms(CARRIER + (units[SATS].element if SATS in units else Field.constant(0))),
         )
-        for to, units in call.paid
+        for recipient, units in call.paid
     )
     payouts = tuple(
         Payout(
-            tuple((ref, _terms(units_of(coin)[ref].element)) for ref in layout.tokens),
-            _terms(units_of(coin)[SATS].element),
+            tuple((ref, _to_terms(units_of(coin)[ref].element)) for ref in layout.tokens),
+            _to_terms(units_of(coin)[SATS].element),
         )
         for coin in call.answered
     )
-    claims, compiling = [], location.app_line()
-    for first, said in circuit.stated():
-        sides = tuple((role, each.name, _terms(each)) for role, each in said.operands)
+    claims, compiler_line = [], location.app_line()
+    for first_constraint, statement in circuit.stated():
+        sides = tuple(
+            (role, operand.name, _to_terms(operand)) for role, operand in statement.operands
+        )
         # Some constraints come from no line of the app, such as a field's range check. They are
         # recorded at the line that started the compiler. Errors should not blame that line.
-        at = (said.file, said.line)
-        file, line = ("", 0) if at == compiling else at
-        claims.append(Claim(first, file, line, said.message, sides))
-    returned = tuple(map(_terms, results.elements(call.answer)))
+        source_line = (statement.file, statement.line)
+        file, line = ("", 0) if source_line == compiler_line else source_line
+        claims.append(Claim(first_constraint, file, line, statement.message, sides))
+    result_terms = tuple(map(_to_terms, results.flatten_result(call.answer)))
     return ExecutionPath(
         answers=tuple(call.went),
         action=action,
@@ -82,19 +86,19 @@ def noted(
         coins=coins,
         payments=payments,
         payouts=payouts,
-        minted=_terms(call.minted.element),
-        burned=_terms(call.burned.element),
-        answer=returned[0] if returned else None,
-        more_answers=returned[1:],
+        minted=_to_terms(call.minted.element),
+        burned=_to_terms(call.burned.element),
+        answer=result_terms[0] if result_terms else None,
+        more_answers=result_terms[1:],
         answer_type=results.type_of(call.answer),
-        reads=call.known,
+        reads=call.read_fact_names,
         raw=TracedBytes(circuit),
         accesses=tuple(call.recorder.accesses),
-        links=call.others.links() if call.others else NO_LINKS,
+        links=call.others.build_links() if call.others else NO_LINKS,
     )
 
 
-def with_payment_rule(path: ExecutionPath, call: TracedCall) -> ExecutionPath:
+def add_payment_claim(path: ExecutionPath, call: TracedCall) -> ExecutionPath:
     """List the rule that fixes a payment's last amounts, if the finished circuit has it.
 
     By this claim a wallet tells the path from one that 0.6.0 compiled. It comes first and covers
@@ -105,9 +109,11 @@ def with_payment_rule(path: ExecutionPath, call: TracedCall) -> ExecutionPath:
     return path
 
 
-def _chosen(units: Sequence[tuple[Field, Number]]) -> tuple[tuple[TokenOf, Terms], ...]:
-    return tuple((TokenOf(_terms(token)), _terms(n.element)) for token, n in units)
+def _describe_dynamic_amounts(
+    units: Sequence[tuple[Field, Number]],
+) -> tuple[tuple[TokenOf, Terms], ...]:
+    return tuple((TokenOf(_to_terms(token)), _to_terms(n.element)) for token, n in units)
 
 
-def _terms(value: Field) -> Terms:
+def _to_terms(value: Field) -> Terms:
     return tuple(value.terms.items())

@@ -32,21 +32,25 @@ class Move:
     asked: bool = False
 
 
-def cancelled(moves: Sequence[Move]) -> Iterator[tuple[Move, Move]]:
-    """Yield each payment that the sender does not need to have, with a move that gives it back."""
-    for paid in (each for each in moves if each.asked):
-        same = [each for each in moves if each.account == paid.account and each.amount.terms]
-        back = [each for each in same if each.sign < 0]
-        if not paid.amount.terms or not back:
+def find_refunded_payments(transfers: Sequence[Move]) -> Iterator[tuple[Move, Move]]:
+    """Yield each payment that the sender needs no funds for, with the transfer that refunds it."""
+    for payment in (transfer for transfer in transfers if transfer.asked):
+        account_transfers = [
+            transfer
+            for transfer in transfers
+            if transfer.account == payment.account and transfer.amount.terms
+        ]
+        refunds = [transfer for transfer in account_transfers if transfer.sign < 0]
+        if not payment.amount.terms or not refunds:
             continue
         total: Counter[int] = Counter()
-        for each in same:
-            total.update({wire: each.sign * n for wire, n in each.amount.terms.items()})
+        for transfer in account_transfers:
+            total.update({wire: transfer.sign * n for wire, n in transfer.amount.terms.items()})
         net = {wire: centered(n % MODULUS) for wire, n in total.items() if n % MODULUS}
-        wires = paid.amount.terms.keys() - {ONE}
+        wires = payment.amount.terms.keys() - {ONE}
         if wires:  # the sum does not depend on this amount
-            is_back = not wires & net.keys()
+            is_refunded = not wires & net.keys()
         else:  # a fixed amount, of which the sender gets back at least nine tenths
-            is_back = 0 <= net.get(ONE, 0) * 10 <= paid.amount.value
-        if is_back:
-            yield paid, back[-1]
+            is_refunded = 0 <= net.get(ONE, 0) * 10 <= payment.amount.value
+        if is_refunded:
+            yield payment, refunds[-1]

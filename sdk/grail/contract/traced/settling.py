@@ -1,4 +1,4 @@
-"""Gives a caller's pool what the sender of its callee would get, and takes what he would pay."""
+"""Applies to a caller's main UTXO what its callee takes from and pays to its sender."""
 # ruff: noqa: SLF001 -- the public names of a run belong to the app's author
 
 from __future__ import annotations
@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from grail.contract.any_token.traced import is_same
+from grail.contract.any_token.traced import is_same_token
 from grail.contract.held import CARRIER, SATS, TokenRef, units_of
 from grail.contract.other_apps import rules
 from grail.contract.own_tokens import identity
@@ -19,118 +19,144 @@ from grail.zk.gadgets.integers import UInt
 
 ZERO = Field.constant(0)
 
-Flow = tuple[Field, Field]
+TokenFlow = tuple[Field, Field]
 """A token, and an amount of it with a sign. Flows of equal tokens add up."""
 
 
-def settle(call: TracedCall, run: TracedCall, token: Token, name: str) -> None:
+def settle_nested_call(call: TracedCall, run: TracedCall, token: Token, name: str) -> None:
     """Settle the `run` of a callee. `token` is the callee's own token, and `name` is for errors."""
-    gets: dict[TokenRef, Field] = {SATS: released(run, SATS)}
-    loose: list[Flow] = []
+    amounts: dict[TokenRef, Field] = {SATS: compute_sender_amount(run, SATS)}
+    dynamic_flows: list[TokenFlow] = []
     if token.ref is None:
-        loose.append((token.field, released(run, OWN)))
+        dynamic_flows.append((token.field, compute_sender_amount(run, OWN)))
     else:
-        gets[token.ref] = released(run, OWN)
-    circuit, unnamed = existing_circuit(token.field), rules.UNNAMED_TOKEN.format(name)
-    mine = _tokens(call)
+        amounts[token.ref] = compute_sender_amount(run, OWN)
+    circuit, unknown_token_message = existing_circuit(token.field), rules.UNNAMED_TOKEN.format(name)
+    caller_tokens = _get_holdable_tokens(call)
     for ref in run._layout.tokens:
-        if _is_zero(amount := released(run, ref)):
+        if _is_zero(amount := compute_sender_amount(run, ref)):
             continue
-        moved = _named(run, ref)
+        token_id = _read_token_field(run, ref)
         if call._layout.any_token or run._layout.any_token:
-            loose.append((moved, amount))
+            dynamic_flows.append((token_id, amount))
             continue
-        with circuit.statement(unnamed):
-            among = {each: value for each, value in mine.items() if each != token.ref}
-            assert_product(_assign(gets, moved, amount, among), amount, 0, unnamed)
-    loose += run.tokens.released(run.live, (n for _, n in run.paid))
-    receive(call, circuit, gets, loose, name)
+        with circuit.statement(unknown_token_message):
+            candidates = {
+                caller_ref: value
+                for caller_ref, value in caller_tokens.items()
+                if caller_ref != token.ref
+            }
+            assert_product(
+                _credit_matching_token(amounts, token_id, amount, candidates),
+                amount,
+                0,
+                unknown_token_message,
+            )
+    dynamic_flows += run.tokens.iter_sender_amounts(run.live, (n for _, n in run.paid))
+    credit_main_utxo(call, circuit, amounts, dynamic_flows, name)
 
 
-def _assign(
-    gets: dict[Any, Field], moved: Field, amount: Field, among: Mapping[Any, Field]
+def _credit_matching_token(
+    amounts: dict[Any, Field], token_id: Field, amount: Field, candidates: Mapping[Any, Field]
 ) -> Field:
     """Add an amount to the caller's equal token. Returns 1 if there is none, and else 0."""
-    is_named = ZERO
-    for ref, value in among.items():
-        yes = is_same(moved, value).field
-        gets[ref] = gets.get(ref, ZERO) + yes * amount
-        is_named += yes  # a deploy proves that an app's tokens differ
-    return 1 - is_named
+    has_match = ZERO
+    for ref, value in candidates.items():
+        is_match = is_same_token(token_id, value).field
+        amounts[ref] = amounts.get(ref, ZERO) + is_match * amount
+        has_match += is_match  # a deploy proves that an app's tokens differ
+    return 1 - has_match
 
 
-def receive(
-    call: TracedCall, circuit: Circuit, gets: dict[TokenRef, Field], loose: list[Flow], name: str
+def credit_main_utxo(
+    call: TracedCall,
+    circuit: Circuit,
+    amounts: dict[TokenRef, Field],
+    dynamic_flows: list[TokenFlow],
+    name: str,
 ) -> None:
-    """Add signed amounts to a pool: `gets` by its own tokens, and `loose` ones of any token."""
-    mine, others, unnamed = _tokens(call), list[Flow](), rules.UNNAMED_TOKEN.format(name)
-    for moved, amount in loose:
+    """Add signed `amounts` of a main UTXO's own tokens, and `dynamic_flows` of any token."""
+    caller_tokens, unmatched_flows, unknown_token_message = (
+        _get_holdable_tokens(call),
+        list[TokenFlow](),
+        rules.UNNAMED_TOKEN.format(name),
+    )
+    for token_id, amount in dynamic_flows:
         if not _is_zero(amount):
-            with circuit.statement(unnamed):
-                others.append((moved, _assign(gets, moved, amount, mine) * amount))
+            with circuit.statement(unknown_token_message):
+                unmatched_flows.append(
+                    (
+                        token_id,
+                        _credit_matching_token(amounts, token_id, amount, caller_tokens) * amount,
+                    )
+                )
     # What the sender has paid in may go to the callee, so returning the rest is no mistake.
-    moved_any = {key for key, amount in gets.items() if not _is_zero(amount)}
-    call.moves[:] = [m for m in call.moves if not (others or m.account[1] in moved_any)]
-    units, message = units_of(call.pool), rules.TOO_LITTLE.format(name)
-    for key, amount in gets.items():
+    moved_refs = {key for key, amount in amounts.items() if not _is_zero(amount)}
+    call.moves[:] = [m for m in call.moves if not (unmatched_flows or m.account[1] in moved_refs)]
+    units, message = units_of(call.pool), rules.INSUFFICIENT_BALANCE.format(name)
+    for key, amount in amounts.items():
         if not _is_zero(amount):
-            least = CARRIER if key is SATS else 0
-            units[key] = _sum(units[key].element, amount, message, least)
+            minimum = CARRIER if key is SATS else 0
+            units[key] = _add_checked(units[key].element, amount, message, minimum)
             call.gained[key] = call.gained.get(key, ZERO) + amount
-    with circuit.statement(unnamed):
-        totals = [*_totals(others)]
+    with circuit.statement(unknown_token_message):
+        totals = [*_sum_flows_by_token(unmatched_flows)]
         if not call._layout.any_token:
             for _, total in totals:
-                total.assert_equal(0, unnamed)
+                total.assert_equal(0, unknown_token_message)
             return
-    keys = [(call.tokens.chosen(Token(moved)), total) for moved, total in totals]
+    keys = [(call.tokens.chosen(Token(token_id)), total) for token_id, total in totals]
     # All sums come first: setting a token also sets each equal one, whose total is the same.
-    for chosen, held in [(k, _sum(k.otherwise(units).field, n, message)) for k, n in keys]:
-        chosen.keep(units, held)
-        call.tokens.note_payment(call.pool, chosen)
-    call.tokens.gained += others
+    for dynamic_token, balance in [
+        (k, _add_checked(k.get_other_balance(units).field, n, message)) for k, n in keys
+    ]:
+        dynamic_token.set_other_balance(units, balance)
+        call.tokens.record_payment(call.pool, dynamic_token)
+    call.tokens.gained += unmatched_flows
 
 
-def released(run: TracedCall, ref: Any) -> Field:
+def compute_sender_amount(run: TracedCall, ref: Any) -> Field:
     """Return how much of a token a callee gives its sender. Negative if the sender pays."""
-    carrier, found = CARRIER if ref is SATS else 0, run.gained.get(ref, ZERO)
+    carrier, total = CARRIER if ref is SATS else 0, run.gained.get(ref, ZERO)
     for kind, count in run.taken.items():
         for j in range(count):
             name, refs = (Name.SATS, ()) if ref is SATS else (Name.UNITS, (ref,))
-            found += run.fact(name, IN, kind, j, *refs) - carrier
+            total += run.fact(name, IN, kind, j, *refs) - carrier
     for coin in run.live:
-        found -= units_of(coin)[ref].element - carrier
+        total -= units_of(coin)[ref].element - carrier
     for _, units in run.paid:
-        found -= units[ref].element if ref in units else ZERO
-    return found + run.minted.element - run.burned.element if ref == OWN else found
+        total -= units[ref].element if ref in units else ZERO
+    return total + run.minted.element - run.burned.element if ref == OWN else total
 
 
-def _tokens(call: TracedCall) -> dict[Any, Field]:
-    """Return the tokens that an app's pool can keep, by their refs."""
+def _get_holdable_tokens(call: TracedCall) -> dict[Any, Field]:
+    """Return the tokens that an app's main UTXO can hold, by their refs."""
     layout = call._layout
-    found: dict[Any, Field] = {ref: _named(call, ref) for ref in layout.tokens}
-    return found | ({OWN: call.own(identity.TOKEN)} if layout.holds_own else {})
+    tokens: dict[Any, Field] = {ref: _read_token_field(call, ref) for ref in layout.tokens}
+    return tokens | ({OWN: call.own(identity.TOKEN)} if layout.holds_own else {})
 
 
-def _named(run: TracedCall, ref: FieldRef) -> Field:
+def _read_token_field(run: TracedCall, ref: FieldRef) -> Field:
     return run.fact(Name.STATE, OUT if run._deploys else IN, 0, 0, ref.field)
 
 
-def _totals(flows: list[Flow]) -> Iterator[Flow]:
+def _sum_flows_by_token(flows: list[TokenFlow]) -> Iterator[TokenFlow]:
     """Yield each token with the sum of all flows of that token."""
-    sums: dict[object, Flow] = {}
+    sums: dict[object, TokenFlow] = {}
     for token, amount in flows:
         key = frozenset(token.terms.items())
         sums[key] = token, sums.get(key, (token, ZERO))[1] + amount
     for token, total in sums.values():
-        same = (is_same(token, t).field * n for t, n in sums.values() if t is not token)
-        yield token, sum(same, total)
+        matching_amounts = (
+            is_same_token(token, t).field * n for t, n in sums.values() if t is not token
+        )
+        yield token, sum(matching_amounts, total)
 
 
-def _sum(held: Field, amount: Field, message: str, least: int = 0) -> Number:
-    left = held + amount - least
-    checked = wide.narrowed(left, 64, message, left=left)
-    return Number(UInt(checked.field + least, checked.bound + least))
+def _add_checked(balance: Field, amount: Field, message: str, minimum: int = 0) -> Number:
+    surplus = balance + amount - minimum
+    checked_surplus = wide.narrowed(surplus, 64, message, left=surplus)
+    return Number(UInt(checked_surplus.field + minimum, checked_surplus.bound + minimum))
 
 
 def _is_zero(value: Field) -> bool:

@@ -12,8 +12,8 @@ from contextlib import contextmanager
 from types import FrameType
 
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import NeedsValue, running
-from grail.contract.reflection.instructions import own_summary
+from grail.contract.language.running import NeedsValue, current_traced_call
+from grail.contract.reflection.instructions import summarize_own_bytecode
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -33,12 +33,12 @@ def raise_caught_errors() -> Iterator[None]:
 
     That error replaces the function's own result or exception, which may be its consequence.
     """
-    errors: list[InvalidInput] = running.get().compile_errors
+    errors: list[InvalidInput] = current_traced_call.get().compile_errors
     start = len(errors)
     try:
         yield
-    except Exception as escaped:
-        _raise_first_caught([error for error in errors[start:] if error is not escaped])
+    except Exception as uncaught_error:
+        _raise_first_caught([error for error in errors[start:] if error is not uncaught_error])
         raise
     else:
         _raise_first_caught(errors[start:])
@@ -52,12 +52,12 @@ def _raise_first_caught(errors: list[InvalidInput]) -> None:
     for error in errors:
         # A traceback begins at the outermost frame that the error has reached.
         frame, line = next(traceback.walk_tb(error.__traceback__))
-        if _is_harmless(frame):
+        if _is_harmless_catcher(frame):
             continue
         if type(error) not in {InvalidInput, NeedsValue}:
             raise error  # such as too many branches, for which the compiler has its own retry
         catcher = f"{frame.f_code.co_name} ({location.place(frame.f_code.co_filename, line)})"
-        if _is_compiler(frame):
+        if _is_compiler_frame(frame):
             catcher = "a library"
         raise CaughtError(
             f"{error}. This error is caught by {catcher}, so the circuit would treat all values "
@@ -66,14 +66,14 @@ def _raise_first_caught(errors: list[InvalidInput]) -> None:
         ).with_traceback(error.__traceback__) from None
 
 
-def _is_compiler(frame: FrameType) -> bool:
+def _is_compiler_frame(frame: FrameType) -> bool:
     module: str = frame.f_globals.get("__name__") or ""
     return module.startswith(("grail.contract.", "grail.zk."))
 
 
-def _is_harmless(frame: FrameType) -> bool:
+def _is_harmless_catcher(frame: FrameType) -> bool:
     """Return whether an error that ended at this frame cannot have changed a rule."""
-    if _is_compiler(frame) and own_summary(frame.f_code).has_handler:
+    if _is_compiler_frame(frame) and summarize_own_bytecode(frame.f_code).has_handler:
         return True  # without a handler, the frame's caller caught it: a library written in C
     for caller, _ in traceback.walk_stack(frame):
         module = caller.f_globals.get("__name__") or ""

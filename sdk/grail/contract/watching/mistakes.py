@@ -13,26 +13,28 @@ from contextlib import suppress
 
 from grail.contract.call import Call
 from grail.contract.held import Held
-from grail.contract.language.public_names import type_name, with_public_names
+from grail.contract.language.public_names import format_python_error, type_name
 from grail.display.user_input import nearest
 from grail.errors import InvalidInput
 from grail.zk import location
 
-_TIME = "an app counts time in blocks: write tx.height"
-_PAY = "write tx.pay_out(token, amount, to=who), or tx.pay_in(token, amount)"
-_HELD = "an app sees only what its own coins hold: write self.holds(token)"
-_HABITS = {
-    **dict.fromkeys(("timestamp", "time", "now", "block", "number"), _TIME),
+_TIME_HINT = "an app counts time in blocks: write tx.height"
+_PAYMENT_HINT = "write tx.pay_out(token, amount, to=who), or tx.pay_in(token, amount)"
+_BALANCE_HINT = "an app sees only what its own coins hold: write self.holds(token)"
+_SOLIDITY_HINTS = {
+    **dict.fromkeys(("timestamp", "time", "now", "block", "number"), _TIME_HINT),
     **dict.fromkeys(("origin", "msg", "caller"), "write tx.sender"),
-    **dict.fromkeys(("transfer", "send", "transferFrom", "transfer_from", "safeTransfer"), _PAY),
-    **dict.fromkeys(("balance", "balanceOf", "balance_of"), _HELD),
+    **dict.fromkeys(
+        ("transfer", "send", "transferFrom", "transfer_from", "safeTransfer"), _PAYMENT_HINT
+    ),
+    **dict.fromkeys(("balance", "balanceOf", "balance_of"), _BALANCE_HINT),
     **dict.fromkeys(("require", "revert"), 'write tx.require(condition, "why not")'),
     "value": "take an amount, and call tx.pay_in(grail.SATS, amount)",
     "totalSupply": "write self.shares for the app's own token",
 }
 """What to write in place of the names that Solidity and Vyper have."""
 
-_BY_TEXT = {
+_HINTS_BY_MESSAGE = {
     "not supported between": "only numbers have an order: compare other values with == and !=",
     "is not callable": "it is a value: leave out the brackets, as in tx.sender",
     "support item assignment": "a map's key may be a tuple: Map[tuple[Owner, Owner], U64]",
@@ -48,74 +50,78 @@ _BY_TEXT = {
 }
 """Hints by a part of Python's message. Python gives these errors no other facts."""
 
-_OF_A_CALL = re.compile(r"(tx|coin)\.(\w+)\(\) ")
+_METHOD_CALL_PATTERN = re.compile(r"(tx|coin)\.(\w+)\(\) ")
 _READ_ONLY = "can't set attribute"
 
 
-def explained(error: Exception, at: str) -> InvalidInput:
-    """Return the error for the app's author, for an error that Python has raised `at` a line."""
-    said, hint = _told(error)
+def make_explained_error(error: Exception, source_location: str) -> InvalidInput:
+    """Convert an error that Python raised at `source_location` into one for the app's author."""
+    message, hint = _diagnose_error(error)
     hint = hint or "see docs/apps.md for the Python that works"
-    return InvalidInput(f"{at}: {said or f'{type(error).__name__}: {error}'}", hint=hint)
+    return InvalidInput(
+        f"{source_location}: {message or f'{type(error).__name__}: {error}'}", hint=hint
+    )
 
 
-def explain(error: Exception) -> None:
+def raise_if_app_misuse(error: Exception) -> None:
     """Raise `InvalidInput` with the app's line, if the error is about one of an app's values."""
-    if _told(error)[0]:
-        found = explained(error, location.place(*location.raised_at(error)))
-        raise found.with_traceback(error.__traceback__) from None
+    if _diagnose_error(error)[0]:
+        explained_error = make_explained_error(error, location.place(*location.raised_at(error)))
+        raise explained_error.with_traceback(error.__traceback__) from None
 
 
-def _told(error: Exception) -> tuple[str, str]:
+def _diagnose_error(error: Exception) -> tuple[str, str]:
     """Return what is wrong and a hint. The first is empty if Python's own text will do."""
-    said = with_public_names(error)
+    message = format_python_error(error)
     if isinstance(error, NameError):
-        hint = _HABITS.get(error.name or "", "")
-        return hint and said, hint
-    if isinstance(error, AttributeError) and said == _READ_ONLY:
-        return "a NamedTuple cannot be changed", _replacing(*location.raised_at(error))
-    if isinstance(error, AttributeError) and error.name and _is_of_app(error.obj):
-        return _missing(error.obj, error.name)
-    hint = next((hint for part, hint in _BY_TEXT.items() if part in said), "")
-    if call := _OF_A_CALL.match(said):
+        hint = _SOLIDITY_HINTS.get(error.name or "", "")
+        return hint and message, hint
+    if isinstance(error, AttributeError) and message == _READ_ONLY:
+        return "a NamedTuple cannot be changed", _suggest_replace_call(*location.raised_at(error))
+    if isinstance(error, AttributeError) and error.name and _is_app_value(error.obj):
+        return _diagnose_missing_attribute(error.obj, error.name)
+    hint = next((hint for part, hint in _HINTS_BY_MESSAGE.items() if part in message), "")
+    if call := _METHOD_CALL_PATTERN.match(message):
         method = getattr(Call if call[1] == "tx" else Held, call[2], None)
         if method is not None and not hint:
             parameters = [*inspect.signature(method).parameters.values()][1:]
             names = (p.name if p.default is p.empty else f"{p.name}=.." for p in parameters)
             hint = f"its parameters are {call[2]}({', '.join(names)})"
-        what = "the coin's class" if call[2] == "__init__" else f"{call[2]}()"
-        return f"{what} got other arguments than it takes", hint
-    is_about_values = said != str(error) or re.search("'(Owner|Token|Hash|Bytes32)'", said)
-    return (said, hint) if is_about_values else ("", "")
+        subject = "the coin's class" if call[2] == "__init__" else f"{call[2]}()"
+        return f"{subject} got other arguments than it takes", hint
+    is_about_values = message != str(error) or re.search("'(Owner|Token|Hash|Bytes32)'", message)
+    return (message, hint) if is_about_values else ("", "")
 
 
-def _is_of_app(value: object) -> bool:
-    return any(each.__module__.startswith("grail.contract.") for each in type(value).__mro__)
+def _is_app_value(value: object) -> bool:
+    return any(base.__module__.startswith("grail.contract.") for base in type(value).__mro__)
 
 
-def _missing(holder: object, name: str) -> tuple[str, str]:
-    kind = type_name(type(holder))
-    if isinstance(holder, Call):
-        known = [each for each in dir(Call) if not each.startswith("_")]
-        hint = _HABITS.get(name) or nearest(name, known) or "see help(grail.Call)"
+def _diagnose_missing_attribute(owner: object, name: str) -> tuple[str, str]:
+    kind = type_name(type(owner))
+    if isinstance(owner, Call):
+        public_names = [attribute for attribute in dir(Call) if not attribute.startswith("_")]
+        hint = _SOLIDITY_HINTS.get(name) or nearest(name, public_names) or "see help(grail.Call)"
         return f"tx has no {name}", hint
-    fields = (n for c in type(holder).__mro__ for n in dir(c) if not n.startswith("_"))
-    similar = nearest(name, [*fields, *vars(holder)]) if hasattr(type(holder), "holds") else ""
-    return f"{kind} has no {name}", similar or _HABITS.get(name) or _BY_TEXT.get(repr(kind), "")
+    fields = (n for c in type(owner).__mro__ for n in dir(c) if not n.startswith("_"))
+    suggestion = nearest(name, [*fields, *vars(owner)]) if hasattr(type(owner), "holds") else ""
+    return f"{kind} has no {name}", suggestion or _SOLIDITY_HINTS.get(
+        name
+    ) or _HINTS_BY_MESSAGE.get(repr(kind), "")
 
 
-def _replacing(file: str, line: int) -> str:
+def _suggest_replace_call(file: str, line: int) -> str:
     """Return the hint for a line that assigns a part of a `NamedTuple`."""
 
-    def written(whole: ast.expr, part: str, value: ast.expr) -> str:
-        record = ast.unparse(whole)
-        back = ", and write it back to its map" if isinstance(whole, ast.Name) else ""
-        return f"write `{record} = {record}._replace({part}={ast.unparse(value)})`{back}"
+    def format_hint(record_node: ast.expr, field_name: str, value: ast.expr) -> str:
+        record = ast.unparse(record_node)
+        suffix = ", and write it back to its map" if isinstance(record_node, ast.Name) else ""
+        return f"write `{record} = {record}._replace({field_name}={ast.unparse(value)})`{suffix}"
 
     with suppress(SyntaxError):
         match ast.parse(linecache.getline(file, line).strip()).body:
-            case [ast.Assign([ast.Attribute(whole, part)], value)]:
-                return written(whole, part, value)
-            case [ast.AugAssign(ast.Attribute(whole, part) as old, sign, change)]:
-                return written(whole, part, ast.BinOp(old, sign, change))
+            case [ast.Assign([ast.Attribute(record_node, field_name)], value)]:
+                return format_hint(record_node, field_name, value)
+            case [ast.AugAssign(ast.Attribute(record_node, field_name) as target, op, operand)]:
+                return format_hint(record_node, field_name, ast.BinOp(target, op, operand))
     return "make a new one with _replace, and write it back"

@@ -40,87 +40,99 @@ class ChangedOutside(InvalidInput):
         return error
 
 
-class Outside:
+class ExternalContainers:
     """The containers outside an app that its functions can reach, with their present contents."""
 
     def __init__(self, layout: Layout) -> None:
-        if layout not in _found:
-            _found[layout] = _containers(layout)
-        self._code, self._containers = layout.code, _found[layout]
-        self._before = [(each, _items(each)) for each in self._containers.values()]
+        if layout not in _containers_by_layout:
+            _containers_by_layout[layout] = _find_containers(layout)
+        self._code, self._containers = layout.code, _containers_by_layout[layout]
+        self._snapshots = [
+            (container, _list_items(container)) for container in self._containers.values()
+        ]
 
     def __contains__(self, value: object) -> bool:
         return id(value) in self._containers
 
-    def _changed(self) -> Iterator[tuple[Container, list[Any]]]:
-        for each, before in self._before:
-            now = _items(each)
-            if len(now) != len(before) or not all(map(operator.is_, now, before)):
-                yield each, before
+    def _iter_changed_containers(self) -> Iterator[tuple[Container, list[Any]]]:
+        for container, saved_items in self._snapshots:
+            current_items = _list_items(container)
+            if len(current_items) != len(saved_items) or not all(
+                map(operator.is_, current_items, saved_items)
+            ):
+                yield container, saved_items
 
-    def undo(self) -> str:
+    def undo_changes(self) -> str:
         """Restore the contents. Returns the type of a container that had changed, or ""."""
-        changed = [*self._changed()]
-        for each, before in changed:
-            each.clear()
-            if isinstance(each, dict):
-                each.update(
-                    zip(before[: len(before) // 2], before[len(before) // 2 :], strict=True)
+        changes = [*self._iter_changed_containers()]
+        for container, saved_items in changes:
+            container.clear()
+            if isinstance(container, dict):
+                container.update(
+                    zip(
+                        saved_items[: len(saved_items) // 2],
+                        saved_items[len(saved_items) // 2 :],
+                        strict=True,
+                    )
                 )
             else:
-                (each.extend if isinstance(each, list) else each.update)(before)
-        return type(changed[0][0]).__name__ if changed else ""
+                (container.extend if isinstance(container, list) else container.update)(saved_items)
+        return type(changes[0][0]).__name__ if changes else ""
 
     @contextmanager
-    def unchanged(self, place: str) -> Iterator[None]:
+    def forbid_changes(self, place: str) -> Iterator[None]:
         """Raise `ChangedOutside` with this place if the block changes a container."""
         try:
             yield
         finally:
-            if Correction.OUTSIDE_STATE.applies and (kind := self.undo()):
+            if Correction.OUTSIDE_STATE.applies and (kind := self.undo_changes()):
                 raise ChangedOutside.at(place, kind)
 
-    def line_of_change(self, run: Callable[[], None]) -> str:
+    def find_mutating_line(self, run: Callable[[], None]) -> str:
         """Repeat a run that raises `ChangedOutside`, line by line. Returns its line."""
-        last, found = ("", 0), False
+        last_line, has_changed = ("", 0), False
 
-        def trace(frame: FrameType, event: str, _: object) -> Any:
-            nonlocal last, found
-            if found or frame.f_code.co_filename not in files:
+        def trace_line(frame: FrameType, event: str, _: object) -> Any:
+            nonlocal last_line, has_changed
+            if has_changed or frame.f_code.co_filename not in files:
                 return None
-            found = any(True for _ in self._changed())
-            if not found:
-                at = frame.f_back if event == "return" and frame.f_back else frame
-                if at.f_code.co_filename in files:
-                    last = at.f_code.co_filename, at.f_lineno
-            return trace
+            has_changed = any(True for _ in self._iter_changed_containers())
+            if not has_changed:
+                current_frame = frame.f_back if event == "return" and frame.f_back else frame
+                if current_frame.f_code.co_filename in files:
+                    last_line = current_frame.f_code.co_filename, current_frame.f_lineno
+            return trace_line
 
         files = self._code.files
-        with debuggers.tracing(trace), suppress(ChangedOutside):
+        with debuggers.use_trace_function(trace_line), suppress(ChangedOutside):
             run()
-        return location.place(*last)
+        return location.place(*last_line)
 
 
-_found: WeakKeyDictionary[Layout, dict[int, Container]] = WeakKeyDictionary()
+_containers_by_layout: WeakKeyDictionary[Layout, dict[int, Container]] = WeakKeyDictionary()
 
 
-def _items(container: Container) -> list[Any]:
+def _list_items(container: Container) -> list[Any]:
     return [*container, *container.values()] if isinstance(container, dict) else [*container]
 
 
-def _containers(layout: Layout) -> dict[int, Container]:
+def _find_containers(layout: Layout) -> dict[int, Container]:
     """Return by `id` the containers in globals, closures, defaults and class attributes."""
-    waiting: list[object] = []
-    for held in layout.classes:
-        waiting += [value for name, value in attributes_of(held).items() if name[:2] != "__"]
+    pending: list[object] = []
+    for utxo_class in layout.classes:
+        pending += [value for name, value in attributes_of(utxo_class).items() if name[:2] != "__"]
     for function in layout.code.named:
-        waiting += [*source.used_by(function), function.__defaults__, function.__kwdefaults__]
-    found: dict[int, Container] = {}
-    while waiting:
-        each = waiting.pop()
-        if isinstance(each, tuple):
-            waiting += each
-        elif isinstance(each, list | dict | set) and id(each) not in found:
-            found[id(each)] = each
-            waiting += _items(each)
-    return found
+        pending += [
+            *source.iter_referenced_values(function),
+            function.__defaults__,
+            function.__kwdefaults__,
+        ]
+    containers: dict[int, Container] = {}
+    while pending:
+        obj = pending.pop()
+        if isinstance(obj, tuple):
+            pending += obj
+        elif isinstance(obj, list | dict | set) and id(obj) not in containers:
+            containers[id(obj)] = obj
+            pending += _list_items(obj)
+    return containers

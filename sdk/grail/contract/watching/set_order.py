@@ -1,4 +1,4 @@
-"""Refuses an app whose rules or messages depend on the order of a set.
+"""Rejects an app whose rules or messages depend on the order of a set.
 
 Python gives a set of texts another order in each process, and so the class would get another id.
 Most uses of a set ignore its order. To tell them apart, the app is traced twice more, with its sets
@@ -20,47 +20,47 @@ from typing import Any
 
 from grail.contract import source
 from grail.contract.debug import printing
-from grail.contract.debug.recompile import hook, recompiled, text_of_file
+from grail.contract.debug.recompile import build_hook_call, read_file_source, recompile_function
 from grail.contract.held import Layout
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
 from grail.contract.reflection import traced_code
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.values import Id
 from grail.errors import GrailError, InvalidInput
 from grail.zk import location
 
 Line = tuple[str, int]
 
-_is_downwards: ContextVar[Callable[[Line], bool]] = ContextVar("is_downwards")
+_is_descending: ContextVar[Callable[[Line], bool]] = ContextVar("is_downwards")
 """During a check, says in which direction a line of the app goes through a set."""
 
-_MAKE_SETS = frozenset({"set", "frozenset", "keys"})
+_SET_CONSTRUCTORS = frozenset({"set", "frozenset", "keys"})
 _MAY_BE_SETS = (ast.Name, ast.Attribute, ast.Subscript, ast.Call, ast.BinOp, ast.Set, ast.SetComp)
 
 
 Outline = tuple[object, object]
 """What an app's methods do, and how their rules are written down."""
 
-_SORT = "write sorted(..) around the set, or use a tuple"
+_SORT_HINT = "write sorted(..) around the set, or use a tuple"
 
 
-def check(layout: Layout, outline: Callable[[], Outline]) -> list[Doubt]:
+def check_set_order(layout: Layout, trace_methods: Callable[[], Outline]) -> list[Doubt]:
     """Raise `InvalidInput` with the line at which the order of a set changes the app.
 
-    `outline` traces all methods. It is skipped if the app has no set. Returns a doubt for each
+    `trace_methods` traces all methods. It is skipped if the app has no set. Returns a doubt for each
     function whose sets cannot be put in order.
     """
-    reached = [*layout.code.reachable, *layout.code.sets]
-    if not any(map(_has_set, reached)):
+    reachable = [*layout.code.reachable, *layout.code.sets]
+    if not any(map(_has_set, reachable)):
         return []
-    codes = {each: each.__code__ for each in reached if isinstance(each, FunctionType)}
+    codes = {value: value.__code__ for value in reachable if isinstance(value, FunctionType)}
     codes |= printing.list_released_code(layout.code)
-    sorting = {function: _sorting(code) for function, code in codes.items()}
-    before = traced_code.of_layout.get(layout, {})
-    traced_code.of_layout[layout] = sorting
-    if not (_has_two_forms(outline) and Correction.SAME_EVERYWHERE.applies):
-        traced_code.of_layout[layout] = before
+    sorting_codes = {function: _compile_with_sorted_sets(code) for function, code in codes.items()}
+    previous_codes = traced_code.replacements_by_layout.get(layout, {})
+    traced_code.replacements_by_layout[layout] = sorting_codes
+    if not (_is_encoding_order_dependent(trace_methods) and Correction.SAME_EVERYWHERE.applies):
+        traced_code.replacements_by_layout[layout] = previous_codes
     return [
         Doubt(
             (code.co_filename, code.co_firstlineno),
@@ -69,43 +69,48 @@ def check(layout: Layout, outline: Callable[[], Outline]) -> list[Doubt]:
             "define it in a file or a cell",
         )
         for function, code in codes.items()
-        if sorting[function] is code and any(map(_has_set, (function, *_sets_of(function))))
+        if sorting_codes[function] is code
+        and any(map(_has_set, (function, *_iter_used_sets(function))))
     ]
 
 
-def _sets_of(function: FunctionType) -> Iterator[object]:
-    return (each for each in source.used_by(function) if isinstance(each, set | frozenset))
+def _iter_used_sets(function: FunctionType) -> Iterator[object]:
+    return (
+        value
+        for value in source.iter_referenced_values(function)
+        if isinstance(value, set | frozenset)
+    )
 
 
-def _has_two_forms(outline: Callable[[], Outline]) -> bool:
+def _is_encoding_order_dependent(trace_methods: Callable[[], Outline]) -> bool:
     """Return whether the order changes how rules are written. Raises if it changes the rules."""
     lines: list[Line] = []
 
-    def traced(downwards: Iterable[Line] | None) -> Outline:
-        def is_downwards(line: Line) -> bool:
+    def trace_with_order(descending_lines: Iterable[Line] | None) -> Outline:
+        def is_descending(line: Line) -> bool:
             if line not in lines:
                 lines.append(line)
-            return downwards is None or line in downwards
+            return descending_lines is None or line in descending_lines
 
-        token = _is_downwards.set(is_downwards)
+        token = _is_descending.set(is_descending)
         try:
-            return outline()
+            return trace_methods()
         except GrailError as error:
             return type(error), None
         finally:
-            _is_downwards.reset(token)
+            _is_descending.reset(token)
 
-    rules, form = traced(())
+    rules, encoding = trace_with_order(())
     if not lines:
         return False
-    other_rules, other_form = traced(None)
+    other_rules, other_encoding = trace_with_order(None)
     if other_rules == rules:
-        return other_form != form
-    line = next((line for line in lines if traced([line])[0] != rules), lines[0])
+        return other_encoding != encoding
+    line = next((line for line in lines if trace_with_order([line])[0] != rules), lines[0])
     raise InvalidInput(
         f"{location.place(*line)}: this depends on the order of a set, which differs from one "
         "process to the next, so the app would have no fixed id",
-        hint=_SORT,
+        hint=_SORT_HINT,
     )
 
 
@@ -114,51 +119,57 @@ def _has_two_forms(outline: Callable[[], Outline]) -> bool:
 
 def _has_set(value: object) -> bool:
     if not isinstance(value, FunctionType):
-        return _varies(value)
-    code = summary(value.__code__)
+        return _has_unstable_hash(value)
+    code = summarize_bytecode(value.__code__)
     return (
         "BUILD_SET" in code.opnames
-        or not _MAKE_SETS.isdisjoint(code.names)
-        or any(isinstance(each, frozenset) and _varies(each) for each in code.constants)
+        or not _SET_CONSTRUCTORS.isdisjoint(code.names)
+        or any(
+            isinstance(constant, frozenset) and _has_unstable_hash(constant)
+            for constant in code.constants
+        )
     )
 
 
-def _varies(value: object) -> bool:
+def _has_unstable_hash(value: object) -> bool:
     """Return whether the hash of a value, or of an item of it, differs between processes."""
     if isinstance(value, set | frozenset):
-        return any(map(_varies, _items(value)))
+        return any(map(_has_unstable_hash, _iter_in_native_order(value)))
     if isinstance(value, tuple):
-        return any(map(_varies, value))
+        return any(map(_has_unstable_hash, value))
     if isinstance(value, Id):
-        return value.ref is not None and _varies(value.ref)
+        return value.ref is not None and _has_unstable_hash(value.ref)
     if type(value).__hash__ is object.__hash__:
         return True
     if dataclasses.is_dataclass(value):
-        return any(_varies(getattr(value, each.name)) for each in dataclasses.fields(value))
+        return any(
+            _has_unstable_hash(getattr(value, record_field.name))
+            for record_field in dataclasses.fields(value)
+        )
     return value is None or isinstance(value, str | bytes) or type(value).__hash__ is Enum.__hash__
 
 
 # ---------------------------------------------------------------------- sets with a chosen order
 
 
-def _items(items: Any) -> Iterator[Any]:
+def _iter_in_native_order(items: Any) -> Iterator[Any]:
     return set.__iter__(items) if isinstance(items, set) else frozenset.__iter__(items)
 
 
-class _InOrder:
-    """Gives a set the order that the running check has chosen, or else sorts it upwards."""
+class _SortedIterationMixin:
+    """Iterates a set in the order that the running check has chosen, or else ascending."""
 
     def __iter__(self) -> Iterator[Any]:
-        items, is_downwards = [*_items(self)], _is_downwards.get(None)
-        if len(items) > 1 and any(map(_varies, items)):
-            items.sort(key=repr, reverse=bool(is_downwards and is_downwards(location.app_line())))
+        items, is_descending = [*_iter_in_native_order(self)], _is_descending.get(None)
+        if len(items) > 1 and any(map(_has_unstable_hash, items)):
+            items.sort(key=repr, reverse=bool(is_descending and is_descending(location.app_line())))
         return iter(items)
 
     def __repr__(self) -> str:
         return repr([*self])
 
 
-class _Set(_InOrder, set[Any]):
+class _Set(_SortedIterationMixin, set[Any]):
     def pop(self) -> Any:
         for first in self:
             self.remove(first)
@@ -166,12 +177,12 @@ class _Set(_InOrder, set[Any]):
         return super().pop()
 
 
-class _Frozen(_InOrder, frozenset[Any]):
+class _Frozen(_SortedIterationMixin, frozenset[Any]):
     pass
 
 
 class _Hooks:
-    """What the changed code of a function calls. Its prints stay guarded."""
+    """The hooks that a function with sorted sets calls by name. Its prints stay guarded."""
 
     show, allowed = staticmethod(printing.Guard.show), staticmethod(printing.Guard.allowed)
 
@@ -183,7 +194,7 @@ class _Hooks:
         return _Set(value) if isinstance(value, set) else _Frozen(value)
 
 
-class _Wrapping(ast.NodeTransformer):
+class _SetOrderRewriter(ast.NodeTransformer):
     """Passes each value that may be a set through `_Hooks.in_order`."""
 
     def visit(self, node: ast.AST) -> Any:
@@ -192,48 +203,58 @@ class _Wrapping(ast.NodeTransformer):
         self.generic_visit(node)
         is_read = isinstance(getattr(node, "ctx", ast.Load()), ast.Load)
         return (
-            hook("in_order", node, at=node) if isinstance(node, _MAY_BE_SETS) and is_read else node
+            build_hook_call("in_order", node, anchor=node)
+            if isinstance(node, _MAY_BE_SETS) and is_read
+            else node
         )
 
 
-def _sorting(code: CodeType) -> CodeType:
+def _compile_with_sorted_sets(code: CodeType) -> CodeType:
     """Return a function's code with sets in order. Released versions needed its source for that."""
-    found = _from_source(code, code.co_filename, text_of_file(code))
-    if found is None and Correction.SAME_EVERYWHERE.applies:
+    new_code = _recompile_from_source(code, code.co_filename, read_file_source(code))
+    if new_code is None and Correction.SAME_EVERYWHERE.applies:
         with suppress(Exception):  # the library may not know a new Python yet; `check` then warns
-            from grail.contract.reflection.wrapped_values import wrapped
+            from grail.contract.reflection.wrapped_values import instrument_values
 
-            found = wrapped(code, _Hooks.in_order)
-    return code if found is None else found.replace(co_consts=(*found.co_consts, _Unsorted(code)))
+            new_code = instrument_values(code, _Hooks.in_order)
+    return (
+        code
+        if new_code is None
+        else new_code.replace(co_consts=(*new_code.co_consts, _OriginalCode(code)))
+    )
 
 
 @lru_cache(256)
-def _from_source(code: CodeType, _file: str, text: str) -> CodeType | None:
-    guard = printing.guard_of(code)
+def _recompile_from_source(code: CodeType, _file: str, text: str) -> CodeType | None:
+    guard = printing.find_print_guard(code)
 
-    def change(tree: ast.FunctionDef) -> None:
+    def insert_hooks(tree: ast.FunctionDef) -> None:
         if guard is not None:
-            printing.Looks(tree, guard.effects).guard()
+            printing.DebugCodeTransformer(tree, guard.effects).insert_guards()
         sort_sets(tree)
 
-    return recompiled(printing.original_of(code), text, change, _Hooks, as_imported=False)
+    return recompile_function(
+        printing.get_original_code(code), text, insert_hooks, _Hooks, as_imported=False
+    )
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
-class _Unsorted:
-    """A constant of the code that `_sorting` makes."""
+class _OriginalCode:
+    """Holds a function's original code, as a constant of its code with sorted sets."""
 
     code: CodeType
 
 
-def unsorted(code: CodeType) -> CodeType:
+def get_unsorted_code(code: CodeType) -> CodeType:
     """Return a function's code as it was before its sets were put in order."""
-    return next((each.code for each in code.co_consts if isinstance(each, _Unsorted)), code)
+    return next(
+        (constant.code for constant in code.co_consts if isinstance(constant, _OriginalCode)), code
+    )
 
 
 def sort_sets(tree: ast.FunctionDef) -> None:
     """Pass each value of a function that may be a set through the hook `in_order`."""
-    tree.body = [*map(_Wrapping().visit, tree.body)]
+    tree.body = [*map(_SetOrderRewriter().visit, tree.body)]
 
 
 in_order = _Hooks.in_order

@@ -9,10 +9,10 @@ from msgspec import Meta, Struct
 
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.wallet import AsyncWallet
-from grail.contract.abi.composites import Handles, ListOf, Message
+from grail.contract.abi.composites import CoinReferenceType, ListOf, SignedMessageType
 from grail.contract.abi.defined import Defined, RecordType
 from grail.contract.abi.scalars import OWNER, TOKEN
-from grail.contract.abi.types import Kind, Scalar, about
+from grail.contract.abi.types import Kind, Scalar, prefix_errors
 from grail.contract.description import Method
 from grail.errors import InvalidInput
 from grail.page.api.units import own_tokens, takes_only_own_tokens, units
@@ -55,10 +55,10 @@ def parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
                     types = tuple(record.parts.values())
                 each.kind = types[0].kind if len(types) == 1 else "object"
                 each.type = ":".join(part.written for part in types)
-                each.list, each.length = True, type_.length
-            case Message(shape):
+                each.list, each.length = True, type_.length_text
+            case SignedMessageType(shape):
                 each.type = f"Signed[{shape.name}]"
-            case Handles():
+            case CoinReferenceType():
                 each.type, each.list = type_.what, type_.is_list
             case Scalar() if name in method.defaults:
                 each.default = "" if type_ is OWNER else type_.to_json(method.defaults[name])
@@ -91,6 +91,6 @@ def read(
                 raise InvalidInput(f"{name}: a note belongs to a wallet", hint="name a wallet")
             found[name] = wallet.note(app, number(given[name], name))
         else:
-            with about(name):
+            with prefix_errors(name):
                 found[name] = type_.from_json(given[name])
     return found

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from grail.contract.compiler import CompiledApp, CompiledCircuit, KnownFiles
-from grail.contract.keys.key_file import seed_setup
+from grail.contract.keys.key_file import make_seed_setup
 from grail.draft.assembled import Assembled
 from grail.errors import KeysRefused
 from grail.payments.send_context import SendContext
@@ -99,7 +99,7 @@ def _find_violated_rule(bundle: Bundle) -> str:
     """Return the rule that the bundle's declared setup violates, or an empty string."""
     if bundle.setup.single_party:
         return SINGLE_PARTY
-    return PUBLIC_SEED if bundle.setup.ptau == seed_setup().ptau else ""
+    return PUBLIC_SEED if bundle.setup.ptau == make_seed_setup().ptau else ""
 
 
 def _make_keys_error(rule: str, name: str) -> KeysRefused:

@@ -8,7 +8,7 @@ from contextvars import Context
 from grail.calls.user_warnings import warn
 from grail.contract.pooled_compiler import trace_event_names
 from grail.contract.reflection.instructions import find_first_strings
-from grail.contract.watching.stand_ins import chance_kept
+from grail.contract.watching.stand_ins import preserve_random_state
 from grail.errors import GrailError
 from grail.keeper.backend import unknown_event
 from grail.simulation.compiling import is_edited
@@ -36,7 +36,7 @@ def check_event_name(app: Deployed, app_name: str, event: str) -> None:
 
 def _trace_names(app: Deployed) -> list[str] | None:
     """Return all event names. None if the class does not compile, or changed after the deploy."""
-    with suppress(GrailError), chance_kept():
+    with suppress(GrailError), preserve_random_state():
         if not is_edited(app):
             return Context().run(trace_event_names, app.plain.rules.app)
     return None

@@ -12,7 +12,7 @@ from grail.apps.shipped import shipped
 from grail.apps.zkbtc.deploy import draft_deploy
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import MAINNET, REGTEST, SIGNET, Network
-from grail.contract.keys.zkeys import with_bundle
+from grail.contract.keys.zkeys import with_bundle_keys
 from grail.crypto.schnorr import KeyPair
 from grail.draft.draft import Purse
 from grail.errors import SpellIncorrect
@@ -39,7 +39,9 @@ def test_Z8_the_deploy_off_regtest_needs_the_keys_of_a_ceremony():
     zkey = phase2.contribute(phase2.Powers(ptau_file.quick(power), power).first_key(r1cs), "ann")
     actions = {n: replace(a, vk=Zkey(zkey).vk) for n, a in seeded.bundle.actions.items()}
     setup = Setup(bytes(32), (hashlib.sha256(zkey).digest(),) * len(actions), single_party=False)
-    app = with_bundle(seeded, replace(seeded.bundle, actions=actions, setup=setup), lambda _: zkey)
+    app = with_bundle_keys(
+        seeded, replace(seeded.bundle, actions=actions, setup=setup), lambda _: zkey
+    )
     deploy(seeded, REGTEST)
     for chain in (SIGNET, MAINNET):
         deploy(app, chain)

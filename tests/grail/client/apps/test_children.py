@@ -7,9 +7,9 @@ from call_thief import Thief
 
 import grail
 from grail import SATS, U64, Interface, Owner, PooledApp, action
-from grail.contract.measure.coverage import items_of
-from grail.contract.measure.other_apps import refused_by_callees
-from grail.contract.measure.recording import recording
+from grail.contract.measure.coverage import measure_app_coverage
+from grail.contract.measure.other_apps import find_callee_rejections
+from grail.contract.measure.recording import record_calls
 from grail.errors import InvalidInput, Unsatisfied
 
 
@@ -88,15 +88,19 @@ def test_an_action_cannot_read_an_app_that_it_has_called_through_an_interface(ne
 
 def test_coverage_counts_the_rules_of_a_child_and_of_a_callee_behind_an_interface(net):
     alice = net.wallet("alice")
-    with recording() as recorded:
+    with record_calls() as recorded:
         potter = alice.deploy(Potter(keeper=alice))
         jar = alice.use(potter.make(5_000)).returned
         alice.use(potter.pour(jar, 5_000))
         for call in (potter.make(13), potter.pour(jar, 5_001)):
             with pytest.raises(Unsatisfied):
                 alice.use(call)
-    endings = [*recorded.endings, *refused_by_callees(Potter, recorded.endings)]
-    rules = {item.method: n for item, n in items_of(Jar, __file__, endings) if item.kind == "rule"}
+    endings = [*recorded.endings, *find_callee_rejections(Potter, recorded.endings)]
+    rules = {
+        item.method: n
+        for item, n in measure_app_coverage(Jar, __file__, endings)
+        if item.kind == "rule"
+    }
     assert rules == {"deploy": (1, 1), "fill": (1, 1)}
 
 

@@ -17,7 +17,7 @@ from grail.contract import branches
 from grail.contract.audit.other_apps import chain_of
 from grail.contract.audit.random_steps import Players
 from grail.contract.audit.simulation import OWNERS, Deed, Refusal
-from grail.contract.other_apps.rules import ONE_ACTION
+from grail.contract.other_apps.rules import ONE_ACTION_HINT
 from grail.contract.own_tokens import identity
 from grail.contract.pooled_compiler import describe
 from grail.draft.app_call import AppOnChain
@@ -251,7 +251,7 @@ def test_the_audit_plays_every_action_and_the_costs_list_it(app):
         state = chain.act(players.deployment(), None).state
         for _ in range(100):
             with suppress(Refusal):
-                state = chain.act(deed := players.next(state), state).state
+                state = chain.act(deed := players.choose_step(state), state).state
                 accepted |= {deed.action} & {*players.actions}
     assert set(grail.costs(app, timed=False, progress=False).actions) == {"deploy", *accepted}
 
@@ -278,7 +278,7 @@ def test_the_refusal_of_two_actions_shows_the_way_that_works(net):
     with pytest.raises(InvalidInput) as refused, alice.together() as both:  # noqa: PT012
         both.use(app.sell("FEE", 1))
         both.use(app.sell("FEE", 2))
-    assert refused.value.hint == ONE_ACTION
+    assert refused.value.hint == ONE_ACTION_HINT
 
 
 class PaysItself(PooledApp):

@@ -85,7 +85,7 @@ def test_the_work_of_a_call_does_not_double_with_each_callee(relays):
         app, allowance = hook.inner, work.Allowance(10**12)
         method = app.description.method("on_swap")
         call = app.prepared(method, app.reader.read(method, (5,), {}))
-        with work.paid_by(allowance):
+        with work.charge_runs_to(allowance):
             assert call.app.ask(call.asked).result == 30
         return 10**12 - allowance.left
 

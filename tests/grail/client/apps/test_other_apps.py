@@ -253,7 +253,7 @@ def honest_parts(w, thief):
     second = alice.deploy(Vault(usd="USD", gold="GOLD", pool=w.pool), amount=2 * 10**7)
     own = alice.deploy(Governor(usd="USD", treasury=w.treasury, to=alice))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(limits, "check_reads", lambda *_: None)
+        patch.setattr(limits, "check_read_permissions", lambda *_: None)
         patch.setattr(others.lookalikes, "matches_field_class", lambda *_: True)
         pest = alice.deploy(Pest(treasury=w.treasury))
     net.mine()

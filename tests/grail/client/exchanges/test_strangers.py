@@ -116,7 +116,7 @@ def test_L12_each_description_is_fetched_and_parsed_once_for_all_routes(net, mon
     other = net.connect()
     other.session.known_apps = KnownApps(MemoryStore())
     assert other.route("A", "C", 1_000).taken == 1_000
-    monkeypatch.delattr(shipped_cache, "read")
+    monkeypatch.delattr(shipped_cache, "parse_description")
     assert other.route("A", "C", 2_000).taken == 2_000
 
 

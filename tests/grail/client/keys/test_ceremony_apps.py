@@ -21,7 +21,7 @@ from grail.client.keys import folder as key_folder
 from grail.contract import pooled_compiler, shipped_cache
 from grail.contract.ceremony import folder
 from grail.contract.compiler import Files
-from grail.contract.keys.zkeys import with_bundle, with_zkeys, zkey_hashes
+from grail.contract.keys.zkeys import get_zkey_hashes, with_bundle_keys, with_zkeys
 from grail.contract.pooled_compiler import describe
 from grail.errors import (
     CeremonyInvalid,
@@ -72,7 +72,7 @@ def net(deployed, monkeypatch):
 def as_a_stranger(home):
     """Forget the keys, as on a machine that has never used the app."""
     shutil.rmtree(home / "cache", ignore_errors=True)
-    shipped_cache.forget()
+    shipped_cache.clear_cache()
 
 
 @contextmanager
@@ -103,7 +103,7 @@ def test_a_stranger_fetches_only_the_key_that_he_needs(net, home, written_as):
         assert net.wallet("bob").use(till.put(5_000)).gets["sats"] == -5_000
     bundle = till.inner.description.compiled.bundle
     assert not bundle.setup.single_party
-    assert list(user_files().sizes()) == [zkey_hashes(bundle)["put"]]
+    assert list(user_files().sizes()) == [get_zkey_hashes(bundle)["put"]]
 
 
 def test_a_key_that_hosts_have_dropped_is_sent_again(net, home, keys):
@@ -152,17 +152,19 @@ def test_a_key_must_fit_its_hash_its_bundle_and_its_circuit(keys):
     zkeys = {path.stem: path.read_bytes() for path in keys.glob("*/*.zkey")}
     [other] = zkeys.keys() - {"put"}
     bundle = with_zkeys(app, zkeys, bytes(32)).bundle
-    assert with_bundle(app, bundle, lambda _: zkeys["put"]).circuits["put"].prover
+    assert with_bundle_keys(app, bundle, lambda _: zkeys["put"]).circuits["put"].prover
     swapped = replace(bundle.setup, contributions=bundle.setup.contributions[::-1])
     for named in (bundle, replace(bundle, setup=swapped)):
         with pytest.raises(Incorrect):
-            assert with_bundle(app, named, lambda _: zkeys[other]).circuits["put"].prover
+            assert with_bundle_keys(app, named, lambda _: zkeys[other]).circuits["put"].prover
     forged = {n: replace(a, vk=app.bundle.actions[n].vk) for n, a in bundle.actions.items()}
-    circuits = with_bundle(app, replace(bundle, actions=forged), lambda _: zkeys["put"]).circuits
+    circuits = with_bundle_keys(
+        app, replace(bundle, actions=forged), lambda _: zkeys["put"]
+    ).circuits
     with pytest.raises(Incorrect):
         assert circuits["put"].prover
     with pytest.raises(Incorrect):
-        with_bundle(shipped().token, bundle)
+        with_bundle_keys(shipped().token, bundle)
     with pytest.raises(Incorrect):
         shipped().with_bundles([shipped().zkbtc.bundle, bundle, shipped().pool])
     assert shipped().with_bundles(shipped().bundles[2::-1]) == shipped()

@@ -28,14 +28,14 @@ class DayType(Integer):
 
     def from_python(self, value, resolver):
         if not isinstance(value, date):
-            raise self.wrong(value)
+            raise self.make_value_error(value)
         return super().from_python(value.toordinal(), resolver)
 
     def from_text(self, text):
         try:
             return date.fromisoformat(text)
         except ValueError:
-            raise self.wrong(text) from None
+            raise self.make_value_error(text) from None
 
     def to_python(self, number, _names=None):
         return date.fromordinal(number)

@@ -13,8 +13,8 @@ from typed_apps import READERS, TYPES, app_with
 
 import grail
 from grail import U64, Guarded, PooledApp, action
-from grail.contract.abi.composites import Coins, NoteParts
-from grail.contract.abi.parsing import Scope, parameter_type
+from grail.contract.abi.composites import GuardedCoinsType, NoteType
+from grail.contract.abi.parsing import Scope, parse_parameter_type
 from grail.contract.abi.scalars import APP, SCALARS, Internal
 from grail.contract.pooled_compiler import describe
 from grail.contract.values import text_number
@@ -193,8 +193,8 @@ class Secret(PooledApp):
 
 
 def test_an_app_and_its_coins_may_have_the_names_of_types(world):
-    assert isinstance(describe(Secret).method("close").types["note"], Coins)
-    assert isinstance(parameter_type("Note"), NoteParts)
+    assert isinstance(describe(Secret).method("close").types["note"], GuardedCoinsType)
+    assert isinstance(parse_parameter_type("Note"), NoteType)
     app = world.alice.deploy(Secret, seal=SECRET)
     world.alice.use(app.show({part: str(n) for part, n in SECRET.items()}))
     world.alice.use(app.close(np.int64(app.positions[0].serial)))
@@ -209,7 +209,7 @@ PIECES = ["list[", "Signed[", "]", "[1..8]", "Number", "Root", "Loan", ", ", ","
 @example("list[Root][1..8]", "1")
 @example("Signed[Loan a:Future]", "")
 def test_any_text_of_a_strangers_description_is_a_type_with_the_same_bytes(written, word):
-    type_ = parameter_type(written, Scope(("Loan",), None, ("box",)))
+    type_ = parse_parameter_type(written, Scope(("Loan",), None, ("box",)))
     assert type_.name == written
     with suppress(InvalidInput):
         type_.from_text(word)

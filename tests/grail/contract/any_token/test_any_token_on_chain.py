@@ -141,7 +141,7 @@ def test_a_simulation_shows_and_refuses_what_a_network_does(net):
             alice.use(app.make("B", "GOLD", 1, 1))
         assert "tx.open(" in refused.value.explanation
         assert f".py:{refused.value.line}: " in str(refused.value)
-        with pytest.raises(Unsatisfied, match=refusals.unnamed("the pool")):
+        with pytest.raises(Unsatisfied, match=refusals.format_unnamed_token("the pool")):
             alice.use(app.tip(1, "GOLD", 2, "bob"))
         with pytest.raises(InsufficientFunds, match="SALT"):
             alice.use(app.make("GOLD", "SALT", 1, 990))
@@ -218,7 +218,7 @@ def test_G7_the_apps_own_token_is_paid_on_but_never_stays_in_a_coin(net):
     with pytest.raises(Unsatisfied):
         claiming.prove()
     with pytest.MonkeyPatch.context() as patch:  # a wallet that builds it all the same
-        patch.setattr(Outcome, "uncounted", lambda *_: "")
+        patch.setattr(Outcome, "explain_unholdable_token", lambda *_: "")
         holding = built(net, "offer", "S", 5, "IRON", 1, app="S", by="carol")
     assert holding.spell.outs[1][own] == 5
     with pytest.raises(Unsatisfied):

@@ -32,7 +32,7 @@ BOX = """
 
 def traced(source):
     """All that the compiler finds before it makes keys."""
-    return pooled_compiler._Compiling(app_of(source))
+    return pooled_compiler._Compilation(app_of(source))
 
 
 def test_a_prover_finds_no_second_result_whichever_tokens_are_equal():
@@ -69,12 +69,14 @@ def test_circuits_and_plain_python_agree_for_every_pattern_of_equal_tokens():
             done = refusal = exc
         if isinstance(done, Refusal):
             with pytest.raises(Unsatisfied) as error:
-                circuits._run(deed, state)
+                circuits._run_circuit(deed, state)
             assert refusal.message in str(error.value)
             assert error.value.line == refusal.line
             seen[refusal.message] += 1
             return None
-        assert circuits._agrees(circuits._run(deed, state), deed, state, done), deed
+        assert circuits._has_same_effects(circuits._run_circuit(deed, state), deed, state, done), (
+            deed
+        )
         held = [coin.holds for coin in (done.state.pool, *done.state.coins)]
         assert not any(map(sum, zip(*held, *done.state.got.values(), strict=True)))
         seen[action] += 1
@@ -95,8 +97,8 @@ def test_circuits_and_plain_python_agree_for_every_pattern_of_equal_tokens():
             agreed(two, "pour", one=one, other=other, token=token)
     assert seen.keys() == {
         *("make", "send", "renew", "tip", "pour", "more than is there"),
-        *(refusals.unnamed("the pool"), refusals.unnamed("the Basket")),
-        *(refusals.replaced("the Basket"), refusals.UNNAMED_PAYMENT),
+        *(refusals.format_unnamed_token("the pool"), refusals.format_unnamed_token("the Basket")),
+        *(refusals.format_replaced_coin("the Basket"), refusals.UNNAMED_PAYMENT),
     }
 
 
@@ -137,10 +139,14 @@ def test_G7_no_action_names_a_coins_token_while_it_takes_escrows():
 def test_a_dict_finds_a_token_that_is_equal_to_its_key():
     source = f"{BOX}        tx.require(b in {{a: n}}, 'another token'); return to\n"
     chain = Chain(app_of(source))
-    state, (gold, salt, _) = chain.undeployed(Deed(ALICE)), chain.tokens
-    Circuits(chain)._run(Deed(ALICE, "go", {"a": gold, "b": gold, "n": 1, "to": BOB}), state)
+    state, (gold, salt, _) = chain.build_initial_state(Deed(ALICE)), chain.tokens
+    Circuits(chain)._run_circuit(
+        Deed(ALICE, "go", {"a": gold, "b": gold, "n": 1, "to": BOB}), state
+    )
     with pytest.raises(Unsatisfied, match="another token"):
-        Circuits(chain)._run(Deed(ALICE, "go", {"a": gold, "b": salt, "n": 1, "to": BOB}), state)
+        Circuits(chain)._run_circuit(
+            Deed(ALICE, "go", {"a": gold, "b": salt, "n": 1, "to": BOB}), state
+        )
 
 
 def test_an_app_that_names_tokens_or_moves_none_keeps_its_rules():
@@ -163,7 +169,7 @@ def test_a_missing_entry_is_no_token():
 """
     sim = grail.simulate()
     alice = sim.wallet("alice")
-    with pytest.raises(Unsatisfied, match=refusals.NO_SUCH):
+    with pytest.raises(Unsatisfied, match=refusals.NO_SUCH_TOKEN):
         alice.use(alice.deploy(app_of(source)).go(1))
     sim.check()
 

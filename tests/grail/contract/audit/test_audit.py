@@ -349,7 +349,7 @@ def test_a_story_leaves_out_coins_that_it_does_not_need() -> None:
     theft = Deed(OWNERS[3], "clear", {"locker": CoinRef(1, 2)})
     found = looking.told(looking.chain, [looking.players.deployment(), *rents, theft])
     assert found
-    _, rent, theft = looking.shortest(looking.chain, list(found.deeds), found).deeds
+    _, rent, theft = looking.shrink_breach(looking.chain, list(found.deeds), found).deeds
     assert rent.by == OWNERS[2]
     assert theft.given == {"locker": CoinRef(1, 1)}
 

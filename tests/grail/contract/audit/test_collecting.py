@@ -104,7 +104,7 @@ def test_an_apps_own_invariant_sees_a_sender_who_leaves_payments_out():
 @pytest.mark.parametrize("app", [Fund, Harvested])
 def test_G19_the_audit_finds_a_newcomer_who_takes_income_that_waited(app):
     audit = app.audit(progress=False)
-    assert audit.promise == collecting.PROMISE
+    assert audit.promise == collecting.INVARIANT_NAME
     assert not audit.doubt
     hers = [line for line in audit.story if line.startswith("zoe calls")]
     assert "join(" in hers[0]
@@ -116,5 +116,5 @@ def test_income_that_is_released_over_time_and_a_reward_for_any_caller_are_no_th
     search = Search(app, seed=1)
     assert not any(search.play())
     moments = [moment for known in search.accepted.values() for moment, _ in known]
-    assert any(collecting._stories(moments))
-    assert collecting.skimming(search.chain, 1, moments) is None
+    assert any(collecting._select_call_sequences(moments))
+    assert collecting.find_skimming(search.chain, 1, moments) is None

@@ -124,7 +124,7 @@ def test_a_profit_that_other_traders_pay_for_is_no_theft():
     deploy = looking.players.deployment()
     deploy.given = {**deploy.given, "stock": 9}
     trades = Deed(BOB, "buy"), Deed(ALICE, "buy"), Deed(BOB, "sell")
-    assert looking._retold(looking.chain, [deploy, *trades]) is None
+    assert looking._replay_steps(looking.chain, [deploy, *trades]) is None
     assert not any(islice(looking.play(), 8))
 
 

@@ -8,7 +8,7 @@ import pytest
 
 import grail
 from grail import SATS, U64, Guarded, Owner, PooledApp, action
-from grail.contract.audit.rules import rules
+from grail.contract.audit.rules import find_rules
 from grail.contract.audit.search import Breach, Moment, Search
 from grail.contract.audit.simulation import OWNERS, CoinRef, Deed, PlainText
 from grail.contract.call import DEPLOY
@@ -54,8 +54,8 @@ def gauge():
     [("level < 5000", "tells_the_truth"), ("min(", "is_capped"), ("tx.require(", "refuses")],
 )
 def test_a_promise_that_runs_the_apps_code_notices_a_removed_rule(gauge, text, promise):
-    [rule] = [each for each in rules(Gauge) if each.text.startswith(text)]
-    breach = gauge.missed(rule)
+    [rule] = [each for each in find_rules(Gauge) if each.text.startswith(text)]
+    breach = gauge.search_without_rule(rule)
     assert isinstance(breach, Breach)
     assert breach.promise.name == promise
     assert gauge.told(gauge.chain, breach.deeds) is None
@@ -89,7 +89,7 @@ class Office(PooledApp):
 
 
 def test_the_story_of_a_rare_action_is_varied_until_it_takes_another_branch(monkeypatch):
-    monkeypatch.setattr("grail.contract.audit.search.AFTERWARDS", 0)
+    monkeypatch.setattr("grail.contract.audit.search.FOLLOW_UP_GAMES", 0)
     search, alice = Search(Office, 1), OWNERS[0]
     search.promises = [each for each in search.promises if each.name == "pays_the_payee"]
     deed = Deed(alice, DEPLOY)
@@ -99,8 +99,8 @@ def test_the_story_of_a_rare_action_is_varied_until_it_takes_another_branch(monk
     moment = Moment(search.chain.act(deed, moment.state).state, deed, moment)
     order = CoinRef(1, search.chain.serial(moment.state.coins[0]))
     search.accepted["carry_out"].append((moment, Deed(alice, "carry_out", {"order": order})))
-    [rule] = [each for each in rules(Office) if each.text == "to=order.to"]
-    breach = search.missed(rule)
+    [rule] = [each for each in find_rules(Office) if each.text == "to=order.to"]
+    breach = search.search_without_rule(rule)
     assert isinstance(breach, Breach)
     assert {deed.action for deed in breach.deeds} == {DEPLOY, "order", "fund", "carry_out"}
 
@@ -129,6 +129,6 @@ def test_a_question_of_one_action_is_tried_after_all_actions():
     search = Search(Ballot, 1)
     games = search.play()
     assert [next(games) for _ in range(3)] == [None] * 3
-    search._afterwards = lambda *_: None  # further games would find it by luck
-    [rule] = [each for each in rules(Ballot) if "% 2" in each.text]
-    assert search.missed(rule).promise.name == "even_votes_win"
+    search._continue_games = lambda *_: None  # further games would find it by luck
+    [rule] = [each for each in find_rules(Ballot) if "% 2" in each.text]
+    assert search.search_without_rule(rule).promise.name == "even_votes_win"

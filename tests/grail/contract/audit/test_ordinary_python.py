@@ -9,8 +9,8 @@ import pytest
 import grail
 from grail import U64, action, where
 from grail.contract.audit.invariant import View
-from grail.contract.audit.other_apps import changed_chain
-from grail.contract.audit.rules import rules
+from grail.contract.audit.other_apps import create_mutant_chain
+from grail.contract.audit.rules import find_rules
 from grail.contract.audit.simulation import OWNERS, Chain, Deed
 
 
@@ -36,10 +36,10 @@ def deployed(chain, divisor):
     return chain, chain.act(Deed(OWNERS[0], "deploy", {"divisor": divisor}), None).state
 
 
-@pytest.mark.parametrize("rule", rules(Counter), ids=lambda rule: rule.text)
+@pytest.mark.parametrize("rule", find_rules(Counter), ids=lambda rule: rule.text)
 def test_a_removed_rule_still_assigns_its_names(rule):
     for codes in rule.without:
-        chain, state = deployed(changed_chain(Chain(Counter), codes), 1)
+        chain, state = deployed(create_mutant_chain(Chain(Counter), codes), 1)
         assert chain.act(Deed(OWNERS[0], "add", {"n": 1}), state).state.pool != state.pool
 
 

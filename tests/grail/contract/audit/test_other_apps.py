@@ -123,7 +123,7 @@ def spot():
 
 @pytest.mark.filterwarnings("ignore:.*this trade is large")
 def test_three_transactions_of_a_block_rob_a_lender_that_reads_the_spot_price(spot, monkeypatch):
-    assert spot.promise == thief.PROMISE
+    assert spot.promise == thief.INVARIANT_NAME
     calls = [line.split()[2].partition("(")[0] for line in spot.story if line.startswith("zoe")]
     assert calls == ["pair.sell", "borrow", "pair.sell"]
     assert robbed(spot, simulated, monkeypatch) > 0
@@ -134,7 +134,7 @@ def test_the_thief_tries_calls_in_which_she_neither_pays_nor_gets():
     assert not any(islice(search.play(), 3))
     zoe = SandwichThief(search.chain, seed=1)
     states = (moment.state for moment, _ in search.accepted["buy"])
-    assert {move.deed.action for each in states for move in zoe._without_payments(each)} == {"buy"}
+    assert {move.deed.action for each in states for move in zoe._find_free_calls(each)} == {"buy"}
 
 
 @pytest.mark.nightly
@@ -142,7 +142,7 @@ def test_the_thief_tries_calls_in_which_she_neither_pays_nor_gets():
 @pytest.mark.parametrize("app", [SpotLender, LastBlockLender, SpotFund, Buyer])
 def test_the_printed_theft_works_with_circuits(app, monkeypatch):
     audit = app.audit(progress=False)
-    assert audit.promise == thief.PROMISE, str(audit)
+    assert audit.promise == thief.INVARIANT_NAME, str(audit)
     assert robbed(audit, grail.local, monkeypatch) > 0
 
 

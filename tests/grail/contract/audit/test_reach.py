@@ -9,7 +9,7 @@ from random import Random
 import grail
 from grail import NOBODY, SATS, U64, Owner, PooledApp, action
 from grail.contract.audit.random_steps import Players
-from grail.contract.audit.rules import rules
+from grail.contract.audit.rules import find_rules
 from grail.contract.audit.search import Breach, Search
 from grail.contract.audit.simulation import OWNERS, Chain, Deed
 from grail.contract.call import DEPLOY
@@ -116,7 +116,7 @@ class Raffle(PooledApp):
 def test_a_rule_against_an_outdated_height_is_needed():
     search = Search(Raffle, 1)
     assert not any(search.play())
-    [rule] = [each for each in rules(Raffle) if "it is drawn" in each.text]
-    breach = search.missed(rule)
+    [rule] = [each for each in find_rules(Raffle) if "it is drawn" in each.text]
+    breach = search.search_without_rule(rule)
     assert isinstance(breach, Breach)
     assert breach.deeds[-1].late

@@ -14,7 +14,7 @@ from grail.contract.audit import report, search
 def short_search(monkeypatch):
     monkeypatch.setattr(report, "SEEDS", 1)
     monkeypatch.setattr(search, "GAMES", 8)
-    monkeypatch.setattr(search, "AFTERWARDS", 3)
+    monkeypatch.setattr(search, "FOLLOW_UP_GAMES", 3)
 
 
 class Fees(PooledApp):

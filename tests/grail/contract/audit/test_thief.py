@@ -23,9 +23,9 @@ def short_search(request, monkeypatch):
     if not request.node.get_closest_marker("nightly"):
         monkeypatch.setattr(report, "SEEDS", 1)
         monkeypatch.setattr(search, "GAMES", 8)
-        monkeypatch.setattr(search, "BEGINNINGS", 1)
+        monkeypatch.setattr(search, "DEPLOYMENT_SAMPLES", 1)
         monkeypatch.setattr(search, "REPLAYED", 5)
-        monkeypatch.setattr(search, "AFTERWARDS", 0)
+        monkeypatch.setattr(search, "FOLLOW_UP_GAMES", 0)
 
 
 def nightly(*values):
@@ -38,7 +38,7 @@ def theft_of(app, seed=1):
     for each in range(seed, seed + report.SEEDS):
         played.begin(each)
         assert not any(played.play())
-    return report._theft(played, played.chain, seed)
+    return report._find_theft_plan(played, played.chain, seed)
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def theft_of(app, seed=1):
 def test_the_printed_theft_moves_the_money_on_a_network(app, transactions, capsys):
     audit = app.audit(progress=False)
     assert not audit.doubt
-    assert audit.promise == thief.PROMISE
+    assert audit.promise == thief.INVARIANT_NAME
     assert not audit.passed
     assert audit.theft in str(audit)
     assert audit.as_dict()["theft"] == audit.theft
@@ -112,7 +112,7 @@ def test_a_bargain_that_a_user_has_left_is_no_theft(seed):
     story = [Deed(OWNERS[0], "deploy", {"usd": usd, "gold": gold, "cash": 10**6, "ounces": 10**6})]
     prices = (10**5, 10**5, 10**5, 1_000)
     story += [Deed(OWNERS[0], "offer", {"ounces": 10**5, "wants": each}) for each in prices]
-    assert thief.Thief(chain, seed)._after(story) is None
+    assert thief.PriceThief(chain, seed)._attack_after(story) is None
 
 
 @pytest.mark.nightly
@@ -138,7 +138,7 @@ def test_a_rule_that_only_stops_the_thief_is_needed():
 
     audit = Careful.audit(progress=False)
     [finding] = [each for each in audit.findings if "too high a price" in each.rule.text]
-    assert finding.breaks == thief.SAYS
+    assert finding.breaks == thief.INVARIANT_TEXT
 
 
 def test_an_invariant_of_the_same_name_replaces_the_promise():

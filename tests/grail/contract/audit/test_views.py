@@ -6,7 +6,7 @@ import pytest
 
 from grail import U64, Map, PooledApp, action
 from grail.contract.audit.simulation import OWNERS, Chain, Deed
-from grail.contract.audit.views import view_of
+from grail.contract.audit.views import get_state_view
 
 
 class Role(Enum):
@@ -45,7 +45,7 @@ def views():
     chain = Chain(Club)
     state = chain.act(Deed(OWNERS[0], "deploy"), None).state
     state = chain.act(Deed(OWNERS[0], "join"), state).state
-    return view_of(chain, state), view_of(chain, state.at(state.height + 3))
+    return get_state_view(chain, state), get_state_view(chain, state.at(state.height + 3))
 
 
 def test_a_stranger_does_not_have_the_first_role(views):

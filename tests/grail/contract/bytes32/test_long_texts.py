@@ -11,8 +11,8 @@ from two_meanings import app_of
 
 import grail
 from grail import U64, Guarded, Hash, Map, MaxBytes, Owner, PooledApp, action, where
-from grail.contract.bytes32.halves import split
-from grail.contract.bytes32.long_texts import sized
+from grail.contract.bytes32.halves import split_into_pieces
+from grail.contract.bytes32.long_texts import make_text_class
 from grail.contract.language.texts import text_of
 from grail.contract.pooled_compiler import describe
 from grail.contract.values import Text
@@ -158,19 +158,22 @@ def test_the_audit_sees_whole_texts():
 
 def test_a_prover_has_one_form_of_a_text_and_none_of_a_longer_one():
     circuit = Circuit()
-    text, short = sized(40).argument("text", circuit.private), Text(circuit.private("short"))
+    text, short = (
+        make_text_class(40).argument("text", circuit.private),
+        Text(circuit.private("short")),
+    )
     (text == short).yes.assert_true("differs")
-    text.hashed()
+    text.compute_hash_input()
     native = grail.native.Circuit(circuit.r1cs().serialize(), circuit.program())
     number = int.from_bytes(b"x" * 20)
-    top, high, low = split(number, 3)
+    top, high, low = split_into_pieces(number, 3)
     assert native.run([top, high, low, number])[1] is None
     assert circuit.free_signals([top, high, low, number]) == ()
     for pieces in ([0, high - 1, low + (1 << 128)], [0, high + 1, (low - (1 << 128)) % MODULUS]):
         assert native.run([*pieces, number])[1] is not None
 
     circuit = Circuit()
-    _ = sized(40).argument("text", circuit.private).pieces
+    _ = make_text_class(40).argument("text", circuit.private).pieces
     native = grail.native.Circuit(circuit.r1cs().serialize(), circuit.program())
     assert [native.run([top, 0, 0])[1] is None for top in (2**64 - 1, 2**64)] == [True, False]
 
@@ -178,8 +181,8 @@ def test_a_prover_has_one_form_of_a_text_and_none_of_a_longer_one():
 def test_no_short_text_has_the_hash_of_a_long_one():
     """A text of 31 bytes stands for itself, and one Poseidon hash in 48 is that small."""
     for i in range(200):
-        stands_for = sized(93).assigned(f"{'x' * 40}{i}").hashed().value
-        assert sized(93).constant(stands_for).hashed().value != stands_for
+        stands_for = make_text_class(93).assigned(f"{'x' * 40}{i}").compute_hash_input().value
+        assert make_text_class(93).constant(stands_for).compute_hash_input().value != stands_for
 
 
 @pytest.mark.parametrize("raw", [b"\xff", b"a\0b", b"x" * 41])

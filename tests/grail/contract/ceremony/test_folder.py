@@ -39,7 +39,7 @@ def begun(tmp_path_factory):
     (here / "small.ptau").write_bytes(ptau_file.quick(5))
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(here / "ann"))
-        folder.new(here / "first", here / "small.ptau", APPS)
+        folder.create_ceremony(here / "first", here / "small.ptau", APPS)
         shutil.copytree(here / "first", here / "keys")
         folder.contribute(here / "keys", APPS, "ann")
     return here
@@ -121,7 +121,7 @@ def test_Z9_my_last_contribution_must_be_in_under_its_name():
 
 def test_another_ceremony_for_the_same_apps_need_not_have_my_contribution(be):
     be("ben")
-    folder.new("other", "small.ptau", APPS)
+    folder.create_ceremony("other", "small.ptau", APPS)
     folder.contribute("other", APPS, "ben")
     be("ann")
     assert not folder.verify("other", APPS).mine
@@ -162,9 +162,11 @@ def test_wrong_folders_files_and_apps_are_wrong_input():
     for wrong in (
         lambda: folder.verify("nowhere", APPS),
         lambda: folder.verify(KEYS, APPS[:1]),
-        lambda: folder.new(KEYS, "small.ptau", APPS),
-        lambda: folder.new("fresh", "nowhere.ptau", APPS),
-        lambda: folder.new("fresh", "small.ptau", [small_app("Jar", put=R1CS, Put=R1CS)]),
+        lambda: folder.create_ceremony(KEYS, "small.ptau", APPS),
+        lambda: folder.create_ceremony("fresh", "nowhere.ptau", APPS),
+        lambda: folder.create_ceremony(
+            "fresh", "small.ptau", [small_app("Jar", put=R1CS, Put=R1CS)]
+        ),
     ):
         with pytest.raises(InvalidInput):
             wrong()
@@ -180,14 +182,14 @@ def test_damaged_powers_of_tau_leave_no_folder():
     before = set(Path().iterdir())
     for _ in range(2):
         with pytest.raises(CeremonyInvalid) as caught:
-            folder.new("fresh", "bad.ptau", APPS)
+            folder.create_ceremony("fresh", "bad.ptau", APPS)
         assert (caught.value.rule, caught.value.file) == ("PtauDamaged", "bad.ptau")
     assert set(Path().iterdir()) == before
 
 
 def test_an_empty_folder_is_filled_and_names_stay_inside_it():
     Path("empty").mkdir()
-    (key,) = folder.new("empty", "small.ptau", [small_app("..", **{"../a": R1CS})]).keys
+    (key,) = folder.create_ceremony("empty", "small.ptau", [small_app("..", **{"../a": R1CS})]).keys
     assert key.path.resolve().parent.parent == Path("empty").resolve()
     assert len(files(Path("empty"))) == 4
 

@@ -13,7 +13,7 @@ from grail.contract.checks import branch_advice
 
 def advice(written: str) -> str:
     node = ast.parse(written, mode="eval").body
-    return branch_advice.chosen(node.test, node.body, node.orelse)
+    return branch_advice.format_safe_where(node.test, node.body, node.orelse)
 
 
 def value(code: str, **names: object) -> object:
@@ -42,7 +42,7 @@ def test_the_advised_where_gives_the_same_and_refuses_the_same(written: str) -> 
     for a, b, f in product(range(7), range(5), (True, False)):
         names = {"a": Natural(a), "b": Natural(b), "f": Yes(f)}
         assert value(advised, **names) == value(written, **names), (advised, a, b, f)
-    assert not [*branch_advice.unguarded(ast.parse(advised))]
+    assert not [*branch_advice.find_unguarded_wheres(ast.parse(advised))]
 
 
 def test_the_advice_for_a_free_amount_is_the_short_one() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from two_meanings import app_of
 
-from grail.contract.pooled_compiler import _Compiling
+from grail.contract.pooled_compiler import _Compilation
 from grail.errors import InvalidInput
 
 
@@ -55,7 +55,7 @@ CASES = {
 @pytest.mark.parametrize(("source", "facts"), CASES.values(), ids=CASES)
 def test_the_error_names_the_field_or_the_line(source: str, facts: tuple[str, ...]) -> None:
     with pytest.raises(InvalidInput) as caught:
-        _Compiling(app_of(source)).done()
+        _Compilation(app_of(source)).done()
     said = str(caught.value)
     assert [fact for fact in facts if fact not in said] == []
     assert "test_limits" not in said
@@ -66,5 +66,5 @@ def test_the_error_names_the_field_or_the_line(source: str, facts: tuple[str, ..
 @pytest.mark.parametrize("root", ["math.isqrt(n)", "math.sqrt(n)", "n ** 0.5"])
 def test_a_square_root_leads_to_isqrt(root: str) -> None:
     with pytest.raises(InvalidInput) as caught:
-        _Compiling(app_of(action("n: U64", "import math", f"tx.mint({root})")))
+        _Compilation(app_of(action("n: U64", "import math", f"tx.mint({root})")))
     assert "grail.isqrt" in caught.value.hint

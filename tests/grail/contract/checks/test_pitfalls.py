@@ -8,7 +8,7 @@ import pytest
 from two_meanings import HEAD, app_of
 
 from grail.contract.checks import pitfalls
-from grail.contract.pooled_compiler import _Compiling, describe
+from grail.contract.pooled_compiler import _Compilation, describe
 
 
 def source_of(body: str) -> str:
@@ -20,7 +20,7 @@ def warned_lines(body: str) -> list[str]:
     app = app_of(source := source_of(body))
     with warnings.catch_warnings(record=True) as found:
         warnings.simplefilter("always")
-        pitfalls.warn(app, _Compiling(app).runs)
+        pitfalls.warn_about_pitfalls(app, _Compilation(app).runs)
     return [source.splitlines()[each.lineno - 2].strip() for each in found]
 
 

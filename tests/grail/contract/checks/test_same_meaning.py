@@ -15,7 +15,7 @@ from grail.contract.watching import watched_code
 
 @pytest.fixture(autouse=True)
 def _no_other_check(monkeypatch):
-    monkeypatch.setattr(watched_code, "check", lambda *_: [])
+    monkeypatch.setattr(watched_code, "check_traced_code", lambda *_: [])
 
 
 class Fee:
@@ -97,5 +97,5 @@ def test_a_fault_of_the_compiler_on_a_later_path_is_refused(monkeypatch):
 
 def test_circuits_that_were_compared_do_not_run_again(monkeypatch):
     before = describe(till(lambda amount: amount // 7))
-    monkeypatch.setattr(same_meaning, "by_circuit", None)
+    monkeypatch.setattr(same_meaning, "run_on_circuits", None)
     assert describe(till(lambda amount: amount // 7)).compiled.vk == before.compiled.vk

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 import grail
 from grail import U64, Hash, Map, PooledApp, action, codec
 from grail.contract import app_bytes, compression, pooled_compiler
-from grail.contract.checks.size_limits import count_items
+from grail.contract.checks.size_limits import count_cbor_items
 from grail.contract.circuits import compact
 from grail.contract.compiler import Files
 from grail.errors import DecodeError, TooLarge
@@ -104,7 +104,7 @@ def test_the_compiler_warns_of_a_description_that_wallets_refuse(monkeypatch):
     with pytest.warns(UserWarning, match="100 values") as warned:
         described = pooled_compiler.describe(Wordy)
     raw, bundle = app_bytes.serialize(described), described.compiled.bundle
-    count = count_items([raw])
+    count = count_cbor_items([raw])
     assert f"{count:,}" in str(warned[0].message)
     monkeypatch.setattr(codec, "MAX_ITEMS", count)
     app_bytes.parse(raw, bundle)
@@ -120,7 +120,7 @@ def test_items_are_counted_at_all_depths_and_across_parts(value):
         return 1 + sum(map(items, each)) if isinstance(each, list) else 1
 
     raw = codec.encode([value, bytes(300)])
-    assert count_items([raw[:-300], raw[-300:-7], raw[-7:]]) == items(value) + 2
+    assert count_cbor_items([raw[:-300], raw[-300:-7], raw[-7:]]) == items(value) + 2
 
 
 def test_the_limits_hold_for_all_actions_together_and_for_cached_ones(monkeypatch):

@@ -59,13 +59,13 @@ def test_blocks_give_the_bytes_and_the_key_of_their_constraints(seed):
     assert (traced.short[0], [b"".join(traced.short[1])]) == plain.short
     back, packed = traced.without_trace(is_short=True), traced.without_trace(is_short=False)
     assert (packed.r1cs, packed.program) == (plain.r1cs, plain.program)
-    assert compact.Budget().measure(back.short[0], back.folded) == plain.sizes
+    assert compact.ExpansionBudget().measure_circuit(back.short[0], back.folded) == plain.sizes
     wires = range(0, circuit.n_wires, 50 + circuit.n_wires // 3)
     sliced, failed = SlicedBytes(back, wires, [0, 5]).loaded.run(INPUTS)
     assert ([sliced[w] for w in wires], failed) == ([witness[w] for w in wires], None)
     assert plain.r1cs.startswith(back.r1cs_until(9))
     assert (back.r1cs, back.program) == (traced.r1cs, traced.program) == (plain.r1cs, plain.program)
-    vk = groth16.verifying_key(traced.public_part(), bytes(32), sha256=traced.sha256)
+    vk = groth16.verifying_key(traced.build_public_r1cs(), bytes(32), sha256=traced.sha256)
     assert vk == groth16.verifying_key(plain.r1cs, bytes(32))
 
 

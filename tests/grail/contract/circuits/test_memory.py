@@ -18,7 +18,7 @@ from grail.zk.circuit import Circuit
 
 @pytest.fixture(autouse=True)
 def _nothing_compiled(monkeypatch):
-    monkeypatch.setattr(pooled_compiler, "_apps", {})
+    monkeypatch.setattr(pooled_compiler, "_compiled_apps", {})
 
 
 def bank(bonus):
@@ -55,8 +55,8 @@ def test_an_edit_unloads_only_the_circuits_that_it_replaces():
 
 
 def test_the_forms_that_were_used_least_recently_make_room(monkeypatch):
-    monkeypatch.setattr(memory, "_used", type(memory._used)())
-    monkeypatch.setenv("GRAIL_CACHE_MB", str(4.5 / memory.LOADED))
+    monkeypatch.setattr(memory, "_lru_sizes", type(memory._lru_sizes)())
+    monkeypatch.setenv("GRAIL_CACHE_MB", str(4.5 / memory.LOADED_SHARE))
     forms = memory.Forms()
     for key in "abcdae":
         forms.get(key, object, 10**6)
@@ -65,7 +65,7 @@ def test_the_forms_that_were_used_least_recently_make_room(monkeypatch):
 
 def test_the_cache_on_disk_loses_only_old_files_that_can_be_made_again(monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    monkeypatch.setenv("GRAIL_CACHE_MB", str(0.36 / memory.DISK))
+    monkeypatch.setenv("GRAIL_CACHE_MB", str(0.36 / memory.DISK_FACTOR))
     cache, names = Cache(), ["ceremony.zkey", *(f"{digit * 64}.pk" for digit in "abcd")]
     for age, name in enumerate(names):
         cache.store(name, bytes(100_000))
@@ -76,11 +76,11 @@ def test_the_cache_on_disk_loses_only_old_files_that_can_be_made_again(monkeypat
 
 def test_the_limit_on_disk_covers_all_files_of_a_compilation(monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    pooled_compiler._apps.clear()
+    pooled_compiler._compiled_apps.clear()
     packed_description(bank(3))
     assert [*Cache().folder.iterdir()]
     monkeypatch.setenv("GRAIL_CACHE_MB", "0")
-    Cache()._prune()
+    Cache()._evict_old_files()
     assert [*Cache().folder.iterdir()] == []
 
 
@@ -88,13 +88,15 @@ def test_only_a_description_that_is_otherwise_too_large_is_folded(monkeypatch):
     plain = describe(app := bank(3))
     size = len(app_bytes.serialize(plain))
     for room, is_same in ((size, True), (size - 1, False)):
-        pooled_compiler._apps.clear()
+        pooled_compiler._compiled_apps.clear()
         monkeypatch.setattr(compression, "MAX_UNPACKED", room)
         assert (describe(app).compiled.vk == plain.compiled.vk) == is_same
     folded = describe(app).compiled
     read = app_bytes.parse(compression.unpack(packed_description(app)), folded.bundle)
-    assert [w.raw for w in app_bytes.paths_of(read)] == [w.raw for w in app_bytes.paths_of(plain)]
-    pooled_compiler._apps.clear()
+    assert [w.raw for w in app_bytes.list_execution_paths(read)] == [
+        w.raw for w in app_bytes.list_execution_paths(plain)
+    ]
+    pooled_compiler._compiled_apps.clear()
     assert grail.compile_app(app).vk == folded.vk  # from the cache on disk
 
 

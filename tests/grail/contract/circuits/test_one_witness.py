@@ -62,12 +62,12 @@ def test_Z1_random_methods_have_one_witness(count):
 def test_a_write_to_a_map_under_the_wrong_guard_is_found(monkeypatch):
     lines = "self.m[a] = 1", "if b == 77:", "    self.f = self.m.up_to(a, 0)"
     assert choices(app_with(*lines), merged=True) == []
-    unguarded = entries._unguarded
+    unguarded = entries._suspend_guard
 
     def faulty():
         return nullcontext() if sys._getframe(1).f_code.co_name == "_write_back" else unguarded()
 
-    monkeypatch.setattr(entries, "_unguarded", faulty)
+    monkeypatch.setattr(entries, "_suspend_guard", faulty)
     [choice] = choices(app_with(*lines, "self.s = 1"), merged=True)
     assert "state(out,0,0,_m_root)" in choice.inputs
 

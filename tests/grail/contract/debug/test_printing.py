@@ -91,7 +91,7 @@ def load(tmp_path, monkeypatch):
 
 def run(app, *, shows):
     plain = PlainApp(app, lambda *_: "alice")
-    pool = plain.first_pool({}, 100)
+    pool = plain.build_initial_utxo({}, 100)
     tx = plain.run("add", pool, (10, 3), [{}], height=105, sender=7, shows=shows)
     return tx.after, tx.reads_sender, tx.maps[0]._reads
 
@@ -170,7 +170,7 @@ def test_a_print_of_numbers_and_fields_needs_no_second_run(load):
     plain = PlainApp(
         load("print(f'{a / b}', self.total, self.seen[a], self.holds(SATS), tx.sender)")
     )
-    tx = plain.run("add", plain.first_pool({}, 100), (10, 3), [{}], height=105, shows=True)
+    tx = plain.run("add", plain.build_initial_utxo({}, 100), (10, 3), [{}], height=105, shows=True)
     assert tx.shows
 
 
@@ -289,7 +289,7 @@ def test_an_app_whose_print_was_compiled_by_release_0_4_still_opens(town, capsys
 
     on_a_chain(town)
     assert len(describe_as_released(Till, edition.Edition.THIRD).methods["add"].ways) == 2
-    with edition.earlier(edition.Edition.THIRD):
+    with edition.use_edition(edition.Edition.THIRD):
         town.alice.deploy(Till, name="OLD")
     again = type("Till", (PooledApp,), {n: v for n, v in vars(Till).items() if n != "__dict__"})
     with pytest.warns(UserWarning, match="earlier version"):

@@ -11,12 +11,12 @@ import pytest
 
 import grail
 from grail import SATS, U64, PooledApp, Token, action
-from grail.contract.audit.other_apps import chain_of, changed_chain
-from grail.contract.audit.rules import rules
+from grail.contract.audit.other_apps import chain_of, create_mutant_chain
+from grail.contract.audit.rules import find_rules
 from grail.contract.audit.simulation import OWNERS, Deed, Refusal
-from grail.contract.held import code_of
+from grail.contract.held import collect_app_code
 from grail.contract.language.edition import Edition
-from grail.contract.measure.traces import Tracer
+from grail.contract.measure.traces import PathTracer
 from grail.contract.pooled_compiler import describe, describe_as_released
 from grail.errors import InvalidInput, TooLarge, Unsatisfied
 
@@ -174,13 +174,13 @@ def test_a_statement_means_the_same_in_every_place(feature, written):
 @pytest.mark.parametrize("place", PLACES)
 def test_the_audit_and_coverage_see_a_rule_in_every_place(place, written):
     app = written(RULE, place).App
-    [rule] = [each for each in rules(app) if "too much" in each.text]
+    [rule] = [each for each in find_rules(app) if "too much" in each.text]
     whole, deed = chain_of(app), Deed(OWNERS[0], "go", {"v": 5})
     state = whole.act(Deed(OWNERS[0], "deploy", {}), None).state
-    changed_chain(whole, *rule.without).act(deed, state)
+    create_mutant_chain(whole, *rule.without).act(deed, state)
     with pytest.raises(Refusal):
         whole.act(deed, state)
-    [trace] = Tracer(app, describe(app)).traces("go").values()
+    [trace] = PathTracer(app, describe(app)).trace_paths("go").values()
     assert (rule.name, trace.required) == ("go", {(rule.file, rule.line, "too much")})
 
 
@@ -222,7 +222,7 @@ class Stall(Cheap):
 
 
 def test_code_that_no_call_runs_is_no_part_of_the_app():
-    assert {*code_of(Stall).functions} == {Stall.dearer, Stall._step, Rates.used}
+    assert {*collect_app_code(Stall).functions} == {Stall.dearer, Stall._step, Rates.used}
     assert "dearer" in describe(Stall).methods
 
 
@@ -279,7 +279,7 @@ def test_a_loop_without_its_rule_still_has_a_budget(monkeypatch):
                 left.pop()
 
     monkeypatch.setenv("GRAIL_LOOP_SECONDS", "0.01")
-    chain = changed_chain(chain_of(Counter), *rules(Counter)[0].without)
+    chain = create_mutant_chain(chain_of(Counter), *find_rules(Counter)[0].without)
     state = chain.act(Deed(OWNERS[0], "deploy", {}), None).state
     with pytest.raises(Refusal) as raised:
         chain.act(Deed(OWNERS[0], "go", {}), state)

@@ -13,7 +13,7 @@ import grail
 from grail import I64, U64, Hash, Length, Owner, PooledApp, Token, action, where
 from grail.commands.app_arguments import read as from_shell
 from grail.contract import app_bytes
-from grail.contract.abi.parsing import parameter_type
+from grail.contract.abi.parsing import parse_parameter_type
 from grail.contract.description import ExecutionPath
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
@@ -216,11 +216,11 @@ def test_a_list_that_cannot_work_is_refused(parameters, body, facts):
 @pytest.mark.parametrize("text", ["1,000", "5,2,050", "1,500, 2,500", "-1,000,000"])
 def test_a_number_with_commas_is_not_read_as_several_items(text):
     with pytest.raises(InvalidInput):
-        parameter_type("list[Number][1..8]").from_text(text)
+        parse_parameter_type("list[Number][1..8]").from_text(text)
 
 
 @pytest.mark.parametrize("text", ["100,200", "1, 500, 0", "1000,0,2000", "5,0"])
 def test_commas_separate_plain_numbers(text):
-    assert [*map(int, parameter_type("list[Number][1..8]").from_text(text))] == [
+    assert [*map(int, parse_parameter_type("list[Number][1..8]").from_text(text))] == [
         *map(int, text.split(","))
     ]

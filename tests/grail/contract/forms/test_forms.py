@@ -20,7 +20,7 @@ import grail
 from grail import I64, U64, Guarded, Length, Map, Owner, PooledApp, Set, action, invariant
 from grail.contract import pooled_compiler
 from grail.contract.abi import defined
-from grail.contract.abi.scalars import known, scalar
+from grail.contract.abi.scalars import find_scalar, get_scalar
 from grail.contract.field_classes import FIELD_CLASSES
 from grail.contract.held import fields_of
 from grail.errors import InvalidInput, Unsatisfied
@@ -255,7 +255,7 @@ def test_the_circuit_refuses_a_number_that_is_no_member(wrong):
     ],
 )
 def test_a_user_without_the_class_gives_and_sees_names(hint, text, shown, monkeypatch):
-    type_ = scalar(FIELD_CLASSES[hint].__name__)
+    type_ = get_scalar(FIELD_CLASSES[hint].__name__)
     monkeypatch.setattr(defined, "enum_classes", {})
     number = type_.from_python(type_.from_text(text), None)
     assert type_.to_python(number) == shown
@@ -373,7 +373,7 @@ DEFINITIONS = st.recursive(
 @given(DEFINITIONS, st.integers(0, 1 << 300))
 def test_a_strangers_type_is_unknown_or_shows_any_number(definition, number):
     name = defined.PREFIX + json.dumps(definition, separators=(",", ":")).encode().hex()
-    if (type_ := known(name)) is not None:
+    if (type_ := find_scalar(name)) is not None:
         assert "<" not in f"{type_.written} {type_.to_python(number)} {type_.to_json(number)}"
 
 

@@ -12,7 +12,7 @@ from two_meanings import HEAD, Compiled, Result, agreed, app_of, some_state
 
 import grail
 from grail import native
-from grail.contract.functions.text_length import characters, length
+from grail.contract.functions.text_length import count_traced_characters, length
 from grail.contract.plain.ids import PlainText
 from grail.contract.pooled_compiler import describe
 from grail.contract.values import text_number
@@ -29,7 +29,7 @@ TEXTS = st.lists(CODES.map(chr), max_size=31).map(
 @cache
 def built():
     circuit = Circuit()
-    result = characters(circuit.private("text"))
+    result = count_traced_characters(circuit.private("text"))
     return circuit, result, native.Circuit(b"".join(circuit.r1cs_file()), circuit.program())
 
 
@@ -38,7 +38,7 @@ def lengths(number):
     _, result, loaded = built()
     wires, failed = loaded.run([number])
     assert failed is None
-    known = characters(Field.constant(number)).value
+    known = count_traced_characters(Field.constant(number)).value
     return {value_of(result.terms, wires), known, int(length(PlainText.read(number)))}
 
 

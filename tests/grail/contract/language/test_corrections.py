@@ -20,9 +20,9 @@ def messages(description):
 
 
 def test_each_release_that_lacks_a_correction_is_tried():
-    assert edition.differing() == [*reversed(edition.Edition)][1:]
-    for release in edition.differing():
-        with edition.earlier(release):
+    assert edition.list_distinct_editions() == [*reversed(edition.Edition)][1:]
+    for release in edition.list_distinct_editions():
+        with edition.use_edition(release):
             assert all(each.applies == (each.since <= release) for each in edition.Correction)
 
 

@@ -8,18 +8,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from grail.contract.language.formula_text import LONGEST, SIGNS, as_written
+from grail.contract.language.formula_text import MAX_FORMULA_LENGTH, OPERATORS, simplify_formula
 
 NAMES = st.sampled_from(["a", "b", "price.x", "75", "last_block"])
 EXPRESSIONS = st.recursive(
     NAMES,
     lambda inner: st.one_of(
-        st.tuples(inner, st.sampled_from(SIGNS), inner).map(lambda t: f"({' '.join(t)})"),
+        st.tuples(inner, st.sampled_from(OPERATORS), inner).map(lambda t: f"({' '.join(t)})"),
         inner.map(lambda x: f"~{x}"),
         st.tuples(inner, inner, inner).map(lambda t: f"where({', '.join(t)})"),
     ),
     max_leaves=12,
-).filter(lambda name: len(name) <= LONGEST)
+).filter(lambda name: len(name) <= MAX_FORMULA_LENGTH)
 
 
 def meaning(text: str) -> str:
@@ -28,7 +28,7 @@ def meaning(text: str) -> str:
 
 @given(EXPRESSIONS)
 def test_what_is_written_means_the_same(name: str) -> None:
-    text = as_written(name)
+    text = simplify_formula(name)
     assert meaning(text.replace(" is ", " == ")) == meaning(name.replace(" is ", " == "))
     assert len(text) <= len(name)
 
@@ -47,14 +47,14 @@ def test_what_is_written_means_the_same(name: str) -> None:
     ],
 )
 def test_there_is_no_parenthesis_too_many(name: str, text: str) -> None:
-    assert as_written(name) == text
+    assert simplify_formula(name) == text
 
 
 @pytest.mark.parametrize(
     "name", ["(a + b", "a) * (b", "((((", "a + + b)", "(" * 199, "(a " * 99, "é\t("]
 )
 def test_a_strangers_nonsense_stays_as_it_is(name: str) -> None:
-    assert as_written(name) == name
+    assert simplify_formula(name) == name
 
 
 @pytest.mark.parametrize(
@@ -69,4 +69,4 @@ def test_a_strangers_nonsense_stays_as_it_is(name: str) -> None:
     ],
 )
 def test_a_factor_is_left_out_only_where_all_of_it_has_it(name: str, text: str) -> None:
-    assert as_written(name, 100) == text
+    assert simplify_formula(name, 100) == text

@@ -11,7 +11,7 @@ from two_meanings import app_of
 import grail
 from grail import I64, SATS, U64, Guarded, Owner, PooledApp, Token, action
 from grail.contract import app_bytes
-from grail.contract.abi.results import result_type
+from grail.contract.abi.results import parse_result_type
 from grail.contract.pooled_compiler import describe
 from grail.errors import DecodeError, InvalidInput, Unsatisfied
 
@@ -160,12 +160,12 @@ def test_a_description_keeps_the_types_of_results():
 )
 def test_a_strangers_type_of_results_is_refused(text):
     with pytest.raises(InvalidInput):
-        result_type(text)
+        parse_result_type(text)
 
 
 def test_a_result_has_as_many_values_as_its_type():
     with pytest.raises(DecodeError):
-        app_bytes._read_answer(['["Number","Number"]', [[1, 1]]])
+        app_bytes._read_result(['["Number","Number"]', [[1, 1]]])
 
 
 @pytest.mark.parametrize("result", ["()", "(a, ...)", "(a, 1.5)", "(a,) * 65", "{'a': a}"])

@@ -12,9 +12,9 @@ from grail import U64, Call, Token, Trades, action, codec
 from grail.apps.batch.rules import Exchange
 from grail.apps.pool.rules import Pool
 from grail.contract import app_bytes, compression
-from grail.contract.description_checks.sales import sales
+from grail.contract.description_checks.sales import resolve_first_pair
 from grail.contract.held import Layout
-from grail.contract.pooled_compiler import describe, outline
+from grail.contract.pooled_compiler import describe, describe_without_circuits
 from grail.errors import DecodeError, InvalidInput
 
 
@@ -45,14 +45,14 @@ def test_a_declaration_travels_with_the_description_and_is_part_of_the_id():
     plain, ours = describe(Desk), describe(declaring("x", "y", "sell"))
     theirs = app_bytes.parse(app_bytes.serialize(ours), ours.compiled.bundle)
     assert (plain.trades, theirs.trades) == (None, Trades("x", "y", "sell"))
-    assert sales(theirs, theirs.trades)[1].arguments(7, 500) == {
+    assert resolve_first_pair(theirs, theirs.trades)[1].build_arguments(7, 500) == {
         "units": 500,
         "paid": 7,
         "least": 1,
     }
     assert plain.compiled.vk != ours.compiled.vk
-    decoded = compression.decode_own(compression.pack(app_bytes.serialize(ours)))
-    assert app_bytes.circuits_in(decoded).keys() == ours.compiled.circuits.keys()
+    decoded = compression.decode_trusted(compression.pack(app_bytes.serialize(ours)))
+    assert app_bytes.extract_circuits(decoded).keys() == ours.compiled.circuits.keys()
 
 
 @pytest.mark.parametrize(
@@ -60,7 +60,7 @@ def test_a_declaration_travels_with_the_description_and_is_part_of_the_id():
 )
 def test_a_declaration_that_does_not_fit_is_refused_in_a_class_and_in_a_description(names):
     with pytest.raises(InvalidInput):
-        outline(Layout(declaring(*names.split())))
+        describe_without_circuits(Layout(declaring(*names.split())))
     plain = describe(Desk)
     raw = codec.encode(["trades", names.split(), None])[:-1] + app_bytes.serialize(plain)
     with pytest.raises(DecodeError):
@@ -75,7 +75,11 @@ def test_subclasses_of_the_pool_inherit_its_declaration_and_keep_their_ids():
     raw = app_bytes.serialize(mine)
     assert raw == app_bytes.serialize(replace(mine, trades=None))
     theirs = app_bytes.parse(raw, mine.compiled.bundle)
-    assert theirs.trades == outline(Layout(Exchange)).trades == Trades("asset_a", "asset_b", "swap")
+    assert (
+        theirs.trades
+        == describe_without_circuits(Layout(Exchange)).trades
+        == Trades("asset_a", "asset_b", "swap")
+    )
 
 
 def test_a_subclass_whose_action_no_longer_fits_is_no_exchange():
@@ -85,4 +89,4 @@ def test_a_subclass_whose_action_no_longer_fits_is_no_exchange():
             tx.require(amount <= most, "too much")
             super().swap(tx, amount, a_to_b)
 
-    assert outline(Layout(Strict)).trades is None
+    assert describe_without_circuits(Layout(Strict)).trades is None

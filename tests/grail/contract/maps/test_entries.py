@@ -159,7 +159,9 @@ class Desk(PooledApp):
 
 @pytest.mark.parametrize(("name", "most"), [("count", 4), ("announce", 8)])
 def test_only_orders_that_are_there_write_and_emit(name, most):
-    calls = branches.made(branches.ways(Layout(Desk), name, trial=True))
+    calls = branches.list_successful_calls(
+        branches.find_execution_paths(Layout(Desk), name, trial=True)
+    )
     counts = [(len(call.answered), len(call.recorder.entries)) for call in calls]
     assert counts == [(n, n) for n in range(1, most + 1)]
 
@@ -174,7 +176,9 @@ def test_a_hash_that_is_written_twice_is_one_key():
             self.seen.add(grail.hash(note))
             tx.require(grail.hash(note, 1) not in self.seen)
 
-    [call] = branches.made(branches.ways(Layout(App), "see", trial=True))
+    [call] = branches.list_successful_calls(
+        branches.find_execution_paths(Layout(App), "see", trial=True)
+    )
     assert [access.is_write for access in call.recorder.accesses] == [False, True, False]
 
 

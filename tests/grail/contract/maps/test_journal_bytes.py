@@ -16,7 +16,7 @@ from grail.contract import app_bytes
 from grail.contract.circuits import compact
 from grail.contract.compression import MAX_UNPACKED
 from grail.contract.maps.tree import Tree
-from grail.contract.maps.witness import Access, solve
+from grail.contract.maps.witness import Access, solve_map_inputs
 from grail.contract.pooled_compiler import describe
 from grail.errors import DecodeError, GrailError, InvalidInput, TooLarge
 
@@ -61,9 +61,9 @@ def test_paths_cannot_share_a_circuit_to_multiply_its_memory():
 
 def test_a_description_past_its_budget_is_refused_before_any_circuit_is_expanded(monkeypatch):
     raw, described = serialized(), describe(Small)
-    total = sum(way.raw.sizes[0] for way in app_bytes.paths_of(described))
+    total = sum(way.raw.sizes[0] for way in app_bytes.list_execution_paths(described))
     monkeypatch.setattr(compact, "MAX_EXPANDED", total - 1)
-    monkeypatch.setattr(compact, "expand", lambda *_: pytest.fail("expanded"))
+    monkeypatch.setattr(compact, "expand_r1cs", lambda *_: pytest.fail("expanded"))
     with pytest.raises(DecodeError) as refused:
         app_bytes.parse(raw, described.compiled.bundle)
     assert isinstance(refused.value.__cause__, TooLarge)
@@ -74,9 +74,12 @@ def test_a_description_past_its_budget_is_refused_before_any_circuit_is_expanded
 )
 def test_a_folded_program_that_is_huge_or_malformed_is_refused(uses):
     parts = [b"", bytes(4), bytes(8 * 300), b""]
-    assert compact.Budget().measure(parts, compact.Folded(bytes(10**6), bytes(4)))[1] == 10**6
+    assert (
+        compact.ExpansionBudget().measure_circuit(parts, compact.Folded(bytes(10**6), bytes(4)))[1]
+        == 10**6
+    )
     with pytest.raises(DecodeError):
-        compact.Budget().measure(parts, compact.Folded(bytes(10**6), uses))
+        compact.ExpansionBudget().measure_circuit(parts, compact.Folded(bytes(10**6), uses))
 
 
 def places(value):
@@ -110,7 +113,7 @@ def test_a_small_file_that_expands_to_a_huge_circuit_is_refused_before_it_grows(
     tracemalloc.start()
     try:
         with pytest.raises(TooLarge):
-            compact.Budget().measure(parts, b"")
+            compact.ExpansionBudget().measure_circuit(parts, b"")
         assert tracemalloc.get_traced_memory()[1] < 1_000_000
     finally:
         tracemalloc.stop()
@@ -131,7 +134,7 @@ def test_a_short_program_that_reads_before_its_first_register_is_refused(at):
 
 def test_changed_bytes_of_a_short_circuit_give_bytes_or_an_error():
     way, random = describe(Small).method("state").ways[0], Random(2)
-    parts, [program] = compact.shorten(way.r1cs, way.program)
+    parts, [program] = compact.shorten_circuit(way.r1cs, way.program)
     refused = 0
     for _ in range(300):
         changed = [*map(bytearray, (parts[1], parts[2], program))]
@@ -141,8 +144,8 @@ def test_changed_bytes_of_a_short_circuit_give_bytes_or_an_error():
         sums, uses, turned = map(bytes, changed)
         try:
             short, folded = [parts[0], sums, uses, parts[3]], compact.Folded.of(turned)
-            sizes = compact.Budget().measure(short, folded)
-            assert sizes == (len(compact.expand(short)), len(compact.expand_program(folded)))
+            sizes = compact.ExpansionBudget().measure_circuit(short, folded)
+            assert sizes == (len(compact.expand_r1cs(short)), len(compact.expand_program(folded)))
         except DecodeError:
             refused += 1
     assert 50 < refused < 300
@@ -156,5 +159,5 @@ def test_a_key_that_depends_on_its_own_read_ends():
         return [len(runs)], None
 
     with pytest.raises(InvalidInput):
-        solve([Access(0, False, (((0, 1),),))], [tree], run, proven=True)
+        solve_map_inputs([Access(0, False, (((0, 1),),))], [tree], run, proven=True)
     assert len(runs) == 3

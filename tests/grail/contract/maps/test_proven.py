@@ -15,7 +15,7 @@ from grail.contract.maps.declared import Root, Size, declared
 from grail.contract.maps.hashes import low_bits
 from grail.contract.maps.proven import Proven
 from grail.contract.maps.recorder import Recorder
-from grail.contract.maps.tree import Tree, end_rank, rank_of
+from grail.contract.maps.tree import Tree, compute_rank, get_end_rank
 from grail.zk.circuit import Circuit
 from grail.zk.r1cs import MODULUS, value_of
 
@@ -35,7 +35,7 @@ class Rule:
         results = [m.has(key), m[key]]
         m[key] = 99
         results += [m[10]] if reads_again else []
-        entries.finish(m)
+        entries.flush_map(m)
         self.results = [each.element.terms for each in (*results, *fields.values())]
         self.native = native.Circuit(self.circuit.r1cs().serialize(), self.circuit.program())
 
@@ -52,7 +52,7 @@ class Rule:
     def honest(self, key, stored=STORED):
         """The private inputs, and the results that a dict gives."""
         tree, after = self.tree(stored), self.tree({**stored, (key,): (99,)})
-        private = [*tree.opening((key,)), *tree.writing((key,), (99,))]
+        private = [*tree.build_read_proof((key,)), *tree.write_with_proof((key,), (99,))]
         found = int((key,) in stored), *stored.get((key,), (0,))
         return private, (*found, after.root, len(after.entries))
 
@@ -79,10 +79,10 @@ def second_paths(tree, leaf, slot, rank):
 def test_no_choice_of_slot_leaf_and_nodes_changes_a_result(key_type, keys):
     circuit = rule(key_type)
     tree, shape = circuit.tree(), circuit.shape
-    real = [tree.opening(key)[1:4] for key in STORED] + [tree._leaves[0]]
+    real = [tree.build_read_proof(key)[1:4] for key in STORED] + [tree._leaves[0]]
     for key in keys:
-        rank, results = rank_of(shape, (key,)), set()
-        invented = [[rank, rank + 1, 1_000], [0, end_rank(shape), 0], [0, 0, 0]]
+        rank, results = compute_rank(shape, (key,)), set()
+        invented = [[rank, rank + 1, 1_000], [0, get_end_rank(shape), 0], [0, 0, 0]]
         for slot, leaf in product((0, 1, 2, 3, 4, 8), (*real, *invented)):
             planted = tree.path(0)
             planted[slot % 8] = native.poseidon(leaf)
@@ -114,8 +114,8 @@ def test_a_read_after_a_write_cannot_use_the_old_tree():
     old, new = circuit.tree(), circuit.tree({**STORED, (10,): (99,)})
     # the key is an input and 10 is a constant, so the circuit opens the same entry twice
     private = circuit.honest(10)[0]
-    assert circuit.run(old, 10, [*private, *new.opening((10,))])[2] == 99
-    assert circuit.run(old, 10, [*private, *old.opening((10,))]) is None
+    assert circuit.run(old, 10, [*private, *new.build_read_proof((10,))])[2] == 99
+    assert circuit.run(old, 10, [*private, *old.build_read_proof((10,))]) is None
 
 
 def test_a_new_key_cannot_take_a_slot_that_is_in_use():

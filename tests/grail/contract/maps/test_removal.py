@@ -13,7 +13,7 @@ from grail.contract.maps.declared import Root, Size, declared
 from grail.contract.maps.proven import Proven
 from grail.contract.maps.recorder import Recorder
 from grail.contract.maps.tree import Tree
-from grail.contract.plain.stored import Snapshot, Stored, written
+from grail.contract.plain.stored import Snapshot, Stored, apply_map_writes
 from grail.zk.circuit import Circuit
 from grail.zk.gadgets.bits import Bool
 from grail.zk.r1cs import MODULUS, value_of
@@ -33,8 +33,8 @@ class Rule:
         m, key = Proven(of, fields, Recorder([of.shape], self.circuit.private)), key_type.read(key)
         results = [m.has(key), m[key]]
         del m[key]
-        m._open.values, m._open.stays = [U64(99)], Bool.checked(stays)
-        entries.finish(m)
+        m._open_entry.values, m._open_entry.is_present = [U64(99)], Bool.checked(stays)
+        entries.flush_map(m)
         self.results = [each.element.terms for each in (*results, *fields.values())]
         self.native = native.Circuit(self.circuit.r1cs().serialize(), self.circuit.program())
 
@@ -50,8 +50,8 @@ class Rule:
     def honest(self, tree, key, values):
         """Write to the tree. Returns the inputs, and the results that a dict gives."""
         found = int((key,) in tree.entries), *tree.entries.get((key,), (0,))
-        inputs = [tree.root, tree.size, key, len(values), *tree.opening((key,))]
-        inputs += [n % MODULUS for n in tree.writing((key,), values)]
+        inputs = [tree.root, tree.size, key, len(values), *tree.build_read_proof((key,))]
+        inputs += [n % MODULUS for n in tree.write_with_proof((key,), values)]
         return inputs, (*found, tree.root, tree.size)
 
     def run(self, inputs):
@@ -70,7 +70,7 @@ def test_a_tree_and_its_circuit_follow_a_dict_and_reuse_every_slot(key_type):
             continue
         past.append((tree.mark, tree.root, tree.size, model))
         inputs, expected = rule.honest(tree, key, values)
-        model = written(model, {(key,): values})
+        model = apply_map_writes(model, {(key,): values})
         assert (rule.run(inputs), tree.entries) == (expected, model)
         loaded = Tree(rule.shape, tree.save())
         assert (loaded.entries, loaded.size, loaded._leaves) == (model, tree.size, tree._leaves)
@@ -111,7 +111,7 @@ def test_snapshots_keep_their_entries_while_keys_come_and_go():
     random, stored, taken = Random(2), Stored(), []
     for _ in range(400):
         writes = {(random.randrange(8),): random.choice((NEW, (1,), ())) for _ in range(2)}
-        taken.append((Snapshot(stored, writes), written(stored, writes)))
+        taken.append((Snapshot(stored, writes), apply_map_writes(stored, writes)))
         taken.append((Snapshot(stored), dict(stored)))
         stored.write(writes)
         assert [*stored.sorted_keys()] == sorted(stored)

@@ -43,7 +43,7 @@ def test_writes_rewinds_and_saving_give_the_tree_of_a_dict(shape):
             tree, past = Tree(shape, tree.save()), past[-1:]
         else:
             key, value = (random.choice((*range(30), 2**64 - 1)),), (random.randrange(3),)
-            (tree.put if chance < 0.6 else tree.writing)(key, value)
+            (tree.put if chance < 0.6 else tree.write_with_proof)(key, value)
             past.append({**past[-1], key: value})
         assert [*tree.entries.items()] == [*past[-1].items()]
         if random.random() < 0.3:

@@ -10,8 +10,8 @@ from map_apps import Ledger
 
 import grail
 from grail import SATS, U64, Escrow, Guarded, PooledApp, action
-from grail.contract.measure.coverage import Coverage, items_of
-from grail.contract.measure.recording import recording
+from grail.contract.measure.coverage import Coverage, measure_app_coverage
+from grail.contract.measure.recording import record_calls
 from grail.errors import Unsatisfied
 
 pytestmark = pytest.mark.devnet
@@ -64,13 +64,13 @@ def world():
 
 @pytest.fixture
 def recorded(world):
-    with world[0].undo(), recording() as found:
+    with world[0].undo(), record_calls() as found:
         yield found
 
 
 def measured(recorded, app=Till):
     found = Coverage()
-    found.add(items_of(app, inspect.getfile(app), recorded.endings))
+    found.add(measure_app_coverage(app, inspect.getfile(app), recorded.endings))
     return found
 
 
@@ -190,7 +190,7 @@ def test_lcov_has_the_lines_that_calls_ran(world, recorded):
     alice.use(till.pay(5_000))
     refused(alice.use, till.pay(7_777))
     found = measured(recorded)
-    lines = found.lcov(Path(__file__).parent).splitlines()
+    lines = found.format_lcov(Path(__file__).parent).splitlines()
     assert lines[:2] == ["TN:", "SF:test_coverage.py"]
     ran = {"self.total += amount": 1, "unlucky": 2, "tx.open": 0, "self.closed = True": 0}
     assert {f"DA:{line_of(text)},{n}" for text, n in ran.items()} <= {*lines}

@@ -5,9 +5,9 @@ import pytest
 from calling_apps import Board, Governor, Lender, Treasury, Vault
 
 import grail
-from grail.contract.measure.coverage import items_of
-from grail.contract.measure.other_apps import refused_by_callees
-from grail.contract.measure.recording import recording
+from grail.contract.measure.coverage import measure_app_coverage
+from grail.contract.measure.other_apps import find_callee_rejections
+from grail.contract.measure.recording import record_calls
 from grail.errors import Unsatisfied
 
 pytestmark = pytest.mark.nightly
@@ -39,12 +39,12 @@ def test_the_line_of_a_call_costs_all_that_the_callee_adds():
 
 
 def test_a_callees_rule_counts_as_held_and_as_failed(w):
-    with w.net.undo(), recording() as recorded:
+    with w.net.undo(), record_calls() as recorded:
         other = w.alice.deploy(Governor(usd="USD", treasury=w.treasury, to=w.bob))
         w.net.mine()
         w.alice.use(w.board.execute())
         with pytest.raises(Unsatisfied):
             w.alice.use(other.execute())
-    endings = [*recorded.endings, *refused_by_callees(Governor, recorded.endings)]
-    items = items_of(Treasury, calling_apps.__file__, endings)
+    endings = [*recorded.endings, *find_callee_rejections(Governor, recorded.endings)]
+    items = measure_app_coverage(Treasury, calling_apps.__file__, endings)
     assert [n for item, n in items if (item.method, item.kind) == ("grant", "rule")] == [(1, 1)]

@@ -7,7 +7,7 @@ from textwrap import indent
 import pytest
 from merged_methods import Traced, class_of, compare
 
-from grail.contract.language.edition import Edition, earlier
+from grail.contract.language.edition import Edition, use_edition
 
 HEAD = """import grail, operator
 from enum import IntFlag
@@ -162,12 +162,12 @@ def test_a_merged_method_does_what_python_does(name):
     how = {"given": CALLS, "searched": 0, "proven": name == "a key of one side"}
     compare(app(WRONG[name]), counts := Counter(), **how)
     assert counts["calls accepted"]
-    with earlier(Edition.FIFTH), pytest.raises(AssertionError, match=r"^(merged|refused)"):
+    with use_edition(Edition.FIFTH), pytest.raises(AssertionError, match=r"^(merged|refused)"):
         compare(app(WRONG[name]), counts, **how)
 
 
 @pytest.mark.parametrize("name", RIGHT)
 def test_a_method_that_was_right_keeps_its_rules(name):
     now = compare(app(RIGHT[name]), Counter(), given=CALLS, searched=0)
-    with earlier(Edition.FIFTH):
+    with use_edition(Edition.FIFTH):
         assert rules(Traced(app(RIGHT[name]), merged=True)) == rules(now)

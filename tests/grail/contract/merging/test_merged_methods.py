@@ -12,9 +12,9 @@ import grail
 from grail import U64, PooledApp, action
 from grail.contract import branches
 from grail.contract.language.edition import Edition
-from grail.contract.measure.coverage import items_of
-from grail.contract.measure.recording import recording
-from grail.contract.merging.flow import Flow
+from grail.contract.measure.coverage import measure_app_coverage
+from grail.contract.measure.recording import record_calls
+from grail.contract.merging.flow import MergedFlow
 from grail.contract.pooled_compiler import describe, describe_as_released
 
 HEAD = """import grail
@@ -124,7 +124,9 @@ def test_a_return_outside_all_branches_copies_no_state():
         body = (
             f"def one():\n    return 1\nif a > b:\n    self.f = sum(one() for _ in range({calls}))"
         )
-        with mock.patch.object(Flow, "_save", autospec=True, side_effect=Flow._save) as save:
+        with mock.patch.object(
+            MergedFlow, "_snapshot_heap", autospec=True, side_effect=MergedFlow._snapshot_heap
+        ) as save:
             Traced(app(body), merged=True)
         return save.call_count
 
@@ -138,7 +140,7 @@ def test_too_many_forks_name_their_effect():
 
 
 def test_a_method_whose_paths_nearly_all_refuse_keeps_its_released_id(monkeypatch):
-    monkeypatch.setattr(branches, "MAX_TRIED", 16)
+    monkeypatch.setattr(branches, "MAX_EXPLORED_PATHS", 16)
     flag = "ok = True\nfor i in range(5):\n    if a + b == c + i:\n        ok = False\nassert ok"
     made = class_of(HEAD.format("").replace(", removes=True", "") + indent(flag, " " * 8))
     with pytest.warns(UserWarning, match="nearly all refuse"):
@@ -172,10 +174,10 @@ class Five(PooledApp):
 
 @pytest.mark.devnet
 def test_coverage_counts_each_side():
-    with grail.local(1, 1, automine=True, proofs=False) as net, recording() as recorded:
+    with grail.local(1, 1, automine=True, proofs=False) as net, record_calls() as recorded:
         alice = net.wallet("alice")
         alice.use(alice.deploy(Five(), name="FIVE").run(0))
-    items = items_of(Five, inspect.getfile(Five), recorded.endings)
+    items = measure_app_coverage(Five, inspect.getfile(Five), recorded.endings)
     found = {i.text: n.passed for i, n in items if i.method == "run" and i.kind != "line"}
     assert found == {
         "the only path": 1,

@@ -26,7 +26,7 @@ from grail import (
 )
 from grail.contract import compression
 from grail.contract.description import ExecutionPath
-from grail.contract.language.running import BRANCH
+from grail.contract.language.running import BRANCH_MESSAGE
 from grail.contract.pooled_compiler import check_without_keys, describe
 from grail.errors import InvalidInput, TooLarge, Unsatisfied
 from grail.protocol.charms.fact_list import Name
@@ -44,7 +44,7 @@ def steps(n):
 def circuits(app, name):
     """Return how many circuits a method has. It must have merged."""
     paths = [way for way in describe(app).methods[name].ways if isinstance(way, ExecutionPath)]
-    assert any(claim.message == BRANCH for path in paths for claim in path.claims)
+    assert any(claim.message == BRANCH_MESSAGE for path in paths for claim in path.claims)
     return len(paths)
 
 

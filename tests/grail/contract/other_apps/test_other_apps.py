@@ -9,7 +9,7 @@ import pytest
 import grail
 from grail import U64, Bytes32, Call, Guarded, Map, Owner, PooledApp, action, codec
 from grail.contract import app_bytes
-from grail.contract.other_apps.rules import check_fields
+from grail.contract.other_apps.rules import check_app_fields
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.protocol.charms.bundle import Bundle
@@ -150,7 +150,7 @@ def test_a_cycle_and_a_fifth_app_in_a_chain_are_refused():
     chain = [Base]
     for name in ("Third", "Fourth", "Fifth"):
         chain.append(type(name, (PooledApp,), {"__annotations__": {"next": chain[-1]}}))
-    check_fields(chain[-2])
+    check_app_fields(chain[-2])
     for app in (Ping, chain[-1]):
         with pytest.raises(InvalidInput, match=f"{app.__name__} -> "):
             describe(app)

@@ -106,7 +106,7 @@ def compute(function):
 
     plain = PlainApp(Asking)
     assert not plain.duplicates
-    return plain.run("ask", plain.first_pool({}, 1), [1], height=1).answer
+    return plain.run("ask", plain.build_initial_utxo({}, 1), [1], height=1).answer
 
 
 @pytest.mark.parametrize("get", SOURCES.values(), ids=SOURCES)

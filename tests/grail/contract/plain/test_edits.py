@@ -79,8 +79,8 @@ def pickled(app):
 
 def pickled_by_another_python(app, monkeypatch):
     with monkeypatch.context() as there:
-        there.setattr(edits, "PYTHON", (3, 99))
-        there.setattr(edits, "bytecode_digest", lambda _: b"other bytecode")
+        there.setattr(edits, "PYTHON_VERSION", (3, 99))
+        there.setattr(edits, "hash_bytecode", lambda _: b"other bytecode")
         return pickled(app)
 
 

@@ -92,7 +92,7 @@ def test_a_print_in_a_base_class_that_was_simulated_leaves_the_id():
 
 def test_rules_that_were_stored_with_an_unguarded_print_are_not_edited(monkeypatch, recwarn):
     with monkeypatch.context() as release:
-        release.setattr(printing, "guard", lambda _: None)
+        release.setattr(printing, "install_print_guards", lambda _: None)
         stored = PlainApp(define_printer()).portable_rules
     assert PlainApp(stored).rules.code != stored.code
     assert not recwarn

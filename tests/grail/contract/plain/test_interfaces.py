@@ -7,7 +7,7 @@ import pytest
 import grail
 from grail import U64, Interface, PooledApp, Token, action
 from grail.contract.checks import pitfalls
-from grail.contract.pooled_compiler import _Compiling
+from grail.contract.pooled_compiler import _Compilation
 from grail.errors import Unsatisfied
 
 
@@ -55,7 +55,7 @@ def simulate(app):
 
 
 def trace(app):
-    pitfalls.warn(app, _Compiling(app).runs)
+    pitfalls.warn_about_pitfalls(app, _Compilation(app).runs)
 
 
 @pytest.mark.parametrize("check", [simulate, trace])

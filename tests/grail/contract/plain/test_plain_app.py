@@ -36,9 +36,9 @@ from grail import (
 from grail.contract.call import DEPLOY
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.coins import ESCROW, Coin
-from grail.contract.plain.maps import Stored, writes_of
+from grail.contract.plain.maps import Stored, get_map_writes
 from grail.contract.plain.refusal import Refusal
-from grail.contract.price import ANOTHER, DIFFER, ELSEWHERE
+from grail.contract.price import ORACLES_DISAGREE, WRONG_ORACLE, WRONG_SCOPE
 from grail.contract.values import BIAS, text_number
 from grail.errors import InvalidInput
 
@@ -50,14 +50,17 @@ class Running:
 
     def __init__(self, app, **fields):
         self.app = PlainApp(app)
-        self.pool, self.maps = self.app.first_pool(fields, 100), [Stored() for _ in self.app.maps]
+        self.pool, self.maps = (
+            self.app.build_initial_utxo(fields, 100),
+            [Stored() for _ in self.app.maps],
+        )
         self(DEPLOY)
 
     def __call__(self, name, *given, by=ALICE):
         tx = self.app.run(name, self.pool, given, self.maps, height=100, sender=by, scope=SCOPE)
         self.pool = tx.after[0]
         for stored, entries in zip(self.maps, tx.maps, strict=True):
-            stored.write(writes_of(entries))
+            stored.write(get_map_writes(entries))
         return tx
 
     def refusal(self, name, *given, by=ALICE):
@@ -97,11 +100,11 @@ def test_a_price_needs_its_oracle_its_token_and_a_recent_height(name):
     app, price = Running(Quoted, oracle=signer.key, gold=GOLD), signer.signed(700, 94, scope)
     assert app(name, price).answer == 2_100
     forged = dict(price) | dict.fromkeys(("value", "one", "other"), 701)
-    assert app.refusal(name, forged).message == ELSEWHERE
-    assert app.refusal(name, signer.signed(700, 94, (GOLD + 1, *SCOPE))).message == ELSEWHERE
+    assert app.refusal(name, forged).message == WRONG_SCOPE
+    assert app.refusal(name, signer.signed(700, 94, (GOLD + 1, *SCOPE))).message == WRONG_SCOPE
     assert app.refusal(name, dict(price) | {"at": 93}).compared == (100, "at most", 99)
     assert app.refusal(name, dict(price) | {"at": 101}).compared == (101, "at most", 100)
-    assert Running(Quoted, oracle=5, gold=GOLD).refusal(name, price).message == ANOTHER
+    assert Running(Quoted, oracle=5, gold=GOLD).refusal(name, price).message == WRONG_ORACLE
 
 
 def test_a_median_is_the_mean_of_two_near_prices_of_two_oracles():
@@ -109,7 +112,7 @@ def test_a_median_is_the_mean_of_two_near_prices_of_two_oracles():
     one, other = (o.signed(n, 100, (GOLD, *SCOPE)) for o, n in ((second, 700), (third, 705)))
     price = dict(GROUP.agreed(one, other))
     assert app("median", price).answer == 3 * 702
-    assert app.refusal("median", price | {"other": 708}).message == DIFFER
+    assert app.refusal("median", price | {"other": 708}).message == ORACLES_DISAGREE
     twice = price | {"other": 700, "last": 0} | {f"{n}2": price[n] for n in ("rx", "ry", "s")}
     assert "twice" in app.refusal("median", twice).message
 

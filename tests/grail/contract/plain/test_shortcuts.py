@@ -12,7 +12,7 @@ import grail
 from grail.contract.plain import numbers
 from grail.contract.plain.numbers import LIMIT, MOST, Quotient, Signed, Unsigned
 from grail.contract.plain.refusal import Refusal
-from grail.contract.values import in_python
+from grail.contract.values import current_plain_call
 from grail.errors import Unsatisfied
 
 OPERANDS = [
@@ -33,14 +33,14 @@ def results(compute):
 
 @pytest.mark.parametrize("name", ["add", "sub", "mul", "floordiv", "mod", "and_", "or_", "xor"])
 def test_an_operator_gives_what_the_general_path_gives(name, monkeypatch):
-    op, token = getattr(operator, name), in_python.set(SimpleNamespace(is_looking=False))
+    op, token = getattr(operator, name), current_plain_call.set(SimpleNamespace(is_looking=False))
     try:
         quick = [*results(op)]
-        monkeypatch.setattr(numbers, "_WITH_SIGN", ())
-        monkeypatch.setattr(numbers, "_WITHOUT_SIGN", ())
-        assert quick == [*results(lambda a, b: numbers._computed(op, a, b))]
+        monkeypatch.setattr(numbers, "_SIGNED_TYPE_PAIRS", ())
+        monkeypatch.setattr(numbers, "_UNSIGNED_TYPE_PAIRS", ())
+        assert quick == [*results(lambda a, b: numbers._apply_arithmetic(op, a, b))]
     finally:
-        in_python.reset(token)
+        current_plain_call.reset(token)
 
 
 class Till(grail.PooledApp):

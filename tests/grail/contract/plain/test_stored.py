@@ -24,7 +24,7 @@ def check(snapshot, copy):
 def test_a_snapshot_is_a_copy_that_later_writes_leave(steps):
     entries, taken = Stored(), []
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(stored, "SHORT_LOG", 1)
+        patch.setattr(stored, "UNDO_LOG_SLACK", 1)
         for what, writes in steps:
             if what == "write":
                 entries.write(writes)
@@ -44,5 +44,5 @@ def test_a_kept_snapshot_holds_no_more_than_a_copy_would():
     first = Snapshot(entries)
     for n in range(1_000):
         entries.write({(0,): (n,)})
-    assert len(first._log) <= stored.SHORT_LOG + 2
+    assert len(first._log) <= stored.UNDO_LOG_SLACK + 2
     assert first == {(0,): (0,)}

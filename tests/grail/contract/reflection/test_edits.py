@@ -58,7 +58,7 @@ def edited(tmp_path, monkeypatch):
     """Write a module and return its class, which later edits change in place, as %autoreload."""
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.setattr(pooled_compiler, "_apps", {})
+    monkeypatch.setattr(pooled_compiler, "_compiled_apps", {})
     file, classes = tmp_path / f"till_{tmp_path.name}.py", []
 
     def write(text):
@@ -194,7 +194,7 @@ def test_an_edit_compiles_its_action_only_and_moves_the_lines_of_the_others(
     packed_description(edited(TILL))
     compiled.clear()
     if where == "on disk":
-        pooled_compiler._apps.clear()
+        pooled_compiler._compiled_apps.clear()
     app = edited(TILL.replace("self.FEE\n", "self.FEE\n        self.total += 1\n"))
     till = alice.deploy(app)
     assert compiled == ["add"]
@@ -202,7 +202,7 @@ def test_an_edit_compiles_its_action_only_and_moves_the_lines_of_the_others(
     with pytest.raises(Unsatisfied) as refused:
         alice.use(till.note(100))
     assert refused.value.line == 17
-    anew = pooled_compiler._Compiling(app).done().description
+    anew = pooled_compiler._Compilation(app).done().description
     assert app_bytes.serialize(describe(app)) == app_bytes.serialize(anew)
     assert describe(app).compiled.vk == anew.compiled.vk
     assert describe(app).methods == anew.methods
@@ -211,7 +211,7 @@ def test_an_edit_compiles_its_action_only_and_moves_the_lines_of_the_others(
 def test_a_cached_circuit_shows_no_lines_of_a_later_edit(edited):
     app = edited(TILL)
     packed_description(app)
-    pooled_compiler._apps.clear()
+    pooled_compiler._compiled_apps.clear()
     circuit = describe(app).compiled.circuits["add"]
     app.FEE = 1
     with pytest.raises(InvalidInput):
@@ -223,7 +223,7 @@ def test_a_cached_circuit_shows_no_lines_of_a_later_edit(edited):
 
 def test_a_call_traces_nothing(alice, edited, monkeypatch):
     till = alice.deploy(edited(TILL))
-    monkeypatch.setattr(branches, "ways", lambda *_, **__: pytest.fail("traced"))
+    monkeypatch.setattr(branches, "find_execution_paths", lambda *_, **__: pytest.fail("traced"))
     alice.use(till.add(5))
     assert till.state.total == 5
 
@@ -231,11 +231,11 @@ def test_a_call_traces_nothing(alice, edited, monkeypatch):
 def test_a_long_sweep_keeps_a_bounded_number_of_apps(edited, monkeypatch):
     app = edited(TILL)
     describe(app)
-    [first] = pooled_compiler._apps.values()
-    monkeypatch.setenv("GRAIL_CACHE_MB", str(1.5 * first.size / memory.EDITED / 10**6))
+    [first] = pooled_compiler._compiled_apps.values()
+    monkeypatch.setenv("GRAIL_CACHE_MB", str(1.5 * first.size / memory.OLD_VERSIONS_SHARE / 10**6))
     for app.FEE in range(1, 4):
         describe(app)
-    assert len(pooled_compiler._apps) == 2
+    assert len(pooled_compiler._compiled_apps) == 2
 
 
 def test_an_action_may_only_return_its_parameter(alice):

@@ -22,10 +22,10 @@ import cloudpickle
 import pytest
 
 import grail
-from grail.contract.held import actions_of, code_of, coins_in
-from grail.contract.language.edition import Edition, differing
+from grail.contract.held import actions_of, coins_in, collect_app_code
+from grail.contract.language.edition import Edition, list_distinct_editions
 from grail.contract.pooled_compiler import describe, describe_as_released
-from grail.contract.reflection.wrapped_values import wrapped
+from grail.contract.reflection.wrapped_values import instrument_values
 
 TEXT = """
 import grail
@@ -185,7 +185,7 @@ def test_an_app_that_was_deployed_when_its_source_was_missing_still_opens():
     text, names = TEXT, {"__name__": "typed"}
     exec(text, names)
     assert id_of(names["Counter"]) != then.hex()
-    released = (describe_as_released(names["Counter"], each) for each in differing())
+    released = (describe_as_released(names["Counter"], each) for each in list_distinct_editions())
     assert any(each and each.compiled.vk == then for each in released)
 
 
@@ -263,7 +263,7 @@ def test_bytecode_with_a_hook_computes_the_same(module):
         return value
 
     code = compile(inspect.getsource(module), module.__file__, "exec")
-    exec(wrapped(code, hook), names := {"__name__": "hooked"})
+    exec(instrument_values(code, hook), names := {"__name__": "hooked"})
     use = {
         difflib: lambda m: [*m.ndiff(TEXT.split(), SHOW_ID.split())],
         textwrap: lambda m: m.fill(TEXT, width=20),
@@ -293,7 +293,7 @@ def test_a_library_is_no_part_of_the_app(folder, tmp_path, monkeypatch):
     (tmp_path / folder / f"{name}.py").write_text(library)
     monkeypatch.syspath_prepend(tmp_path / folder)
     app = from_file(tmp_path, f"import {name}" + with_line(f"self.n = {name}.double(amount)"))
-    assert "double" not in {function.__name__ for function in code_of(app).functions}
+    assert "double" not in {function.__name__ for function in collect_app_code(app).functions}
     assert "add" in describe(app).methods
 
 

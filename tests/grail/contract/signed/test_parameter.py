@@ -16,8 +16,8 @@ from grail import U64
 from grail.contract.abi.message_shape import MessageShape
 from grail.contract.pooled_compiler import describe
 from grail.contract.signed import text
-from grail.contract.signed.keys import storable_key
-from grail.contract.signed.parameter import ANOTHER_KEY, ELSEWHERE
+from grail.contract.signed.keys import derive_storable_key
+from grail.contract.signed.parameter import WRONG_KEY, WRONG_SCOPE
 from grail.errors import InvalidInput, Unsatisfied
 from grail.page.api.arguments import parameters as on_page
 from grail.page.api.arguments import read as from_page
@@ -85,16 +85,16 @@ def test_a_message_of_another_key_app_or_network_is_refused(net):
         secret = alice.inner.account.message_secret("Cheques")
     else:
         secret = derive_signing_secret(net.world, "alice", "Cheques")
-    shape = text.parse(alice.sign(app, Cheque(bob, 900, 0))).shape
+    shape = text.parse_message(alice.sign(app, Cheque(bob, 900, 0))).shape
 
     def for_network(network):
         scope = app.contract.fe, network
-        return text.sign(storable_key(secret), shape, scope, [bob.script, 900, 0])
+        return text.sign_message(derive_storable_key(secret), shape, scope, [bob.script, 900, 0])
 
     for message, why in [
-        (bob.sign(app, Cheque(bob, 900, 0)), ANOTHER_KEY),
-        (alice.sign(net.app("TWO"), Cheque(bob, 900, 0)), ELSEWHERE),
-        (for_network(app.network ^ 1), ELSEWHERE),
+        (bob.sign(app, Cheque(bob, 900, 0)), WRONG_KEY),
+        (alice.sign(net.app("TWO"), Cheque(bob, 900, 0)), WRONG_SCOPE),
+        (for_network(app.network ^ 1), WRONG_SCOPE),
     ]:
         with pytest.raises(Unsatisfied, match=why):
             bob.use(app.cash(message))
@@ -103,8 +103,10 @@ def test_a_message_of_another_key_app_or_network_is_refused(net):
 
 def test_a_wrong_message_is_refused_before_it_is_signed_or_sent():
     app, alice, bob, _ = people(deployed(grail.simulate()))
-    shape = MessageShape("Refund", text.parse(alice.sign(app, Cheque(bob, 1, 0))).shape.fields)
-    refund = text.sign(storable_key(bytes(32)), shape, (1, 1), [bob.script, 1, 0])
+    shape = MessageShape(
+        "Refund", text.parse_message(alice.sign(app, Cheque(bob, 1, 0))).shape.fields
+    )
+    refund = text.sign_message(derive_storable_key(bytes(32)), shape, (1, 1), [bob.script, 1, 0])
     for given in (refund, Cheque(bob, 1, 0), "bob", alice.sign(app, Cheque(bob, 1, 0))[:-5]):
         with pytest.raises(InvalidInput, match="cash: cheque: "):
             bob.use(app.cash(given))

@@ -9,8 +9,8 @@ from signed_apps import Voucher
 from grail import Signed, native
 from grail.contract.held import FIELD_CLASSES
 from grail.contract.signed import text
-from grail.contract.signed.keys import PublicKey, key_number, storable_key
-from grail.contract.signed.parameter import message_type
+from grail.contract.signed.keys import PublicKey, derive_storable_key, hash_public_key
+from grail.contract.signed.parameter import build_message_type
 from grail.crypto.babyjub import BASE, ORDER
 from grail.crypto.poseidon import poseidon
 from grail.protocol.charms.fact_list import Name
@@ -18,8 +18,8 @@ from grail.zk.circuit import Circuit
 from grail.zk.program import evaluate
 from grail.zk.r1cs import MODULUS, value_of
 
-TYPE = message_type("voucher", Signed[Voucher], FIELD_CLASSES)
-KEY, SCOPE = storable_key(bytes(32)), (11, 22)
+TYPE = build_message_type("voucher", Signed[Voucher], FIELD_CLASSES)
+KEY, SCOPE = derive_storable_key(bytes(32)), (11, 22)
 
 
 class Call:
@@ -41,7 +41,11 @@ def built():
 
 
 def signed(key=KEY, shape=TYPE.shape, scope=SCOPE):
-    return [key_number(KEY.public), *SCOPE, *text.parse(text.sign(key, shape, scope, [1, 5]))[1]]
+    return [
+        hash_public_key(KEY.public),
+        *SCOPE,
+        *text.parse_message(text.sign_message(key, shape, scope, [1, 5]))[1],
+    ]
 
 
 def is_proven(inputs):
@@ -95,7 +99,7 @@ def test_Z1_a_prover_who_chooses_every_private_value_finds_no_second_result():
 @pytest.mark.parametrize(
     "other",
     [
-        {"key": storable_key(b"\1" * 32)},
+        {"key": derive_storable_key(b"\1" * 32)},
         {"scope": (12, 22)},
         {"scope": (11, 23)},
         {"scope": (22, 11)},

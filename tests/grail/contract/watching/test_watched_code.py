@@ -268,4 +268,4 @@ class NamesItsField(PooledApp):
 
 @pytest.mark.parametrize("app", [Pool, Bank, NamesItsField])
 def test_an_app_without_such_code_is_not_traced_once_more(app):
-    watched_code.check(Layout(app), lambda: pytest.fail("traced again"))
+    watched_code.check_traced_code(Layout(app), lambda: pytest.fail("traced again"))

@@ -12,17 +12,17 @@ from typing import Any
 
 from grail.contract import source
 from grail.contract.audit.vacuity.names import find_reachable_values
-from grail.contract.checks.ignored_code import find_lost_marks
+from grail.contract.checks.ignored_code import find_lost_decorators
 from grail.contract.held import Layout, Pooled, attributes_of, is_invariant
 from grail.contract.language.doubts import Doubt
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.reflection.source_text import text_of
 
 
 def find_ignored_invariants(layout: Layout) -> Iterator[Doubt]:
     """Yield a warning for each `@invariant` that is not among the app's invariants."""
     app = layout.app
-    yield from find_lost_marks(layout.code, ["invariant"])
+    yield from find_lost_decorators(layout.code, ["invariant"])
     yield from _find_in_other_classes(layout)
     yield from _find_hidden_by_siblings(app)
     for base in app.__mro__:
@@ -40,7 +40,7 @@ def locate_function(function: Any) -> tuple[str, int]:
 def _find_called_names(app: type, invariants: object) -> set[str]:
     values = find_reachable_values(app, invariants)
     functions = [value for value in values if isinstance(value, FunctionType)]
-    return {name for function in functions for name in summary(function.__code__).names}
+    return {name for function in functions for name in summarize_bytecode(function.__code__).names}
 
 
 def _find_in_other_classes(layout: Layout) -> Iterator[Doubt]:
@@ -53,7 +53,7 @@ def _find_in_other_classes(layout: Layout) -> Iterator[Doubt]:
         if not isinstance(owner, type) or issubclass(owner, Pooled):
             continue
         for name, member in inspect.getmembers_static(owner):
-            function = source.function_in(member)
+            function = source.unwrap_function(member)
             if is_invariant(function) and name not in called:
                 yield Doubt(
                     locate_function(function),
@@ -67,7 +67,7 @@ def _find_hidden_by_siblings(app: type[Pooled]) -> Iterator[Doubt]:
     for name, member in attributes_of(app).items():
         first, *later = [base for base in app.__mro__ if name in vars(base)]
         for base in later:
-            hidden = source.function_in(vars(base)[name])
+            hidden = source.unwrap_function(vars(base)[name])
             if not is_invariant(hidden) or not is_invariant(member) or hidden is member:
                 continue
             if base not in first.__mro__ and name not in _find_called_names(app, member):

@@ -20,7 +20,7 @@ def is_broken_by_start(
     the supply of shares is such a value.
     """
     after = done.state
-    undeployed = chain.undeployed(deploy)
+    undeployed = chain.build_initial_state(deploy)
     call = Deed(deploy.by)
     # `step.before` has no meaning here, so the invariant must fail both with the fields before
     # `start` and with those after it.

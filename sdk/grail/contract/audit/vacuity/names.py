@@ -11,7 +11,7 @@ from types import FunctionType, ModuleType
 from typing import Any, Self
 
 from grail.contract import source
-from grail.contract.reflection.instructions import summary
+from grail.contract.reflection.instructions import summarize_bytecode
 
 
 @dataclass
@@ -91,12 +91,12 @@ class ActionName(str):
 
 def find_reachable_values(app: type, invariant: object) -> list[Any]:
     """Return the functions and constants that an invariant may use, at any depth."""
-    modules = source.modules_of([app])
+    modules = source.find_defining_modules([app])
     seen: dict[int, object] = {}
     pending: list[Any] = [invariant]
     while pending:
         value = pending.pop()
-        value = source.function_in(value) or value
+        value = source.unwrap_function(value) or value
         if id(value) in seen or isinstance(value, type | ModuleType):
             continue
         seen[id(value)] = value
@@ -105,16 +105,16 @@ def find_reachable_values(app: type, invariant: object) -> list[Any]:
         elif isinstance(value, tuple | list | set | frozenset):
             pending += value
         elif isinstance(value, FunctionType):
-            if source.is_authors(value.__module__, modules):
+            if source.is_user_module(value.__module__, modules):
                 pending += _find_used_values(app, value)
-        elif source.is_authors(type(value).__module__, modules):
-            pending += source.attributes(value).values()
+        elif source.is_user_module(type(value).__module__, modules):
+            pending += source.get_instance_attributes(value).values()
     return list(seen.values())
 
 
 def _find_used_values(app: type, function: FunctionType) -> list[object]:
-    code = summary(function.__code__)
-    variables = list(source.used_by(function))
+    code = summarize_bytecode(function.__code__)
+    variables = list(source.iter_referenced_values(function))
     classes = [app, *(value for value in variables if isinstance(value, type))]
-    members = [source.vars_of(owner, name) for owner in classes for name in code.names]
+    members = [source.get_static_attribute(owner, name) for owner in classes for name in code.names]
     return [*code.constants, *variables, *members, function.__defaults__, function.__kwdefaults__]

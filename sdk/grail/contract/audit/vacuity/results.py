@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, ValuesView
 from typing import Any
 
-from grail.contract.audit.views import ordinary
+from grail.contract.audit.views import to_builtin_value
 
 HINT = "return one condition; join several with `and` or all(), and put a message in the docstring"
 
@@ -48,7 +48,7 @@ def _find_conditions(value: Any) -> list[bool]:
         return []
     has_message = _has_message(value)
     conditions = []
-    for item in map(ordinary, value):
+    for item in map(to_builtin_value, value):
         if type(item) is bool or (has_message and type(item) is not str):
             conditions.append(bool(item))
         if type(item) is list or _has_message(item):

@@ -18,9 +18,9 @@ SMALL = "    @invariant\n    def is_small(self, step):\n        return self.n < 
 @pytest.fixture(autouse=True)
 def short_search(monkeypatch):
     monkeypatch.setattr(report, "SEEDS", 1)
-    monkeypatch.setattr(report, "rules", lambda _: [])
+    monkeypatch.setattr(report, "find_rules", lambda _: [])
     monkeypatch.setattr(search, "GAMES", 3)
-    monkeypatch.setattr(search, "BEGINNINGS", 3)
+    monkeypatch.setattr(search, "DEPLOYMENT_SAMPLES", 3)
 
 
 def audit(app):
