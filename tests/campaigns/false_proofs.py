@@ -122,11 +122,11 @@ def mutants(sources, most, seed=1):
         chain, broken = proof.model.chain, set()
         own = [each for each in promises(app) if each.name in proof.invariants]
         for played in random_steps(chain, seed, games=8, turns=30):
-            step = stories.step_of(chain, *played)
+            step = stories.build_plain_step(chain, *played)
             broken |= {each.name for each in own if each.name not in broken and each.broken(step)}
         counts.update({"mutants": 1, "broken": bool(broken), "broken invariants": len(broken)})
         if broken:
-            proof.invariants = [*proof.of_state, *sorted(broken)]
+            proof.invariants = [*proof.state_invariants, *sorted(broken)]
             assert not broken & proved(proof), text
     return counts
 
@@ -150,11 +150,11 @@ def state_of(proof, example):
             yield iter(key), iter([cells.get((each, key), zero.data) for each, zero in pairs])
 
     def coin(kind, row, **known):
-        fields = {name: stored.joined(type_, row) for name, type_ in model.types[kind].items()}
+        fields = {name: stored.unflatten(type_, row) for name, type_ in model.types[kind].items()}
         return Coin(kind, tuple((fields | known).get(n, 0) for n in chain.names[kind]), (*row,))
 
     def numbers(types, row):
-        return tuple(stored.joined(each, row) for each in types)
+        return tuple(stored.unflatten(each, row) for each in types)
 
     kinds = range(1, len(model.classes))
     return State(
@@ -180,7 +180,7 @@ def _examples(facts):
     for at, fact in enumerate(facts):
         for side in fact, t.not_(fact):
             tries = [_edge(side), *facts[at + 1 :]], [side]
-            answers = (solver.ask([*facts[:at], *each]).example for each in tries)
+            answers = (solver.solve([*facts[:at], *each]).example for each in tries)
             if example := next(filter(None, answers), None):
                 yield example
 
@@ -203,7 +203,7 @@ def in_circuits(app):
         for example in _examples(way.path.facts) if way.step.tx else ():
             try:
                 state = state_of(proof, example)
-                deed = stories.deed_of(way.step.tx, example, state.height)
+                deed = stories.concretize_call(way.step.tx, example, state.height)
             except (InvalidInput, ValueError):
                 counts["no argument of a wallet"] += 1
                 continue
@@ -221,7 +221,7 @@ def in_circuits(app):
                 counts["no transaction"] += 1
             else:
                 assert circuits._has_same_effects(outcome, deed, state, done), key
-                [*samples.modelled(proof, state, deed, done.state)]
+                [*samples.evaluate_invariants(proof, state, deed, done.state)]
                 counts["allowed"] += 1
     return counts
 
@@ -277,7 +277,7 @@ def methods(seeds):
             proof = induction(app, [])
             for state, deed, done in small_steps(proof.model.chain, Random(seed), 16):
                 try:
-                    [*samples.modelled(proof, state, deed, done.state)]
+                    [*samples.evaluate_invariants(proof, state, deed, done.state)]
                 except samples.Differs as error:
                     raise AssertionError(f"seed {seed}: {deed} in {state}\n{text}") from error
                 counts["calls"] += bool(deed.action) and not proof.unreadable

@@ -12,7 +12,7 @@ from grail import SATS, U64, Guarded, Map, Owner, PooledApp, Token, action, inva
 from grail.contract.audit.simulation import Chain
 from grail.verification.induction import Induction
 from grail.verification.model import Model
-from grail.verification.verify import invariants_of
+from grail.verification.verify import list_invariant_names
 
 NUMBERS = count()
 
@@ -43,7 +43,7 @@ def promise(self, step):
 
 def induction(app, names=None):
     """The proof alone. In `verify`, a sample call could hide that it is false."""
-    return Induction(Model(Chain(app)), invariants_of(app) if names is None else names)
+    return Induction(Model(Chain(app)), list_invariant_names(app) if names is None else names)
 
 
 def proved(proof):

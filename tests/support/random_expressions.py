@@ -10,7 +10,7 @@ from grail.contract.audit.views import to_builtin_value
 from grail.contract.values import has_wide
 from grail.verification import samples, stories
 from grail.verification.paths import Unreadable
-from grail.verification.steps import StateOnly, formula
+from grail.verification.steps import StateOnly, translate_invariant
 
 HEAD = """import enum, grail, hashlib
 from grail import *
@@ -82,12 +82,12 @@ def compared(texts):
     chain, wait = proof.model.chain, Deed(None)
     chain.used_names.update(names)
     state = chain.act(Deed(OWNERS[0], "deploy"), None).state
-    view = stories.step_of(chain, state, wait, chain.act(wait, state)).after
-    values, read, wrong = samples.values_of(proof, state, wait), 0, []
+    view = stories.build_plain_step(chain, state, wait, chain.act(wait, state)).after
+    values, read, wrong = samples.build_evaluator(proof, state, wait), 0, []
 
     def in_model(invariant):
         with suppress(Unreadable):
-            return bool(values(formula(proof.model, invariant, StateOnly(proof.state))))
+            return bool(values(translate_invariant(proof.model, invariant, StateOnly(proof.state))))
 
     for name, text in zip(names, texts, strict=True):
         for function in getattr(app, name), module.through_app:

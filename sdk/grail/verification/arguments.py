@@ -21,184 +21,188 @@ from grail.contract.signed.parameter import MessageType
 from grail.contract.values import Number, OracleKey, Seal, Token
 from grail.crypto.poseidon import poseidon
 from grail.verification import functions, objects, stored
-from grail.verification.coins import Coin
+from grail.verification.coins import SymbolicCoin
 from grail.verification.interpreter import call
-from grail.verification.numbers import Cond, Kind, Num, computed
-from grail.verification.paths import Unreadable, current, decide, need, own
+from grail.verification.numbers import Cond, Num, NumberKind, apply_arithmetic
+from grail.verification.paths import Unreadable, current, decide, mark_owned, need
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.values import Builtin, Id, Modelled, Namespace, id_term
+from grail.verification.values import Builtin, Modelled, Namespace, SymbolicId, id_term
 
 
-class Scene(Protocol):
+class CallContext(Protocol):
     """A call, or a step that an invariant looks at."""
 
     block: Term
 
-    def coin_at(self, kind: int, serial: Terms) -> Coin:
+    def coin_at(self, kind: int, serial: Terms) -> SymbolicCoin:
         """Return a coin that the call takes."""
 
 
-def for_deed(chain: Chain, type_: Any, number: int) -> Any:
+def to_step_argument(chain: Chain, type_: Any, number: int) -> Any:
     """Return a stored number as a `Deed` has it."""
-    shown = chain.shown(type_, number)
+    decoded = chain.shown(type_, number)
     if not issubclass(type_, Choice | Packed):
-        return shown
-    value = NamedForm(number, repr(shown))
-    value.shown = shown
+        return decoded
+    value = NamedForm(number, repr(decoded))
+    value.shown = decoded
     return value
 
 
-def _argument(type_: Any, row: Terms) -> Any:
-    value = stored.decoded(type_, row)
+def _decode_argument(type_: Any, row: Terms) -> Any:
+    value = stored.decode_value(type_, row)
     if not current().in_invariant:
-        _check(type_, value)
-    return _changeable(value) if find_mutable_record(type_) else value
+        _run_post_init(type_, value)
+    return _allow_mutation(value) if find_mutable_record(type_) else value
 
 
-def _changeable(argument: object) -> Any:
+def _allow_mutation(argument: object) -> Any:
     """A method may change its argument. All invariants share one `step.given`."""
-    return argument if current().in_invariant else own(argument)
+    return argument if current().in_invariant else mark_owned(argument)
 
 
-def _check(type_: Any, value: object) -> None:
+def _run_post_init(type_: Any, value: object) -> None:
     """Run the `__post_init__` of each record in an argument."""
     if issubclass(type_, Packed) and (parts := type_.parts_of(value)):
         for pair in zip(type_.PARTS.values(), parts, strict=True):
-            _check(*pair)
+            _run_post_init(*pair)
         if hasattr(type_.RECORD, "__post_init__"):
             call(type_.RECORD.__post_init__, value)
 
 
-class Parameter:
+class SymbolicParameter:
     """A parameter with one value. `parts` has the types of its numbers, by the ends of names."""
 
     def __init__(self, chain: Chain, hint: Any, parts: dict[str, Any]) -> None:
         self.chain, self.hint, self.parts, self.types = chain, hint, parts, [*parts.values()]
 
-    def unknown(self, name: str) -> list[Terms]:
+    def make_variables(self, name: str) -> list[Terms]:
         """Return any argument."""
-        return [stored.unknown(type_, name + end) for end, type_ in self.parts.items()]
+        return [stored.make_variables(type_, name + suffix) for suffix, type_ in self.parts.items()]
 
-    def value(self, rows: Sequence[Terms], scene: Scene) -> Any:
+    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
         """Return an argument as the running method or invariant sees it."""
         for token in map(t.integer, self.chain.tokens if self.types == [Token] else ()):
             if decide(t.equal(rows[0][0], token)):
-                return Id(token, Token)
-        return _argument(self.types[0], rows[0])
+                return SymbolicId(token, Token)
+        return _decode_argument(self.types[0], rows[0])
 
-    def numbers(self, given: Any, height: int) -> list[int]:
+    def to_numbers(self, argument: Any, height: int) -> list[int]:
         """Return the stored numbers of a `Deed`'s argument."""
-        return [self.chain.stored(self.types[0], given)]
+        return [self.chain.stored(self.types[0], argument)]
 
-    def given(self, numbers: Sequence[int], height: int) -> Any:
-        """The reverse of `numbers`."""
-        return for_deed(self.chain, self.types[0], numbers[0])
+    def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
+        """Return a `Deed`'s argument from its stored numbers."""
+        return to_step_argument(self.chain, self.types[0], numbers[0])
 
 
-class ListParameter(Parameter):
+class ListParameter(SymbolicParameter):
     """A list: its length, and the values of the longest list."""
 
-    def _items(self, cells: Sequence[Any], count: int) -> Iterator[Sequence[Any]]:
+    def _split_items(self, cells: Sequence[Any], count: int) -> Iterator[Sequence[Any]]:
         width = len(self.hint.parts)
-        return (cells[1 + at * width :][:width] for at in range(count))
+        return (cells[1 + index * width :][:width] for index in range(count))
 
-    def value(self, rows: Sequence[Terms], scene: Scene) -> Any:
-        *shorter, most = self.hint.lengths
-        count = next((n for n in shorter if decide(t.equal(rows[0][0], t.integer(n)))), most)
+    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
+        *shorter, max_length = self.hint.lengths
+        count = next((n for n in shorter if decide(t.equal(rows[0][0], t.integer(n)))), max_length)
         need(t.equal(rows[0][0], t.integer(count)))
-        return _changeable(self.hint.build_list(self._items(rows, count), _argument))
+        return _allow_mutation(
+            self.hint.build_list(self._split_items(rows, count), _decode_argument)
+        )
 
-    def numbers(self, given: Any, height: int) -> list[int]:
-        cells = [len(given), *(cell for item in given for cell in self.hint.split_item(item))]
+    def to_numbers(self, argument: Any, height: int) -> list[int]:
+        cells = [len(argument), *(cell for item in argument for cell in self.hint.split_item(item))]
         return [*map(self.chain.stored, self.types, cells), *[0] * (len(self.types) - len(cells))]
 
-    def given(self, numbers: Sequence[int], height: int) -> Any:
+    def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
         count = numbers[0] if numbers[0] in self.hint.lengths else self.hint.most
         return self.hint.build_list(
-            self._items(numbers, count), lambda *pair: for_deed(self.chain, *pair)
+            self._split_items(numbers, count), lambda *pair: to_step_argument(self.chain, *pair)
         )
 
 
-class CoinParameter(Parameter):
+class CoinParameter(SymbolicParameter):
     """A coin, or a tuple of coins: their serials."""
 
-    def _each(self, make: Any, serials: Sequence[Any]) -> Any:
+    def _build_coins(self, make: Any, serials: Sequence[Any]) -> Any:
         coins = (*map(make, map(self.chain.layout.number, coins_of(self.hint)), serials),)
         return coins[0] if self.hint in coins_of(self.hint) else coins
 
-    def value(self, rows: Sequence[Terms], scene: Scene) -> Any:
-        return self._each(scene.coin_at, rows)
+    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
+        return self._build_coins(scene.coin_at, rows)
 
-    def numbers(self, given: Any, height: int) -> list[int]:
-        return [each.serial for each in (given if isinstance(given, tuple) else [given])]
+    def to_numbers(self, argument: Any, height: int) -> list[int]:
+        return [coin.serial for coin in (argument if isinstance(argument, tuple) else [argument])]
 
-    def given(self, numbers: Sequence[int], height: int) -> Any:
-        return self._each(CoinRef, numbers)
+    def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
+        return self._build_coins(CoinRef, numbers)
 
 
-class PriceParameter(Parameter):
+class PriceParameter(SymbolicParameter):
     """A price: its value, its height and its oracle, which may sign any price."""
 
-    def value(self, rows: Sequence[Terms], scene: Scene) -> Any:
-        value, at, oracle = map(stored.decoded, self.types, rows)
+    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
+        value, signed_at, oracle = map(stored.decode_value, self.types, rows)
 
         def require_signed(key: object, within: object, of: object = None) -> None:  # noqa: ARG001
             need(t.at_most(t.ONE, value.term))
-            need(t.at_most(at.term, scene.block))
-            need(t.at_most(scene.block, (at + within).term))
+            need(t.at_most(signed_at.term, scene.block))
+            need(t.at_most(scene.block, (signed_at + within).term))
             need(t.equal(id_term(OracleKey, key), oracle.term))
 
         parts = {
             "value": value,
-            "of": Builtin(lambda amount: computed("mul", amount, value) // UNIT),
+            "of": Builtin(lambda amount: apply_arithmetic("mul", amount, value) // UNIT),
         }
         if current().in_invariant:
-            return Namespace(parts | {"age": Num(t.sub(scene.block, at.term), Kind.PLAIN)})
+            return Namespace(
+                parts | {"age": Num(t.sub(scene.block, signed_at.term), NumberKind.PLAIN)}
+            )
         buys = Builtin(lambda amount: functions.mul_div(amount, UNIT, value))
         return Namespace(
-            parts | {"at": at, "buys": buys, "require_signed": Builtin(require_signed)}
+            parts | {"at": signed_at, "buys": buys, "require_signed": Builtin(require_signed)}
         )
 
-    def numbers(self, given: Any, height: int) -> list[int]:
-        return [given.value, max(0, height - given.age), given.key]
+    def to_numbers(self, argument: Any, height: int) -> list[int]:
+        return [argument.value, max(0, height - argument.age), argument.key]
 
-    def given(self, numbers: Sequence[int], height: int) -> Any:
+    def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
         return Quote(numbers[0], height - numbers[1], numbers[2])
 
 
-class _Signed(Modelled):
+class _SymbolicMessage(Modelled):
     WHAT = "a signed message"
 
     def __init__(self, record: tuple[Any, ...], signer: Term) -> None:
         self._record, self._signer = record, signer
 
-    def is_by(self, key: object) -> Term:
+    def is_signed_by(self, key: object) -> Term:
         return t.equal(id_term(PublicKey, key), self._signer)
 
     def attribute(self, name: str) -> Any:
         if name == "require_signed":
-            return Builtin(lambda key: need(self.is_by(key)))
-        return objects.attribute(call, self._record, name)
+            return Builtin(lambda key: need(self.is_signed_by(key)))
+        return objects.get_attribute(call, self._record, name)
 
     def stream(self) -> Iterator[Any]:
         return iter(self._record)
 
 
-class MessageParameter(Parameter):
+class MessageParameter(SymbolicParameter):
     """A signed message: its fields and its signer, who may sign anything."""
 
-    def value(self, rows: Sequence[Terms], scene: Scene) -> Any:
-        *parts, signer = map(stored.decoded, self.types, rows)
+    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
+        *parts, signer = map(stored.decode_value, self.types, rows)
         fields = dict(zip(self.hint.shape.names, parts, strict=True))
-        message = _Signed(stored.record_of(self.hint.record, fields), signer.term)
-        signed_by = Builtin(lambda key: Cond(message.is_by(key)))
+        message = _SymbolicMessage(stored.build_record(self.hint.record, fields), signer.term)
+        signed_by = Builtin(lambda key: Cond(message.is_signed_by(key)))
         return Namespace({"signed_by": signed_by, **fields}) if current().in_invariant else message
 
-    def numbers(self, given: Any, height: int) -> list[int]:
-        return [*map(self.chain.stored, self.types, (*given.values, given.key))]
+    def to_numbers(self, argument: Any, height: int) -> list[int]:
+        return [*map(self.chain.stored, self.types, (*argument.values, argument.key))]
 
-    def given(self, numbers: Sequence[int], height: int) -> Any:
+    def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
         *fields, key = map(self.chain.shown, self.types, numbers)
         return Message(self.hint.shape, (*fields,), key)
 
@@ -206,34 +210,38 @@ class MessageParameter(Parameter):
 _SEAL = t.Function("seal", 0, compute=lambda *parts: poseidon([SEALED, *parts]))
 
 
-class SecretParameter(Parameter):
+class SecretParameter(SymbolicParameter):
     """A `Note`; or a `Secret`, which has a number and a salt."""
 
-    def value(self, rows: Sequence[Terms], scene: Scene) -> Any:
+    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
         if self.hint is Note:
-            return Id(rows[0][0], Note)
+            return SymbolicId(rows[0][0], Note)
         own_seal, is_plain = _SEAL(*rows[0], *rows[1]), current().in_invariant
         opens = Builtin(lambda seal: Cond(t.equal(own_seal, id_term(Seal, seal)), is_plain))
-        return Namespace({"number": stored.decoded(Number, rows[0]), "opens": opens})
+        return Namespace({"number": stored.decode_value(Number, rows[0]), "opens": opens})
 
-    def numbers(self, given: Any, height: int) -> list[int]:
-        return [*given.values()]
+    def to_numbers(self, argument: Any, height: int) -> list[int]:
+        return [*argument.values()]
 
-    def given(self, numbers: Sequence[int], height: int) -> Any:
+    def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
         return NumberedNote(*numbers) if self.hint is Note else Secret(*numbers)
 
 
-def _parameter(chain: Chain, hint: Any) -> Parameter:
+def _build_parameter(chain: Chain, hint: Any) -> SymbolicParameter:
     if isinstance(hint, ListType):
         cells = enumerate(hint.parts * hint.most)
-        return ListParameter(chain, hint, {" length": Number} | {f"[{at}]": e for at, e in cells})
+        return ListParameter(
+            chain, hint, {" length": Number} | {f"[{index}]": e for index, e in cells}
+        )
     if isinstance(hint, MessageType):
         fields = {f".{n}": type_ for n, type_ in zip(hint.shape.names, hint.parts, strict=True)}
         return MessageParameter(chain, hint, fields | {" signer": PublicKey})
     if escrows_of(hint):
         raise Unreadable("an action that takes orders")
-    if several := coins_of(hint):
-        ends = [""] if hint in several else [f"[{at}]" for at in range(len(several))]
+    if coin_classes := coins_of(hint):
+        ends = (
+            [""] if hint in coin_classes else [f"[{index}]" for index in range(len(coin_classes))]
+        )
         return CoinParameter(chain, hint, {f"{end}.serial": Number for end in ends})
     if hint in {Price, AgreedPrice, MedianPrice}:
         return PriceParameter(chain, hint, {".value": Number, ".at": Number, " oracle": OracleKey})
@@ -242,11 +250,11 @@ def _parameter(chain: Chain, hint: Any) -> Parameter:
         return SecretParameter(chain, hint, parts)
     if hint not in FIELD_CLASSES:
         raise Unreadable(f"a parameter of the type {hint.__name__}")
-    return Parameter(chain, hint, {"": FIELD_CLASSES[hint]})
+    return SymbolicParameter(chain, hint, {"": FIELD_CLASSES[hint]})
 
 
-def parameters_of(chain: Chain, action: str) -> dict[str, Parameter]:
+def build_parameters(chain: Chain, action: str) -> dict[str, SymbolicParameter]:
     """Return the parameters of an action, or of `DEPLOY`. Raises `Unreadable`."""
     if "self" in chain.types_of(action):  # its unknowns would be those of the fields
         raise Unreadable("a parameter with the name self")
-    return {name: _parameter(chain, hint) for name, hint in chain.types_of(action).items()}
+    return {name: _build_parameter(chain, hint) for name, hint in chain.types_of(action).items()}

@@ -9,11 +9,11 @@ from grail.contract.call import DEPLOY, STATE, Call
 from grail.contract.values import Owner
 from grail.protocol.charms.fact_list import OWN
 from grail.verification import numbers, objects
-from grail.verification.arguments import parameters_of
-from grail.verification.coins import Coin
-from grail.verification.containers import container
+from grail.verification.arguments import build_parameters
+from grail.verification.coins import SymbolicCoin
+from grail.verification.containers import as_container
 from grail.verification.interpreter import call
-from grail.verification.model import GOT, Model, Record, State, running
+from grail.verification.model import GOT, CoinRecord, Model, SymbolicState, running
 from grail.verification.numbers import Num
 from grail.verification.paths import Unreadable, need, need_limit
 from grail.verification.smt import terms as t
@@ -21,13 +21,13 @@ from grail.verification.smt.terms import Term, Terms
 from grail.verification.stored import AMOUNTS, IDS
 from grail.verification.values import (
     Builtin,
-    Id,
     Modelled,
+    SymbolicId,
+    get_field_values,
     id_term,
     is_dataclass,
     is_sequence,
     is_true,
-    parts_of,
 )
 
 _IN_BEFORE = frozenset({"height", "blocks_since_last", "require"})
@@ -35,7 +35,7 @@ _IN_ACTIONS = _IN_BEFORE | {"sender", "pay_in", "pay_out", "leave", "open", "clo
 _IN_ACTIONS |= {"mint", "burn", "buy_shares", "mint_share", "burn_share", "collect"}
 
 
-def sender_of(prefix: str = "") -> Term:
+def make_sender_variable(prefix: str = "") -> Term:
     """Return the unknown sender of a call."""
     return t.variable(f"{prefix}tx.sender", IDS[1:])
 
@@ -51,79 +51,85 @@ class TermCall(Call):
     live: list[Any]
     ever: list[Any]
 
-    def __init__(self, model: Model, name: str, was: State, block: Term, prefix: str = "") -> None:
+    def __init__(
+        self, model: Model, name: str, was: SymbolicState, block: Term, prefix: str = ""
+    ) -> None:
         """Raises `Refused` and `Unreadable`."""
         self._init_effects()
         self.model, self.name, self.was, self.block, self._prefix = model, name, was, block, prefix
         self._deploys, self.in_action = name == DEPLOY, name not in {DEPLOY, STATE}
-        self.by, self.minted, self.burned = sender_of(prefix), Num(t.ZERO), Num(t.ZERO)
-        self.taken: list[Record] = []
+        self.by, self.minted, self.burned = make_sender_variable(prefix), Num(t.ZERO), Num(t.ZERO)
+        self.taken: list[CoinRecord] = []
         self.events: list[tuple[str, Mapping[str, object]]] = []
         self.collected: dict[int, Term] = {}
-        self.parameters = {} if name == STATE else parameters_of(model.chain, name)
-        self.rows = {n: each.unknown(prefix + n) for n, each in self.parameters.items()}
+        self.parameters = {} if name == STATE else build_parameters(model.chain, name)
+        self.rows = {
+            n: parameter.make_variables(prefix + n) for n, parameter in self.parameters.items()
+        }
         with running(model) as run:
             tables = {**was.tables}
-            self.pool = self._add(Coin(was.pool, lambda: block, tables))
-            given = {n: each.value(self.rows[n], self) for n, each in self.parameters.items()}
+            self.pool = self._add(SymbolicCoin(was.pool, lambda: block, tables))
+            arguments = {
+                n: parameter.value(self.rows[n], self) for n, parameter in self.parameters.items()
+            }
             method = {DEPLOY: "start", STATE: "before"}.get(name, name)
-            call(objects.attribute(call, self.pool, method), _Tx(self), **given)
+            call(objects.get_attribute(call, self.pool, method), _Tx(self), **arguments)
             if name == STATE and run.references.is_shared:
                 raise Unreadable("a `before` that puts one list or record into two places")
-            pool, *self.left = (each.record() for each in self.live)
+            pool, *self.left = (live_coin.record() for live_coin in self.live)
         for coin in (pool, *self.left):
             for amount in coin.holds:
                 need_limit(t.at_most(amount, t.integer(AMOUNTS[-1])))
         for coin, cells in [*((c, None) for c in self.taken), *((c, c.cells) for c in self.left)]:
             tables[coin.kind] = tables[coin.kind].put(coin.fields["serial"], cells)
-        self.state = State(pool, tables)
-        for who in () if name == STATE else (self.by, *(to for to, _, _ in self.paid)):
-            had = was.tables[GOT].row((who,))[1:]
-            tables[GOT] = tables[GOT].put((who,), [*map(t.add, had, self.flows(who))])
+        self.state = SymbolicState(pool, tables)
+        for owner in () if name == STATE else (self.by, *(to for to, _, _ in self.paid)):
+            received = was.tables[GOT].row((owner,))[1:]
+            tables[GOT] = tables[GOT].put((owner,), [*map(t.add, received, self.flows(owner))])
 
-    def _add(self, coin: Coin) -> Coin:
+    def _add(self, coin: SymbolicCoin) -> SymbolicCoin:
         self.live.append(coin)
         self.ever.append(coin)
         return coin
 
-    def coin_at(self, kind: int, serial: Terms) -> Coin:
+    def coin_at(self, kind: int, serial: Terms) -> SymbolicCoin:
         """Take a coin. A transaction cannot spend one twice."""
         need(self.was.tables[kind].has(serial))
-        for each in self.taken:
-            need(t.not_(t.same(serial, each.fields["serial"])))
+        for record in self.taken:
+            need(t.not_(t.rows_equal(serial, record.fields["serial"])))
         self.taken.append(self.model.coin(self.was, kind, serial))
-        return self._add(Coin(self.taken[-1], lambda: self.block))
+        return self._add(SymbolicCoin(self.taken[-1], lambda: self.block))
 
-    def flows(self, who: Term) -> Terms:
-        """Return what somebody gets, in the order of `holds`; below zero if he pays."""
+    def flows(self, owner: Term) -> Terms:
+        """Return what an owner receives, in the order of `holds`; negative if they pay."""
         flows = []
         for place in range(len(self.model.nothing)):
-            paid = [(to, amount) for to, at, amount in self.paid if at == place]
-            ins = [each.holds[place] for each in (self.was.pool, *self.taken)]
-            outs = [each.holds[place] for each in (self.state.pool, *self.left)]
+            paid = [(to, amount) for to, index, amount in self.paid if index == place]
+            ins = [coin.holds[place] for coin in (self.was.pool, *self.taken)]
+            outs = [coin.holds[place] for coin in (self.state.pool, *self.left)]
             supply = t.ZERO if place else t.sub(self.minted.term, self.burned.term)
             rest = t.add(*ins, supply, self.collected.get(place, t.ZERO))
             paid.append((self.by, t.sub(rest, t.add(*outs, *(amount for _, amount in paid)))))
-            flows.append(t.add(*(t.choice(t.equal(who, to), n, t.ZERO) for to, n in paid)))
+            flows.append(t.add(*(t.choice(t.equal(owner, to), n, t.ZERO) for to, n in paid)))
         return (*flows,)
 
     def open(self, coin: Any, holding: Any = None) -> Any:
         """See `Call.open`."""
-        pairs: Any = None if holding is None else container(holding)
+        pairs: Any = None if holding is None else as_container(holding)
         return super().open(coin, pairs)
 
     def emit(self, name: str, /, **values: object) -> None:
         """See `Call.emit`."""
         if type(name) is not str:
             raise Unreadable("the name of this event")
-        _use([*values.values()])
+        _mark_used([*values.values()])
         self.events.append((name, values))
 
     # ---- the operations of `Call`
 
     _amount = staticmethod(numbers.unsigned)
     _rounded_up = staticmethod(numbers.rounded_up)
-    _set = _give = staticmethod(Coin.assign)
+    _set = _give = staticmethod(SymbolicCoin.assign)
 
     def _ignore(self, *_: object, **__: object) -> None:
         """Do nothing: `flows` compares the coins before and after the call."""
@@ -144,29 +150,29 @@ class TermCall(Call):
         return Num(self.block)
 
     def _sender(self) -> Any:
-        return Id(self.by, Owner)
+        return SymbolicId(self.by, Owner)
 
     def _class_of(self, coin: object) -> type:
-        return coin.held if isinstance(coin, Coin) else type(coin)
+        return coin.held if isinstance(coin, SymbolicCoin) else type(coin)
 
     def _ref(self, token: object) -> int:
-        return self.model.place(token)
+        return self.model.resolve_token_index(token)
 
-    def _units(self, coin: Coin) -> list[Num]:
+    def _units(self, coin: SymbolicCoin) -> list[Num]:
         return coin.units
 
     def _carrier(self, _: object) -> int:
         return 0
 
-    def _fill(self, coin: Coin) -> None:
+    def _fill(self, coin: SymbolicCoin) -> None:
         coin.units, coin.height = [*map(Num, self.model.nothing)], lambda: self.block
 
-    def _take_out(self, coin: Coin, _: object, ref: int, amount: Num) -> None:
+    def _take_out(self, coin: SymbolicCoin, _: object, ref: int, amount: Num) -> None:
         coin.units[ref] -= amount
 
     def _send(self, _: object, ref: Any, amount: Num, to: object) -> None:
         if to is not None:
-            owner, units = id_term(Owner, to), numbers.used(amount).term
+            owner, units = id_term(Owner, to), numbers.use_number(amount).term
             need(t.implies(t.equal(owner, t.ZERO), t.equal(units, t.ZERO)))  # NOBODY has no address
             self.paid.append((owner, 0 if ref == OWN else ref, units))
 
@@ -182,12 +188,12 @@ class TermCall(Call):
         return Num(self.collected[ref])
 
 
-def _use(value: Any) -> None:
+def _mark_used(value: Any) -> None:
     if isinstance(value, Num):
-        numbers.used(value)
+        numbers.use_number(value)
     elif is_sequence(value) or is_dataclass(value):
-        for each in value if is_sequence(value) else parts_of(value).values():
-            _use(each)
+        for item in value if is_sequence(value) else get_field_values(value).values():
+            _mark_used(item)
 
 
 class _Tx(Modelled):
@@ -203,9 +209,9 @@ class _Tx(Modelled):
             raise Unreadable(f"tx.{name}" + " in `before`" * (name in _IN_ACTIONS))
         member = getattr(self._tx, name)
 
-        def run(*given: object, **named: object) -> object:
-            if "allow_zero" in named and name not in {"emit", "give"}:
-                named["allow_zero"] = is_true(named["allow_zero"])
-            return member(*given, **named)
+        def run(*args: object, **kwargs: object) -> object:
+            if "allow_zero" in kwargs and name not in {"emit", "give"}:
+                kwargs["allow_zero"] = is_true(kwargs["allow_zero"])
+            return member(*args, **kwargs)
 
         return Builtin(run) if callable(member) else member

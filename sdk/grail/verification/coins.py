@@ -1,4 +1,4 @@
-"""The pool, guarded coins and their lists, as a method or an invariant sees them."""
+"""The main UTXO, guarded coins and their lists, as a method or an invariant sees them."""
 
 # ruff: noqa: D102 -- `Modelled` explains the methods
 from __future__ import annotations
@@ -10,18 +10,18 @@ from typing import Any
 from grail.contract.forms.packed import find_mutable_record
 from grail.contract.values import Number
 from grail.verification import loops, numbers, stored
-from grail.verification.containers import Items, position
-from grail.verification.maps import Entries
-from grail.verification.model import Record, this_run
+from grail.verification.containers import SymbolicSequence, resolve_index
+from grail.verification.maps import SymbolicMap
+from grail.verification.model import CoinRecord, this_run
 from grail.verification.numbers import Num
-from grail.verification.paths import Unreadable, current, own
+from grail.verification.paths import Unreadable, current, mark_owned
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.stored import Place, Table
-from grail.verification.values import Id, Modelled, is_sequence
+from grail.verification.stored import StorageSlot, SymbolicTable
+from grail.verification.values import Modelled, SymbolicId, is_sequence
 
 
-class Cells(Modelled):
+class SymbolicListField(Modelled):
     """A list field in a method. If it was assigned a list, that `source` sees all writes."""
 
     WHAT = "a list field"
@@ -30,24 +30,26 @@ class Cells(Modelled):
         self.type, self.rows, self._source = type_, rows, source
         self._is_shared = source is not None and current().owned.pop(id(source), None) is None
 
-    def _place(self, key: object) -> tuple[int, Place]:
-        at = position(numbers.used(key), len(self.rows))
-        return at, Place((self, at), (), self.type, partial(self.rows.__setitem__, at))
+    def _locate_item(self, key: object) -> tuple[int, StorageSlot]:
+        index = resolve_index(numbers.use_number(key), len(self.rows))
+        return index, StorageSlot(
+            (self, index), (), self.type, partial(self.rows.__setitem__, index)
+        )
 
     def item(self, key: object) -> Any:
         if isinstance(key, slice):
-            return own([*map(self.item, range(len(self.rows))[key])])
-        at, place = self._place(key)
-        return this_run().references.read(place, self.rows[at])
+            return mark_owned([*map(self.item, range(len(self.rows))[key])])
+        index, place = self._locate_item(key)
+        return this_run().references.read(place, self.rows[index])
 
     def set_item(self, key: object, value: object) -> None:
         if self._source is not None and (self._is_shared or this_run().references.is_shared):
             raise Unreadable("a change of a list that several fields may share")
-        at, place = self._place(key)
+        index, place = self._locate_item(key)
         this_run().references.write(place, value)
         if self._source is not None:
-            self._source[at] = value
-            if numbers.number(key).kind is not numbers.Kind.PLAIN:
+            self._source[index] = value
+            if numbers.number(key).kind is not numbers.NumberKind.PLAIN:
                 self._source[:] = self.stream()
 
     def stream(self) -> Iterator[Any]:
@@ -61,24 +63,28 @@ class Cells(Modelled):
 
     def do_index(self, value: object) -> Num | int:
         if len(stored.leaves(self.type)) > 1 or hasattr(self.type, "ENUM"):
-            self.lacks("`.index`")
-        at = Items([*self.stream()]).do_index(value)
-        return Num(t.integer(at)) if isinstance(self.item(at), Id) and self.rows[1:] else at
+            self.raise_unsupported("`.index`")
+        index = SymbolicSequence([*self.stream()]).do_index(value)
+        return (
+            Num(t.integer(index))
+            if isinstance(self.item(index), SymbolicId) and self.rows[1:]
+            else index
+        )
 
     def do_copy(self) -> Any:
         return self.item(slice(None))
 
 
-class Coin(Modelled):
+class SymbolicCoin(Modelled):
     """A coin. `objects` finds the methods and constants of its class `held`."""
 
     WHAT = "a coin"
 
     def __init__(
         self,
-        record: Record,
+        record: CoinRecord,
         height: Callable[[], Term] | None = None,
-        tables: dict[str | int, Table] | None = None,
+        tables: dict[str | int, SymbolicTable] | None = None,
     ) -> None:
         self._model = model = this_run().model
         self.kind, self.height, self._tables = record.kind, height, tables or {}
@@ -86,7 +92,9 @@ class Coin(Modelled):
         self._fields, self.units = {**record.fields}, [*map(Num, record.holds)]
         self._lists = {n: e.of.names for n, e in model.chain.plain.kinds[self.kind].lists.items()}
         self._cells = {
-            name: Cells(self._types[items[0]], [self._fields.pop(each) for each in items])
+            name: SymbolicListField(
+                self._types[items[0]], [self._fields.pop(each) for each in items]
+            )
             for name, items in self._lists.items()
             if self._fields.keys() >= {*items}
         }
@@ -100,48 +108,54 @@ class Coin(Modelled):
         """Return whether a name is that of a field, a list or a map."""
         return name in self._model.chain.types[self.kind] or name in {*self._lists, *self._tables}
 
-    def _place(self, name: str) -> Place:
-        if name not in self._types or any(name in each for each in self._lists.values()):
-            self.lacks(f"`.{name}`")
-        return Place((self, name), (), self._types[name], partial(self._fields.__setitem__, name))
+    def _locate_field(self, name: str) -> StorageSlot:
+        if name not in self._types or any(
+            name in item_names for item_names in self._lists.values()
+        ):
+            self.raise_unsupported(f"`.{name}`")
+        return StorageSlot(
+            (self, name), (), self._types[name], partial(self._fields.__setitem__, name)
+        )
 
     def attribute(self, name: str) -> Any:
         if name in self._tables:
-            return Entries(self._model.maps[name], self._tables)
+            return SymbolicMap(self._model.maps[name], self._tables)
         if name in self._cells:
             return [*self._cells[name].stream()] if current().in_invariant else self._cells[name]
-        return this_run().references.read(self._place(name), self._fields[name])
+        return this_run().references.read(self._locate_field(name), self._fields[name])
 
     def assign(self, name: str, value: Any) -> None:
         """Set a field or a whole list."""
         references = this_run().references
         if name not in self._lists:
-            references.write(self._place(name), value)
+            references.write(self._locate_field(name), value)
             return
         items = self._lists[name]
         type_, is_list = self._types[items[0]], type(value) is list
-        if isinstance(value, Cells) and value.type is type_:
+        if isinstance(value, SymbolicListField) and value.type is type_:
             cells, references.is_shared = value, True
         elif is_sequence(value):
             references.is_shared |= is_list and id(value) not in current().owned
-            rows = [stored.encoded(type_, each) for each in value]
-            cells = Cells(type_, rows, value if is_list else None)
+            rows = [stored.encode_value(type_, item) for item in value]
+            cells = SymbolicListField(type_, rows, value if is_list else None)
         else:
             raise Unreadable("this value as a list field")
         if current().in_invariant or find_mutable_record(type_) or len(cells.rows) != len(items):
             raise Unreadable("this change of a whole list")
         self._cells[name] = cells
 
-    def record(self) -> Record:
+    def record(self) -> CoinRecord:
         """Return what the coin stores now."""
         fields = {**self._fields}
         for name, cells in self._cells.items():
             fields.update(zip(self._lists[name], cells.rows, strict=True))
-        holds = (*(each.term for each in self.units),)
-        return Record(self.kind, {name: fields[name] for name in self._types}, holds)
+        holds = (*(amount.term for amount in self.units),)
+        return CoinRecord(self.kind, {name: fields[name] for name in self._types}, holds)
 
     def holds(self, token: object) -> Any:
-        return stored.decoded(Number, (self.units[self._model.place(token)].term,))
+        return stored.decode_value(
+            Number, (self.units[self._model.resolve_token_index(token)].term,)
+        )
 
     def truth(self) -> Term:
         return t.TRUE
@@ -153,11 +167,11 @@ class Coin(Modelled):
         return super().as_owner() if self.kind else t.integer(self._model.chain.owner)
 
 
-def new_coin(kind: int, /, **given: object) -> Coin:
+def new_coin(kind: int, /, **fields: object) -> SymbolicCoin:
     """Return a coin that is not opened yet."""
     if current().in_invariant:
         raise Unreadable("a new coin in an invariant")
-    coin = Coin(Record(kind, this_run().model.defaults(kind), ()))
-    for name, value in given.items():
+    coin = SymbolicCoin(CoinRecord(kind, this_run().model.defaults(kind), ()))
+    for name, value in fields.items():
         coin.assign(name, value)
     return coin

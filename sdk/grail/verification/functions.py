@@ -22,25 +22,33 @@ from grail.contract.plain.ids import PlainHash
 from grail.crypto.poseidon import MAX_INPUTS
 from grail.errors import Unsatisfied
 from grail.verification import loops, numbers
-from grail.verification.containers import container, set_of
-from grail.verification.loops import Lazy, each, stream
+from grail.verification.containers import as_container, build_set
+from grail.verification.loops import Lazy, iter_items, stream
 from grail.verification.model import this_run
-from grail.verification.numbers import Kind, Num
-from grail.verification.operators import as_plain, binary, compare, plain_bool
+from grail.verification.numbers import Num, NumberKind
+from grail.verification.operators import apply_binary, as_plain, compare, plain_bool
 from grail.verification.paths import (
     Raised,
     Refused,
     Unreadable,
     current,
     decide,
-    may_refuse,
+    mark_may_reject,
+    mark_owned,
     need,
-    own,
 )
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
 from grail.verification.stored import IDS
-from grail.verification.values import Builtin, Id, Namespace, id_term, is_constant, is_true, truth
+from grail.verification.values import (
+    Builtin,
+    Namespace,
+    SymbolicId,
+    id_term,
+    is_constant,
+    is_true,
+    truth,
+)
 from grail.zk.r1cs import MODULUS
 
 _ABSENT: Any = object()
@@ -52,7 +60,7 @@ def _sum(items: object, /, start: object = 0) -> Any:
     if isinstance(start, str | bytes):
         raise Refused
     parts = (loops.sum_of([n]) if isinstance(n, loops.Spread) else n for n in stream(items))
-    return reduce(partial(binary, "add"), parts, start)
+    return reduce(partial(apply_binary, "add"), parts, start)
 
 
 def _all(items: object, test: Callable[[Any], Term]) -> bool:
@@ -60,22 +68,22 @@ def _all(items: object, test: Callable[[Any], Term]) -> bool:
 
 
 def _is_plain(value: object) -> bool:
-    return type(value) is int or (isinstance(value, Num) and value.kind is Kind.PLAIN)
+    return type(value) is int or (isinstance(value, Num) and value.kind is NumberKind.PLAIN)
 
 
-def _extreme(op: str, /, *given: object, key: Any = None, default: object = _ABSENT) -> Any:
-    if given[1:] and default is not _ABSENT:
+def _min_or_max(op: str, /, *args: object, key: Any = None, default: object = _ABSENT) -> Any:
+    if args[1:] and default is not _ABSENT:
         raise Refused
     best = rank = _ABSENT
-    for item in given if given[1:] else each(*given):
-        new = item if key is None else key(item)
-        is_better = best is _ABSENT or compare(op, new, rank)
+    for item in args if args[1:] else iter_items(*args):
+        item_rank = item if key is None else key(item)
+        is_better = best is _ABSENT or compare(op, item_rank, rank)
         are_plain = key is None and _is_plain(item) and _is_plain(best)
         if are_plain and isinstance(is_better, numbers.Cond):
-            sides = numbers.used(item).term, numbers.used(best).term
-            best = rank = Num(t.choice(is_better.term, *sides), Kind.PLAIN)
+            sides = numbers.use_number(item).term, numbers.use_number(best).term
+            best = rank = Num(t.choice(is_better.term, *sides), NumberKind.PLAIN)
         elif is_true(is_better):
-            best, rank = item, new
+            best, rank = item, item_rank
     if best is _ABSENT is default:
         raise Refused
     return default if best is _ABSENT else best
@@ -94,52 +102,58 @@ def _sorted(items: object, /, *, key: Any = None, reverse: object = False) -> li
         return _Ranked(item if key is None else key(item))
 
     numbers.check_plain(reverse)
-    return own(sorted(each(items), key=rank, reverse=decide(numbers.condition(reverse))))
+    return mark_owned(
+        sorted(iter_items(items), key=rank, reverse=decide(numbers.condition(reverse)))
+    )
 
 
-def _map(function: Callable[..., Any], /, *several: object) -> Lazy:
+def _map(function: Callable[..., Any], /, *iterables: object) -> Lazy:
     def apply(*items: object) -> Any:
         try:
             return function(*items)
         except Raised:  # a `StopIteration` would only end the loop
             raise Unreadable("`raise` inside map(): write a loop") from None
 
-    if len(several) == 1:
-        return Lazy(loops.flat_map(lambda item: [apply(item)], stream(*several)))
-    return Lazy(map(apply, *map(each, several)))
+    if len(iterables) == 1:
+        return Lazy(loops.flat_map(lambda item: [apply(item)], stream(*iterables)))
+    return Lazy(map(apply, *map(iter_items, iterables)))
 
 
 def _reversed(items: object, /) -> Lazy:
-    whole = container(items)
-    if not whole.WHAT.startswith("a list") or not isinstance(count := whole.length(), int):
-        whole.lacks("the order")
+    sequence = as_container(items)
+    if not sequence.WHAT.startswith("a list") or not isinstance(count := sequence.length(), int):
+        sequence.raise_unsupported("the order")
 
-    def item(at: int) -> Any:
-        return whole.item(at) if whole.length() == count else whole.lacks("a change in a loop")
+    def item(index: int) -> Any:
+        return (
+            sequence.item(index)
+            if sequence.length() == count
+            else sequence.raise_unsupported("a change in a loop")
+        )
 
     return Lazy(map(item, range(count)[::-1]))
 
 
 def _next(items: object, default: object = _ABSENT, /) -> Any:
-    if not isinstance(items, Lazy) or (item := next(each(items), default)) is _ABSENT:
+    if not isinstance(items, Lazy) or (item := next(iter_items(items), default)) is _ABSENT:
         raise Unreadable("next() without an item or a default")
     return item
 
 
-def _plain(value: object) -> Num:
-    if not current().in_invariant or numbers.number(value).kind is not Kind.PLAIN:
+def _require_plain_int(value: object) -> Num:
+    if not current().in_invariant or numbers.number(value).kind is not NumberKind.PLAIN:
         raise Unreadable("a number of the app as Python's int")
     return numbers.number(value)
 
 
-def _bytes(value: object, /) -> Id:
+def _bytes(value: object, /) -> SymbolicId:
     if not current().in_invariant:
         raise Unreadable("a Bytes32 as Python's bytes")
-    return Id(id_term(Bytes32, value), Bytes32, is_bytes=True)
+    return SymbolicId(id_term(Bytes32, value), Bytes32, is_bytes=True)
 
 
 def _hashlib_sha256(data: object, /) -> Namespace:
-    if type(data) is not bytes and not (isinstance(data, Id) and data.is_bytes):
+    if type(data) is not bytes and not (isinstance(data, SymbolicId) and data.is_bytes):
         raise Unreadable("hashlib.sha256() of this value: write grail.sha256()")
     return Namespace({"digest": Builtin(lambda: _bytes(_sha256(data)))})
 
@@ -149,9 +163,9 @@ def _hashlib_sha256(data: object, /) -> Namespace:
 
 def _where(condition: object, if_true: object, if_false: object) -> Any:
     test, sides = numbers.condition(condition), (if_true, if_false)
-    for type_ in (side.type for side in sides if isinstance(side, Id)):
+    for type_ in (side.type for side in sides if isinstance(side, SymbolicId)):
         if type_ in {hashes.Hash, Bytes32} and not current().in_invariant:
-            return Id(t.choice(test, *(id_term(type_, side) for side in sides)), type_)
+            return SymbolicId(t.choice(test, *(id_term(type_, side) for side in sides)), type_)
     numbers.check_no_bool(*sides)
     return numbers.where(test, *sides)
 
@@ -159,28 +173,28 @@ def _where(condition: object, if_true: object, if_false: object) -> Any:
 def mul_div(a: object, b: object, c: object, *, round_up: object = False) -> Num:
     """See `grail.mul_div`."""
     if not current().in_invariant and not this_run().model.chain.layout.has_wide:
-        may_refuse("a quotient above 64 bits")
+        mark_may_reject("a quotient above 64 bits")
     numbers.check_no_bool(a, b, c)
     return numbers.mul_div(a, b, c, round_up=is_true(round_up))
 
 
 def _root(value: Num) -> Num:
-    if value.kind is Kind.PLAIN:
+    if value.kind is NumberKind.PLAIN:
         need(t.at_most(t.ZERO, value.term))
     return Num(t.root(value.term), value.kind)
 
 
-def _hashed(part: Any) -> Iterator[tuple[str, Term]]:
+def _iter_hash_elements(part: Any) -> Iterator[tuple[str, Term]]:
     """Yield the elements of a part. Their types keep the model's constants apart from numbers."""
     if isinstance(part, Enum) and not isinstance(part, int | str) and is_constant(part):
         part = part.value if isinstance(part, Flag) else [*type(part)].index(part)
     if numbers.is_number(part):
         if current().in_invariant:
-            need(t.within(numbers.used(part).term, range(-values.BIAS, 1 << 252)))
-        yield "", numbers.used(part).term
+            need(t.within(numbers.use_number(part).term, range(-values.BIAS, 1 << 252)))
+        yield "", numbers.use_number(part).term
     elif type(part) is str or type(part) is ActionName:
         yield "", t.integer(values.text_number(part))
-    elif not isinstance(part, Id):
+    elif not isinstance(part, SymbolicId):
         if current().in_invariant:
             raise Unreadable("the hash of this value")
         yield values.Owner.__name__, id_term(values.Owner, part)
@@ -193,55 +207,59 @@ def _hashed(part: Any) -> Iterator[tuple[str, Term]]:
 
 
 @cache
-def _poseidon(types: tuple[str, ...]) -> t.Function:
+def _declare_poseidon(types: tuple[str, ...]) -> t.Function:
     def compute(*elements: int) -> int:
         return compute_plain_hash([PlainHash(n % MODULUS) for n in elements]).number
 
     return t.Function(f"hash{types}", 0, IDS[-1], compute=compute)
 
 
-def _hash(*parts: object) -> Id:
-    types, elements = zip(*(pair for part in parts for pair in _hashed(part)), strict=True)
+def _hash(*parts: object) -> SymbolicId:
+    types, elements = zip(
+        *(pair for part in parts for pair in _iter_hash_elements(part)), strict=True
+    )
     if len(elements) >= MAX_INPUTS:
         raise Unreadable("a hash of so many values")
-    return Id(_poseidon(types)(*elements), hashes.Hash)
+    return SymbolicId(_declare_poseidon(types)(*elements), hashes.Hash)
 
 
 @cache
-def _sha256_of(sizes: tuple[int, ...]) -> t.Function:
+def _declare_sha256(sizes: tuple[int, ...]) -> t.Function:
     def compute(*parts: int) -> int:
         return int.from_bytes(hashlib.sha256(b"".join(map(int.to_bytes, parts, sizes))).digest())
 
     return t.Function(f"sha256{sizes}", 0, IDS[-1], compute=compute)
 
 
-def _sha256(*parts: object) -> Id:
+def _sha256(*parts: object) -> SymbolicId:
     sizes = (*(len(part) if type(part) is bytes else 32 for part in parts),)
     terms = (
         t.integer(int.from_bytes(p)) if type(p) is bytes else id_term(Bytes32, p) for p in parts
     )
-    return Id(_sha256_of(sizes)(*terms), Bytes32)
+    return SymbolicId(_declare_sha256(sizes)(*terms), Bytes32)
 
 
-def _fixed_point(function: Callable[..., int], kind: Kind) -> Callable[..., Num]:
+def _model_fixed_point(function: Callable[..., int], kind: NumberKind) -> Callable[..., Num]:
     def compute(round_up: int, *operands: int) -> int:
         try:
             return function(*operands, round_up=bool(round_up))
         except Unsatisfied:
             return 0
 
-    low = 0 if kind is Kind.UNSIGNED else -t.INFINITY
+    low = 0 if kind is NumberKind.UNSIGNED else -t.INFINITY
     unknown = t.Function(function.__name__, low, compute=compute)
 
-    def apply(*given: object, round_up: object = False) -> Num:
-        may_refuse(f"{function.__name__}()")
-        return Num(unknown(t.bit(truth(round_up)), *(numbers.signed(n).term for n in given)), kind)
+    def apply(*operands: object, round_up: object = False) -> Num:
+        mark_may_reject(f"{function.__name__}()")
+        return Num(
+            unknown(t.bit(truth(round_up)), *(numbers.signed(n).term for n in operands)), kind
+        )
 
     return apply
 
 
 def _length(value: object, /) -> Any:
-    return container(value).length()
+    return as_container(value).length()
 
 
 _MODELS: Mapping[object, Callable[..., Any]] = {
@@ -249,42 +267,48 @@ _MODELS: Mapping[object, Callable[..., Any]] = {
     all: lambda items, /: _all(items, truth),
     any: lambda items, /: not _all(items, lambda item: t.not_(truth(item))),
     len: _length,
-    min: partial(_extreme, "lt"),
-    max: partial(_extreme, "gt"),
+    min: partial(_min_or_max, "lt"),
+    max: partial(_min_or_max, "gt"),
     sorted: _sorted,
     map: _map,
-    zip: lambda *several, strict=False: Lazy(zip(*map(each, several), strict=is_true(strict))),
-    enumerate: lambda iterable, start=0: Lazy(enumerate(each(iterable), start)),
+    zip: lambda *several, strict=False: Lazy(
+        zip(*map(iter_items, several), strict=is_true(strict))
+    ),
+    enumerate: lambda iterable, start=0: Lazy(enumerate(iter_items(iterable), start)),
     reversed: _reversed,
     next: _next,
-    list: lambda items=(), /: loops.listed(stream(items)),
-    tuple: lambda items=(), /: loops.listed(stream(items), tuple),
-    set: lambda items=(), /: set_of(each(items)),
+    list: lambda items=(), /: loops.collect_stream(stream(items)),
+    tuple: lambda items=(), /: loops.collect_stream(stream(items), tuple),
+    set: lambda items=(), /: build_set(iter_items(items)),
     bool: lambda value, /: plain_bool(truth(value)),
-    int: lambda value, /: numbers.number(value) if type(value) is numbers.Cond else _plain(value),
+    int: lambda value, /: (
+        numbers.number(value) if type(value) is numbers.Cond else _require_plain_int(value)
+    ),
     bytes: _bytes,
     abs: numbers.absolute,
-    divmod: lambda a, b, /: (binary("floordiv", a, b), binary("mod", a, b)),
-    pow: partial(binary, "pow"),
-    math.isqrt: lambda value, /: as_plain(_root(_plain(value))),
-    math.prod: lambda items, /, *, start=1: reduce(partial(binary, "mul"), each(items), start),
-    itertools.pairwise: lambda items, /: Lazy(itertools.pairwise(each(items))),
+    divmod: lambda a, b, /: (apply_binary("floordiv", a, b), apply_binary("mod", a, b)),
+    pow: partial(apply_binary, "pow"),
+    math.isqrt: lambda value, /: as_plain(_root(_require_plain_int(value))),
+    math.prod: lambda items, /, *, start=1: reduce(
+        partial(apply_binary, "mul"), iter_items(items), start
+    ),
+    itertools.pairwise: lambda items, /: Lazy(itertools.pairwise(iter_items(items))),
     typing.cast: lambda _, value, /: value,
     hashlib.sha256: _hashlib_sha256,
-    **{getattr(operator, op): partial(binary, op) for op in ("add", "sub", "mul")},
+    **{getattr(operator, op): partial(apply_binary, op) for op in ("add", "sub", "mul")},
     text_length.length: _length,
     values.where: _where,
-    values.isqrt: lambda number: _root(numbers.used(numbers.unsigned(number))),
+    values.isqrt: lambda number: _root(numbers.use_number(numbers.unsigned(number))),
     values.ceil_div: lambda left, right: numbers.mul_div(left, 1, right, round_up=True),
     values.mul_div: mul_div,
-    values.Number: partial(numbers.fitted, values.Number.RANGE),
-    values.Wide: partial(numbers.fitted, values.Wide.RANGE),
+    values.Number: partial(numbers.fit_to_range, values.Number.RANGE),
+    values.Wide: partial(numbers.fit_to_range, values.Wide.RANGE),
     values.Signed: numbers.signed,
     hashes.hash: _hash,
     hashing.sha256: _sha256,
-    fixed_point.fixed_exp: _fixed_point(fixed_point.fixed_exp, Kind.UNSIGNED),
-    fixed_point.fixed_ln: _fixed_point(fixed_point.fixed_ln, Kind.SIGNED),
-    fixed_point.fixed_pow: _fixed_point(fixed_point.fixed_pow, Kind.UNSIGNED),
+    fixed_point.fixed_exp: _model_fixed_point(fixed_point.fixed_exp, NumberKind.UNSIGNED),
+    fixed_point.fixed_ln: _model_fixed_point(fixed_point.fixed_ln, NumberKind.SIGNED),
+    fixed_point.fixed_pow: _model_fixed_point(fixed_point.fixed_pow, NumberKind.UNSIGNED),
 }
 _BY_ID = {id(function): model for function, model in _MODELS.items()}
 _OF_NUMBERS = frozenset(
@@ -293,7 +317,7 @@ _OF_NUMBERS = frozenset(
 _ON_CONSTANTS = frozenset(map(id, (range, len, int, bytes, abs, pow, round, math.isqrt, math.comb)))
 
 
-def model_of(function: Any, arguments: list[Any]) -> Callable[..., Any] | None:
+def find_function_model(function: Any, arguments: list[Any]) -> Callable[..., Any] | None:
     """Return what computes a known function for these arguments, or None."""
     if id(function) in _ON_CONSTANTS and all(map(is_constant, arguments)):
         return typing.cast(Callable[..., Any], function)

@@ -17,13 +17,13 @@ from grail.contract.held import actions_of
 from grail.errors import InvalidInput
 from grail.verification import paths
 from grail.verification.calls import TermCall
-from grail.verification.model import Model, State
-from grail.verification.paths import Path, Unreadable, explore
+from grail.verification.model import Model, SymbolicState
+from grail.verification.paths import SymbolicPath, Unreadable, explore
 from grail.verification.smt import solver
 from grail.verification.smt import terms as t
-from grail.verification.smt.solver import Answer
+from grail.verification.smt.solver import SolverAnswer
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.steps import StateOnly, Step, formula
+from grail.verification.steps import StateOnly, SymbolicStep, translate_invariant
 from grail.verification.stored import HEIGHTS
 
 WAITING = ""
@@ -40,7 +40,7 @@ MAX_UNANSWERED = 20
 """The tries without an answer after which an invariant is given up, with an effort of 1."""
 
 
-class Failure(NamedTuple):
+class ProofFailure(NamedTuple):
     """Why a step is not proved. With `FAILS`, the `example` satisfies the `facts`."""
 
     reason: str
@@ -48,16 +48,16 @@ class Failure(NamedTuple):
     example: Mapping[Term, int] | None = None
 
 
-Outcome = dict[str, Failure | None]
+Outcome = dict[str, ProofFailure | None]
 """For one invariant: each step, with None if it is proved."""
 
 
-class Way(NamedTuple):
+class StepPath(NamedTuple):
     """One path through a step, and the states of which the lemmas are assumed."""
 
-    path: Path
+    path: SymbolicPath
     step: StateOnly
-    assumed: Sequence[State]
+    assumed: Sequence[SymbolicState]
 
 
 class Induction:
@@ -67,8 +67,8 @@ class Induction:
         """Raises `Unreadable` if the model cannot read `before`."""
         self.model, self.invariants, self.effort = model, invariants, effort
         self.actions, self.state = [*actions_of(model.chain.app)], model.any_state()
-        self.ways, self._of_state = cache(self._ways), cache(self._lemma)
-        self.goal, self._befores = cache(self._goal), cache(self._run_before)
+        self.step_paths, self._of_state = cache(self._explore_step), cache(self._build_lemma)
+        self.goal, self._befores = cache(self._build_goal), cache(self._run_before)
         self.unreadable: dict[str, str] = {}
         """The actions that the model cannot read, and so takes to change anything."""
         befores = [state for _, state in self._befores(self.state, HEIGHT)]
@@ -77,32 +77,34 @@ class Induction:
         """Any state in which `before` has just run."""
         if befores and all(each.pool.fields["last_block"] == (HEIGHT,) for each in befores):
             fields = {**self.state.pool.fields, "last_block": (HEIGHT,)}
-            self.present = State(self.state.pool._replace(fields=fields), self.state.tables)
-        self.of_state: list[str] = []
+            self.present = SymbolicState(self.state.pool._replace(fields=fields), self.state.tables)
+        self.state_invariants: list[str] = []
         for name in invariants:
             with suppress(Unreadable):
                 self._of_state(name, self.state)
-                self.of_state.append(name)
-        self.lemmas, self._unanswered = self.of_state, 0
+                self.state_invariants.append(name)
+        self.lemmas, self._unanswered = self.state_invariants, 0
 
-    def _lemma(self, name: str, state: State) -> Term:
-        return formula(self.model, name, StateOnly(state))
+    def _build_lemma(self, name: str, state: SymbolicState) -> Term:
+        return translate_invariant(self.model, name, StateOnly(state))
 
-    def _goal(self, name: str, way: Way) -> Term:
-        if name in self.of_state:
-            return self._of_state(name, way.step.now)
-        return formula(self.model, name, way.step, way.path.known)
+    def _build_goal(self, name: str, step_path: StepPath) -> Term:
+        if name in self.state_invariants:
+            return self._of_state(name, step_path.step.now)
+        return translate_invariant(self.model, name, step_path.step, step_path.path.known)
 
     # ---- steps
 
-    def _run_before(self, state: State, height: Term) -> list[tuple[Path, State]]:
+    def _run_before(
+        self, state: SymbolicState, height: Term
+    ) -> list[tuple[SymbolicPath, SymbolicState]]:
         return explore(lambda: TermCall(self.model, STATE, state, height).state)
 
-    def seen(self, state: State, height: Term) -> State:
+    def compute_visible_state(self, state: SymbolicState, height: Term) -> SymbolicState:
         """Branch on what users see: the state after `before`; if that refuses, the stored state."""
         if self._only_checks:
             return state
-        if paths.either():
+        if paths.fork_path():
             return TermCall(self.model, STATE, state, height).state
         exact = [path.facts for path, _ in self._befores(state, height) if path.is_exact]
         paths.need(t.not_(paths.any_of(exact if self._before_compiles else [])))
@@ -121,114 +123,147 @@ class Induction:
     def _is_idle(self) -> bool:
         """Whether `before` changes nothing when it runs again in the same block."""
         return all(
-            self.follows(_is_unchanged(self.present, after), path, ()) is None
+            self.find_failure(_is_unchanged(self.present, after), path, ()) is None
             for path, after in self._befores(self.present, HEIGHT)
         )
 
-    def _step(self, action: str, of_state: bool) -> tuple[StateOnly, tuple[State, ...]]:
+    def _run_step(self, action: str, of_state: bool) -> tuple[StateOnly, tuple[SymbolicState, ...]]:
         model, state = self.model, self.state
         if action == WAITING and of_state:
             return StateOnly(TermCall(model, STATE, state, HEIGHT).state), (state,)
         if action == WAITING:
             later = t.add(HEIGHT, BLOCKS)
             paths.need(t.at_most(state.pool.fields["last_block"][0], HEIGHT))
-            was, now = self.seen(state, HEIGHT), self.seen(state, later)
-            return Step(now, was, later, blocks=BLOCKS), (state, was, now)
+            was, now = (
+                self.compute_visible_state(state, HEIGHT),
+                self.compute_visible_state(state, later),
+            )
+            return SymbolicStep(now, was, later, blocks=BLOCKS), (state, was, now)
         was = model.undeployed(state, HEIGHT) if action == DEPLOY else self.present
         assumed = () if action == DEPLOY else (was,)
         if action in self.unreadable:
-            return Step(model.any_state("step.after"), was, HEIGHT, action), assumed
+            return SymbolicStep(model.any_state("step.after"), was, HEIGHT, action), assumed
         if self._only_checks and action != DEPLOY:
             TermCall(model, STATE, was, HEIGHT)
         tx = TermCall(model, action, was, HEIGHT)
-        now = tx.state if of_state else self.seen(tx.state, HEIGHT)
-        return Step(now, was, HEIGHT, action, tx), assumed
+        now = tx.state if of_state else self.compute_visible_state(tx.state, HEIGHT)
+        return SymbolicStep(now, was, HEIGHT, action, tx), assumed
 
-    def _ways(self, action: str, of_state: bool) -> list[Way]:
+    def _explore_step(self, action: str, of_state: bool) -> list[StepPath]:
         """Return the paths through a step, for the invariants of states or for those of steps."""
         if action and not of_state and self._is_idle:
-            return self.ways(action, True)
+            return self.step_paths(action, True)
         try:
             return [
-                Way(path, *step) for path, step in explore(lambda: self._step(action, of_state))
+                StepPath(path, *step)
+                for path, step in explore(lambda: self._run_step(action, of_state))
             ]
         except Unreadable as error:
             if action in {WAITING, *self.unreadable}:
                 raise
             self.unreadable[action] = str(error)
-        return self._ways(action, of_state)
+        return self._explore_step(action, of_state)
 
     # ---- proofs
 
-    def follows(self, goal: Term, path: Path, lemmas: Sequence[Term]) -> Failure | None:
+    def find_failure(
+        self, goal: Term, path: SymbolicPath, lemmas: Sequence[Term]
+    ) -> ProofFailure | None:
         """Return None if a goal follows from a path's facts and the lemmas."""
         rules = t.conjuncts(t.and_(*lemmas, *(f for f in path.facts if f not in path.limits)))
-        limits = [each for each in path.facts if each in path.limits]
-        goal = t.and_(*(each for each in t.conjuncts(goal) if each not in rules))
+        limits = [term for term in path.facts if term in path.limits]
+        goal = t.and_(*(term for term in t.conjuncts(goal) if term not in rules))
         if goal is t.TRUE:
             return None
-        for case in _cases(t.not_(goal)) if _nonlinear(goal) else [t.not_(goal)]:
+        for case in _split_cases(t.not_(goal)) if _find_nonlinear_terms(goal) else [t.not_(goal)]:
             answer = self._refute(case, rules, limits)
             if not answer.is_impossible:
                 reason = GAVE_UP if answer.example is None else FAILS
-                return Failure(reason, [case, *rules, *limits], answer.example)
+                return ProofFailure(reason, [case, *rules, *limits], answer.example)
         return None
 
-    def _refute(self, case: Term, rules: Sequence[Term], limits: Sequence[Term]) -> Answer:
+    def _refute(self, case: Term, rules: Sequence[Term], limits: Sequence[Term]) -> SolverAnswer:
         """Try with few facts first: the solver then has fewer products to get lost in."""
-        whole, own = (*rules, *limits), _nonlinear(case)
-        if t.and_(case, *whole) is t.FALSE:
-            return Answer(is_impossible=True)
+        all_facts, case_terms = (*rules, *limits), _find_nonlinear_terms(case)
+        if t.and_(case, *all_facts) is t.FALSE:
+            return SolverAnswer(is_impossible=True)
 
-        def near(facts: Sequence[Term], is_hard: Callable[[Term], bool] = bool) -> Terms:
-            return (*(each for each in facts if not any(map(is_hard, _nonlinear(each) - own))),)
+        def select_relevant_facts(
+            facts: Sequence[Term], is_hard: Callable[[Term], bool] = bool
+        ) -> Terms:
+            return (
+                *(
+                    each
+                    for each in facts
+                    if not any(map(is_hard, _find_nonlinear_terms(each) - case_terms))
+                ),
+            )
 
-        loose = near(rules), near(rules, _is_rounded), (*rules,)
-        tries = [*((each, True) for each in loose), (near(whole), False), (whole, False)]
-        tries = [*dict.fromkeys(tries)] if own or any(map(_nonlinear, whole)) else tries[-1:]
-        related = (*(each for each in whole if not each.depth or _tables(each) <= _tables(case)),)
-        if len(tries) == 1 and related != whole:
+        loose = select_relevant_facts(rules), select_relevant_facts(rules, _is_rounded), (*rules,)
+        tries = [
+            *((each, True) for each in loose),
+            (select_relevant_facts(all_facts), False),
+            (all_facts, False),
+        ]
+        tries = (
+            [*dict.fromkeys(tries)]
+            if case_terms or any(map(_find_nonlinear_terms, all_facts))
+            else tries[-1:]
+        )
+        related = (
+            *(
+                each
+                for each in all_facts
+                if not each.depth or _find_table_names(each) <= _find_table_names(case)
+            ),
+        )
+        if len(tries) == 1 and related != all_facts:
             tries.insert(0, (related, False))
         for seed in range(2 * self.effort):
             for facts, is_loose in [*tries]:
                 if self._unanswered >= MAX_UNANSWERED * self.effort:
-                    return Answer()
-                answer = solver.ask([*facts, case], self.effort, seed, is_loose=is_loose)
-                if answer == Answer():
+                    return SolverAnswer()
+                answer = solver.solve([*facts, case], self.effort, seed, is_loose=is_loose)
+                if answer == SolverAnswer():
                     self._unanswered += 1
-                elif answer.is_impossible or (facts, is_loose) == (whole, False):
+                elif answer.is_impossible or (facts, is_loose) == (all_facts, False):
                     return answer
                 else:
                     tries.remove((facts, is_loose))
-        return Answer()
+        return SolverAnswer()
 
-    def assumed(self, way: Way) -> list[Term]:
+    def list_assumptions(self, step_path: StepPath) -> list[Term]:
         """Return what the lemmas say before a step."""
-        return [self._of_state(name, state) for name in self.lemmas for state in way.assumed]
+        return [self._of_state(name, state) for name in self.lemmas for state in step_path.assumed]
 
-    def _keeps(self, name: str, action: str) -> Failure | None:
+    def _prove_step(self, name: str, action: str) -> ProofFailure | None:
         try:
-            ways = self.ways(action, name in self.of_state)
-            results = (self.follows(self.goal(name, w), w.path, self.assumed(w)) for w in ways)
+            step_paths = self.step_paths(action, name in self.state_invariants)
+            results = (
+                self.find_failure(self.goal(name, w), w.path, self.list_assumptions(w))
+                for w in step_paths
+            )
             failure = next(filter(None, results), None)
         except Unreadable as error:
-            failure = Failure(str(error))
+            failure = ProofFailure(str(error))
         except (OverflowError, RecursionError):
-            failure = Failure("its formula is too large")
+            failure = ProofFailure("its formula is too large")
         return (
-            Failure(self.unreadable[action]) if failure and action in self.unreadable else failure
+            ProofFailure(self.unreadable[action])
+            if failure and action in self.unreadable
+            else failure
         )
 
-    def prove(self, begins: Callable[[str], object] = str) -> dict[str, Outcome]:
-        """Try to prove each invariant. `begins` gets its name before the first try."""
+    def prove(self, on_start: Callable[[str], object] = str) -> dict[str, Outcome]:
+        """Try to prove each invariant. `on_start` gets its name before the first attempt."""
         outcomes: dict[str, Outcome] = {}
 
         def attempt(name: str) -> None:
             if name not in outcomes:
-                begins(name)
+                on_start(name)
             self._unanswered = 0
-            steps = [*[DEPLOY] * (name in self.of_state), *self.actions, WAITING]
-            outcomes[name] = {action: self._keeps(name, action) for action in steps}
+            steps = [*[DEPLOY] * (name in self.state_invariants), *self.actions, WAITING]
+            outcomes[name] = {action: self._prove_step(name, action) for action in steps}
 
         tried = None
         while self.lemmas != tried:  # a proof that has assumed an unproved lemma is made again
@@ -244,14 +279,17 @@ class Induction:
     def can_succeed(self, action: str) -> bool:
         """Return whether the solver finds a call that the model and the lemmas allow."""
         with suppress(Unreadable, OverflowError, RecursionError):
-            queries = ([*way.path.facts, *self.assumed(way)] for way in self.ways(action, True))
-            examples = (solver.ask(each, self.effort).example for each in queries)
+            queries = (
+                [*step_path.path.facts, *self.list_assumptions(step_path)]
+                for step_path in self.step_paths(action, True)
+            )
+            examples = (solver.solve(each, self.effort).example for each in queries)
             return action not in self.unreadable and any(each is not None for each in examples)
         return False
 
 
-def _is_unchanged(was: State, now: State) -> Term:
-    return t.and_(t.boolean(was.tables == now.tables), t.same(was.pool.cells, now.pool.cells))
+def _is_unchanged(was: SymbolicState, now: SymbolicState) -> Term:
+    return t.and_(t.boolean(was.tables == now.tables), t.rows_equal(was.pool.cells, now.pool.cells))
 
 
 def _is_rounded(term: Term) -> bool:
@@ -259,21 +297,21 @@ def _is_rounded(term: Term) -> bool:
 
 
 @lru_cache(1024)
-def _nonlinear(whole: Term) -> frozenset[Term]:
+def _find_nonlinear_terms(root: Term) -> frozenset[Term]:
     """Return the products, quotients and roots of unknown numbers in a term."""
     return frozenset(
-        each
-        for each in t.walk([whole])
-        if _is_rounded(each) or (each.op == "*" and each.args[-2].op != "int")
+        term
+        for term in t.walk([root])
+        if _is_rounded(term) or (term.op == "*" and term.args[-2].op != "int")
     )
 
 
 @lru_cache(1024)
-def _tables(whole: Term) -> frozenset[str]:
-    return frozenset(each.data.table for each in t.walk([whole]) if each.op == "apply")
+def _find_table_names(root: Term) -> frozenset[str]:
+    return frozenset(term.data.table for term in t.walk([root]) if term.op == "apply")
 
 
-def _cases(whole: Term) -> list[Term]:
+def _split_cases(condition: Term) -> list[Term]:
     """Split a condition at its `or`s, so that it holds just if one of the results does."""
 
     def split(term: Term) -> Iterator[Term]:
@@ -284,5 +322,5 @@ def _cases(whole: Term) -> list[Term]:
         else:
             yield term
 
-    cases = [case for case, _ in zip(split(whole), range(MAX_GOALS + 1), strict=False)]
-    return cases if len(cases) <= MAX_GOALS else [whole]
+    cases = [case for case, _ in zip(split(condition), range(MAX_GOALS + 1), strict=False)]
+    return cases if len(cases) <= MAX_GOALS else [condition]

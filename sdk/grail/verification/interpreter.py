@@ -16,24 +16,24 @@ from typing import Any, NewType, NoReturn
 from grail.contract import source
 from grail.contract.audit.vacuity.names import ActionName
 from grail.verification import functions, loops, objects, operators, paths, reach, stored
-from grail.verification.coins import Cells
-from grail.verification.containers import Pairs, container, dict_of, set_of
-from grail.verification.model import this_run, unreadable
+from grail.verification.coins import SymbolicListField
+from grail.verification.containers import SymbolicDict, as_container, build_dict, build_set
+from grail.verification.model import make_unreadable_error, this_run
 from grail.verification.numbers import Cond, Num
 from grail.verification.operators import plain_bool
-from grail.verification.paths import Refused, Unreadable, own
+from grail.verification.paths import Refused, Unreadable, mark_owned
 from grail.verification.smt import terms as t
-from grail.verification.trees import Definition, Source, local_names, source_of
+from grail.verification.trees import Definition, FunctionSource, local_names, read_function_source
 from grail.verification.values import (
-    Arguments,
     Builtin,
-    Id,
     Modelled,
+    StepArguments,
+    SymbolicId,
+    get_field_values,
     is_constant,
     is_dataclass,
     is_sequence,
     is_true,
-    parts_of,
     truth,
 )
 from grail.zk import location
@@ -63,68 +63,73 @@ _OPERATORS: Mapping[type, str] = {
 }
 
 
-def call(function: Any, /, *given: Any, **named: Any) -> Any:
+def call(function: Any, /, *args: Any, **kwargs: Any) -> Any:
     """Return `function(..)`. Raises `Refused` and `Unreadable`."""
     if isinstance(function, Builtin):
-        return function.run(*given, **named)
-    if known := functions.model_of(function, [*given, *named.values()]):
-        if named.get("key") is not None:
-            named["key"] = partial(call, named["key"])
-        given = (partial(call, given[0]), *given[1:]) if function is map else given
-        return known(*given, **named)
+        return function.run(*args, **kwargs)
+    if function_model := functions.find_function_model(function, [*args, *kwargs.values()]):
+        if kwargs.get("key") is not None:
+            kwargs["key"] = partial(call, kwargs["key"])
+        args = (partial(call, args[0]), *args[1:]) if function is map else args
+        return function_model(*args, **kwargs)
     if function is print:
-        if not named.keys() <= {"sep", "end"} or {*map(type, named.values())} - {str}:
-            paths.may_refuse("this option of print()")
-        _message([*given, *named.values()])
+        if not kwargs.keys() <= {"sep", "end"} or {*map(type, kwargs.values())} - {str}:
+            paths.mark_may_reject("this option of print()")
+        _build_opaque_string([*args, *kwargs.values()])
         return None
-    if given[1:] and type(given[1]) in {str, ActionName} and not named:
-        given = given[0], str(given[1]), *given[2:]  # a lookup compares it with any names
+    if args[1:] and type(args[1]) in {str, ActionName} and not kwargs:
+        args = args[0], str(args[1]), *args[2:]  # a lookup compares it with any names
         if function is setattr:
-            return objects.set_attribute(*given)
-        if function is hasattr and isinstance(given[0], Arguments) and given[1][:2] != "__":
-            return given[1] in given[0].parts
-        if function is getattr and len(given) == 2:
-            return objects.attribute(call, *given)
-    if function is dataclasses.replace and is_dataclass(*given):
-        return call(type(given[0]), **parts_of(given[0]) | named)
-    if function is type and len(given) == 1 and is_dataclass(*given):
-        return type(given[0])
-    if function is copy.copy and is_dataclass(*given):
-        return own(stored.record_of(type(given[0]), parts_of(given[0])))
+            return objects.set_attribute(*args)
+        if function is hasattr and isinstance(args[0], StepArguments) and args[1][:2] != "__":
+            return args[1] in args[0].parts
+        if function is getattr and len(args) == 2:
+            return objects.get_attribute(call, *args)
+    if function is dataclasses.replace and is_dataclass(*args):
+        return call(type(args[0]), **get_field_values(args[0]) | kwargs)
+    if function is type and len(args) == 1 and is_dataclass(*args):
+        return type(args[0])
+    if function is copy.copy and is_dataclass(*args):
+        return mark_owned(stored.build_record(type(args[0]), get_field_values(args[0])))
     kind: Any = type(function)
-    if kind is NewType and len(given) == 1:
-        return given[0]
+    if kind is NewType and len(args) == 1:
+        return args[0]
     if kind is MethodType:
-        return call(function.__func__, function.__self__, *given, **named)
+        return call(function.__func__, function.__self__, *args, **kwargs)
     if kind is partial:
-        return call(function.func, *function.args, *given, **function.keywords | named)
+        return call(function.func, *function.args, *args, **function.keywords | kwargs)
     if isinstance(function, type):
-        return objects.construct(call, function, *given, **named)
+        return objects.construct(call, function, *args, **kwargs)
     if kind is not FunctionType or source.is_foreign(
         function.__globals__.get("__name__", ""), function.__code__.co_filename
     ):
         raise Unreadable(f"{getattr(function, '__name__', 'a call of this value')}()")
     model = this_run().model
     if function not in model.trees:
-        model.trees[function] = source_of(function, model.chain.app)
-    scope = Scope(model.trees[function], (), None)
+        model.trees[function] = read_function_source(function, model.chain.app)
+    scope = InterpreterScope(model.trees[function], (), None)
     defaults = function.__defaults__ or (), function.__kwdefaults__ or {}
-    return scope.function(scope.source.tree, *defaults).run(*given, **named)
+    return scope.make_function(scope.source.tree, *defaults).run(*args, **kwargs)
 
 
-def _message(parts: Sequence[object]) -> Modelled:
+def _build_opaque_string(parts: Sequence[object]) -> Modelled:
     """Return a text that shows these values. Nothing can be computed from it."""
     for part in parts:
         if isinstance(part, Num):
             part.in_doubt = True
-        elif type(part) not in {Cond, Id, Modelled} and not is_constant(part):
+        elif type(part) not in {Cond, SymbolicId, Modelled} and not is_constant(part):
             raise Unreadable("this value in a text")
     return Modelled()
 
 
-def _signature(args: ast.arguments, last: Sequence[Any], named: Mapping[str, Any]) -> Signature:
-    positional = [each.arg for each in (*args.posonlyargs, *args.args)]
-    defaults = {**dict(zip(positional[::-1], last[::-1], strict=False)), **named}
+def _build_signature(
+    args: ast.arguments, positional_defaults: Sequence[Any], keyword_defaults: Mapping[str, Any]
+) -> Signature:
+    positional = [arg.arg for arg in (*args.posonlyargs, *args.args)]
+    defaults = {
+        **dict(zip(positional[::-1], positional_defaults[::-1], strict=False)),
+        **keyword_defaults,
+    }
     groups: Mapping[Any, Sequence[ast.arg | None]] = {
         Parameter.POSITIONAL_ONLY: args.posonlyargs,
         Parameter.POSITIONAL_OR_KEYWORD: args.args,
@@ -132,7 +137,7 @@ def _signature(args: ast.arguments, last: Sequence[Any], named: Mapping[str, Any
         Parameter.KEYWORD_ONLY: args.kwonlyargs,
         Parameter.VAR_KEYWORD: [args.kwarg],
     }
-    kinds = {each.arg: kind for kind, group in groups.items() for each in group if each}
+    kinds = {arg.arg: kind for kind, group in groups.items() for arg in group if arg}
     return Signature(
         [Parameter(n, kinds[n], default=defaults.get(n, Parameter.empty)) for n in kinds]
     )
@@ -146,29 +151,31 @@ class _Jump:
     value: object = None
 
 
-def _unknown(node: ast.AST) -> NoReturn:
+def _raise_unreadable(node: ast.AST) -> NoReturn:
     raise Unreadable(f"`{ast.unparse(node).splitlines()[0]:.40}`")
 
 
-class Scope:
+class InterpreterScope:
     """The variables of a function or a comprehension, and the code that runs with them."""
 
-    def __init__(self, of: Source, names: Collection[str], outer: Scope | None) -> None:
+    def __init__(
+        self, of: FunctionSource, names: Collection[str], outer: InterpreterScope | None
+    ) -> None:
         self.source, self.names, self.outer = of, names, outer
         self.variables: dict[str, Any] = {}
         self.path = paths.current()
 
-    def _home(self, name: str) -> Scope | None:
+    def _find_defining_scope(self, name: str) -> InterpreterScope | None:
         if name.startswith("__"):
             raise Unreadable(f"the name {name}")
-        scope: Scope | None = self
+        scope: InterpreterScope | None = self
         while scope is not None and name not in scope.names:
             scope = scope.outer
         return scope
 
     def _load(self, name: str) -> Any:
         function = self.source.function
-        if home := self._home(name):
+        if home := self._find_defining_scope(name):
             return home.variables[name]
         if name in (free := function.__code__.co_freevars):
             return (function.__closure__ or ())[free.index(name)].cell_contents
@@ -177,12 +184,12 @@ class Scope:
         ]
 
     def _store(self, name: str, value: object) -> None:
-        home = self._home(name)
+        home = self._find_defining_scope(name)
         if home is None or home.path is not paths.current():
             raise Unreadable(f"a change of {name}, which other calls or rounds of a loop share")
         home.variables[name] = value
 
-    def _at(self, node: Any, run: Callable[[Any], Any]) -> Any:
+    def _run_node(self, node: Any, run: Callable[[Any], Any]) -> Any:
         """Run a node, and give its line to an error."""
         try:
             paths.count_step()
@@ -194,136 +201,155 @@ class Scope:
         except Refused:
             raise
         except Exception as cause:  # noqa: BLE001 -- it is raised again, as "not decided"
-            error, file = unreadable(cause), self.source.function.__code__.co_filename
+            error, file = make_unreadable_error(cause), self.source.function.__code__.co_filename
         error.place = error.place or location.place(file, node.lineno)
         raise error
 
-    def _check_print(self, look: ast.AST) -> None:
-        values = reach.classes_of(this_run().model.chain.plain)
-        for name in (each.id for each in ast.walk(look) if isinstance(each, ast.Name)):
+    def _check_print(self, print_node: ast.AST) -> None:
+        values = reach.list_app_classes(this_run().model.chain.plain)
+        for name in (node.id for node in ast.walk(print_node) if isinstance(node, ast.Name)):
             with suppress(KeyError):  # a variable of the print's own loop
                 values.append(self._load(name))
-        reach.check_print(look, values, lambda function: functions.model_of(function, []))
+        reach.check_print(
+            print_node, values, lambda function: functions.find_function_model(function, [])
+        )
 
     # ---- functions
 
-    def function(self, tree: Definition, last: Sequence[Any], named: Mapping[str, Any]) -> Builtin:
+    def make_function(
+        self, tree: Definition, defaults: Sequence[Any], keyword_defaults: Mapping[str, Any]
+    ) -> Builtin:
         """Return a function that is defined in this scope, with these defaults."""
-        signature, names = _signature(tree.args, last, named), self._at(tree, local_names)
+        signature, names = (
+            _build_signature(tree.args, defaults, keyword_defaults),
+            self._run_node(tree, local_names),
+        )
 
-        def run(*given: Any, **keywords: Any) -> Any:
+        def run(*args: Any, **keywords: Any) -> Any:
             if not self.path.is_running:
                 raise Unreadable("a function that outlives its round of a loop")
-            arguments = signature.bind(*given, **keywords)
+            arguments = signature.bind(*args, **keywords)
             arguments.apply_defaults()
-            scope = Scope(self.source, names or (), self)
+            scope = InterpreterScope(self.source, names or (), self)
             scope.variables |= arguments.arguments
             if isinstance(tree, ast.Lambda):
-                return scope.value(tree.body)
-            jump = scope.block(tree.body)
+                return scope.evaluate(tree.body)
+            jump = scope.run_block(tree.body)
             return None if jump is None else jump.value
 
         return Builtin(run)
 
-    def _define(self, tree: Definition) -> Builtin:
-        hints = [each.annotation for each in ast.walk(tree.args) if isinstance(each, ast.arg)]
+    def _define_function(self, tree: Definition) -> Builtin:
+        hints = [node.annotation for node in ast.walk(tree.args) if isinstance(node, ast.arg)]
         for hint in filter(None, (*hints, getattr(tree, "returns", None))):
-            for each in ast.walk(hint):  # whether Python computes these depends on its version
-                if type(each) is ast.Call or (type(each) is ast.Name and self._home(each.id)):
-                    _unknown(hint)
+            for node in ast.walk(hint):  # whether Python computes these depends on its version
+                if type(node) is ast.Call or (
+                    type(node) is ast.Name and self._find_defining_scope(node.id)
+                ):
+                    _raise_unreadable(hint)
         pairs = zip(tree.args.kwonlyargs, tree.args.kw_defaults, strict=True)
-        last = [*map(self.value, tree.args.defaults)]
-        return self.function(tree, last, {name.arg: self.value(e) for name, e in pairs if e})
+        defaults = [*map(self.evaluate, tree.args.defaults)]
+        return self.make_function(
+            tree, defaults, {name.arg: self.evaluate(e) for name, e in pairs if e}
+        )
 
-    def _call(self, node: ast.Call) -> Any:
-        function, given, named = self.value(node.func), self._values(node.args), dict[str, Any]()
-        for each in node.keywords:
-            value = self.value(each.value)
-            more = container({each.arg: value} if each.arg else value)
-            if not isinstance(more, Pairs) or named.keys() & more.keys:
-                _unknown(node)
-            named.update(more.items())
-        if function is super and not given and self.outer and not self.outer.outer:
+    def _evaluate_call(self, node: ast.Call) -> Any:
+        function, args, kwargs = (
+            self.evaluate(node.func),
+            self._evaluate_all(node.args),
+            dict[str, Any](),
+        )
+        for keyword in node.keywords:
+            value = self.evaluate(keyword.value)
+            more = as_container({keyword.arg: value} if keyword.arg else value)
+            if not isinstance(more, SymbolicDict) or kwargs.keys() & more.keys:
+                _raise_unreadable(node)
+            kwargs.update(more.items())
+        if function is super and not args and self.outer and not self.outer.outer:
             first = next(iter(self.variables.values()))
             return objects.Super(first, source.resolve_name(self.source.function, "__class__"))
-        return call(function, *given, **named)
+        return call(function, *args, **kwargs)
 
     # ---- statements
 
-    def block(self, body: Sequence[ast.stmt]) -> _Jump | None:
+    def run_block(self, body: Sequence[ast.stmt]) -> _Jump | None:
         """Run statements until one jumps."""
         for node in body:
-            jump: _Jump | None = self._at(node, self._statement)
+            jump: _Jump | None = self._run_node(node, self._run_statement)
             if jump is not None:
                 return jump
         return None
 
-    def _statement(self, node: ast.stmt) -> _Jump | None:
+    def _run_statement(self, node: ast.stmt) -> _Jump | None:
         match node:
             case ast.Expr():
-                self.value(node.value)
+                self.evaluate(node.value)
             case ast.Assign():
-                value = self.value(node.value)
+                value = self.evaluate(node.value)
                 for target in node.targets:
                     self.assign(target, value)
-            case ast.AnnAssign(value=ast.expr() as given):
-                self.assign(node.target, self.value(given))
+            case ast.AnnAssign(value=ast.expr() as expression):
+                self.assign(node.target, self.evaluate(expression))
             case ast.AugAssign():
-                read, write = self._place(node.target)
-                write(operators.in_place(_OPERATORS[type(node.op)], read(), self.value(node.value)))
+                read, write = self._make_accessors(node.target)
+                write(
+                    operators.apply_in_place(
+                        _OPERATORS[type(node.op)], read(), self.evaluate(node.value)
+                    )
+                )
             case ast.Return():
-                return _Jump(ast.Return, node.value and self.value(node.value))
+                return _Jump(ast.Return, node.value and self.evaluate(node.value))
             case ast.Break() | ast.Continue():
                 return _Jump(type(node))
             case ast.If():
-                return self.block(node.body if self.holds(node.test) else node.orelse)
+                return self.run_block(node.body if self.branch_on(node.test) else node.orelse)
             case ast.For() | ast.While():
-                for _ in self._rounds(node):
-                    if (jump := self.block(node.body)) and jump.kind is not ast.Continue:
+                for _ in self._iterate_loop(node):
+                    if (jump := self.run_block(node.body)) and jump.kind is not ast.Continue:
                         return jump if jump.kind is ast.Return else None
-                return self.block(node.orelse)
+                return self.run_block(node.orelse)
             case ast.Match():
-                subject = self.value(node.subject)
+                subject = self.evaluate(node.subject)
                 for case in node.cases:
                     names: dict[str, Any] = {}
                     if self._matches(case.pattern, subject, names):
                         for name, value in names.items():
                             self._store(name, value)
-                        if case.guard is None or self.holds(case.guard):
-                            return self.block(case.body)
+                        if case.guard is None or self.branch_on(case.guard):
+                            return self.run_block(case.body)
             case ast.Assert():
                 if node.msg is None or isinstance(node.msg, ast.Constant):
-                    paths.need(truth(self.value(node.test)))
-                elif not self.holds(node.test):
+                    paths.need(truth(self.evaluate(node.test)))
+                elif not self.branch_on(node.test):
                     raise paths.Raised
             case ast.Raise():
                 raise paths.Raised
             case ast.Delete():
                 for target in node.targets:
                     if not isinstance(target, ast.Subscript):
-                        _unknown(node)
-                    container(self.value(target.value)).delete(self.value(target.slice))
+                        _raise_unreadable(node)
+                    as_container(self.evaluate(target.value)).delete(self.evaluate(target.slice))
             case ast.FunctionDef(decorator_list=[]):
-                self._store(node.name, self._define(node))
+                self._store(node.name, self._define_function(node))
             case ast.Pass() | ast.Nonlocal() | ast.AnnAssign(target=ast.Name()):
                 pass
             case _:
-                _unknown(node)
+                _raise_unreadable(node)
         return None
 
-    def _rounds(self, node: ast.For | ast.While) -> Iterator[None]:
+    def _iterate_loop(self, node: ast.For | ast.While) -> Iterator[None]:
         if isinstance(node, ast.For):
-            for item in loops.each(self.value(node.iter)):
+            for item in loops.iter_items(self.evaluate(node.iter)):
                 self.assign(node.target, item)
                 yield
         else:
-            while self.holds(node.test):
+            while self.branch_on(node.test):
                 yield
 
     def _matches(self, pattern: ast.pattern, value: Any, names: dict[str, Any]) -> bool:
         match pattern:
             case ast.MatchValue():
-                return is_true(operators.compare("eq", value, self.value(pattern.value)))
+                return is_true(operators.compare("eq", value, self.evaluate(pattern.value)))
             case ast.MatchSingleton(value=None):
                 return value is None
             case ast.MatchOr():
@@ -331,155 +357,176 @@ class Scope:
             case ast.MatchAs():
                 names |= {pattern.name: value} if pattern.name else {}
                 return pattern.pattern is None or self._matches(pattern.pattern, value, names)
-            case ast.MatchSequence(parts) if is_sequence(value) or isinstance(value, Cells):
+            case ast.MatchSequence(parts) if is_sequence(value) or isinstance(
+                value, SymbolicListField
+            ):
                 if not any(isinstance(each, ast.MatchStar) for each in parts):
-                    items = [*loops.each(value)]
+                    items = [*loops.iter_items(value)]
                     tests = map(partial(self._matches, names=names), parts, items)
                     return len(items) == len(parts) and all(tests)
-        _unknown(pattern)
+        _raise_unreadable(pattern)
 
-    def _place(self, node: ast.expr) -> tuple[Callable[[], Any], Callable[[Any], None]]:
+    def _make_accessors(self, node: ast.expr) -> tuple[Callable[[], Any], Callable[[Any], None]]:
         """Return the functions that read and write a variable, an attribute or an item."""
         match node:
             case ast.Name():
                 return partial(self._load, node.id), partial(self._store, node.id)
             case ast.Attribute():
-                at = self.value(node.value), node.attr
-                return partial(objects.attribute, call, *at), partial(objects.set_attribute, *at)
+                target = self.evaluate(node.value), node.attr
+                return partial(objects.get_attribute, call, *target), partial(
+                    objects.set_attribute, *target
+                )
             case ast.Subscript():
-                whole, key = container(self.value(node.value)), self.value(node.slice)
-                return partial(whole.item, key), partial(whole.set_item, key)
-        _unknown(node)
+                collection, key = as_container(self.evaluate(node.value)), self.evaluate(node.slice)
+                return partial(collection.item, key), partial(collection.set_item, key)
+        _raise_unreadable(node)
 
     def assign(self, target: ast.expr, value: object) -> None:
         """`target = value`."""
         if not isinstance(target, ast.Tuple | ast.List):
-            self._place(target.value if isinstance(target, ast.Starred) else target)[1](value)
+            self._make_accessors(target.value if isinstance(target, ast.Starred) else target)[1](
+                value
+            )
             return
         items, count = [*loops.stream(value)], len(target.elts)
-        stars = [at for at, each in enumerate(target.elts) if isinstance(each, ast.Starred)]
+        stars = [
+            index for index, element in enumerate(target.elts) if isinstance(element, ast.Starred)
+        ]
         if count == len(items) == 1 and not stars and isinstance(items[0], loops.Spread):
-            items = [operators.only_item(items[0])]
-        items = [*map(loops.single, items)]
+            items = [operators.unpack_only_item(items[0])]
+        items = [*map(loops.require_single, items)]
         if stars and len(items) >= count - 1:
             rest = slice(stars[0], stars[0] + len(items) - count + 1)
-            items[rest] = [own(items[rest])]
+            items[rest] = [mark_owned(items[rest])]
         if len(items) != count:
             raise Refused
-        for each, item in zip(target.elts, items, strict=True):
-            self.assign(each, item)
+        for element, item in zip(target.elts, items, strict=True):
+            self.assign(element, item)
 
     # ---- expressions
 
-    def value(self, node: ast.expr) -> Any:
+    def evaluate(self, node: ast.expr) -> Any:
         """Return the value of an expression."""
-        return self._at(node, self._expression)
+        return self._run_node(node, self._evaluate_expression)
 
-    def holds(self, node: ast.expr) -> bool:
+    def branch_on(self, node: ast.expr) -> bool:
         """Branch on an expression."""
-        return is_true(self.value(node))
+        return is_true(self.evaluate(node))
 
-    def _values(self, nodes: Sequence[ast.expr]) -> list[Any]:
-        return [*map(loops.single, self._stream(nodes))]
+    def _evaluate_all(self, nodes: Sequence[ast.expr]) -> list[Any]:
+        return [*map(loops.require_single, self._stream(nodes))]
 
     def _stream(self, nodes: Sequence[ast.expr]) -> Iterator[Any]:
         for node in nodes:
             if isinstance(node, ast.Starred):
-                yield from loops.stream(self.value(node.value))
+                yield from loops.stream(self.evaluate(node.value))
             else:
-                yield self.value(node)
+                yield self.evaluate(node)
 
-    def _expression(self, node: ast.expr) -> Any:
+    def _evaluate_expression(self, node: ast.expr) -> Any:
         match node:
             case ast.Constant():
                 return node.value
             case ast.Name() | ast.Attribute() | ast.Subscript():
-                return self._place(node)[0]()
+                return self._make_accessors(node)[0]()
             case ast.Call():
-                return self._call(node)
+                return self._evaluate_call(node)
             case ast.BinOp():
-                sides = self.value(node.left), self.value(node.right)
-                return operators.binary(_OPERATORS[type(node.op)], *sides)
+                sides = self.evaluate(node.left), self.evaluate(node.right)
+                return operators.apply_binary(_OPERATORS[type(node.op)], *sides)
             case ast.UnaryOp(op=ast.Not()):
-                return plain_bool(t.not_(truth(self.value(node.operand))))
+                return plain_bool(t.not_(truth(self.evaluate(node.operand))))
             case ast.UnaryOp():
-                return operators.unary(_OPERATORS[type(node.op)], self.value(node.operand))
+                return operators.apply_unary(_OPERATORS[type(node.op)], self.evaluate(node.operand))
             case ast.BoolOp():
-                for each in node.values[:-1]:
-                    if is_true(value := self.value(each)) == isinstance(node.op, ast.Or):
+                for operand in node.values[:-1]:
+                    if is_true(value := self.evaluate(operand)) == isinstance(node.op, ast.Or):
                         return value
-                return self.value(node.values[-1])
+                return self.evaluate(node.values[-1])
             case ast.Compare():
-                left, result = self.value(node.left), True
-                for op, each in zip(node.ops, node.comparators, strict=True):
+                left, result = self.evaluate(node.left), True
+                for op, operand in zip(node.ops, node.comparators, strict=True):
                     if not is_true(result):
                         break
-                    right = self.value(each)
-                    left, result = right, _compared(op, left, right)
+                    right = self.evaluate(operand)
+                    left, result = right, _apply_comparison(op, left, right)
                 return result
             case ast.IfExp():
-                return self.value(node.body if self.holds(node.test) else node.orelse)
+                return self.evaluate(node.body if self.branch_on(node.test) else node.orelse)
             case ast.NamedExpr():
-                self.assign(node.target, value := self.value(node.value))
+                self.assign(node.target, value := self.evaluate(node.value))
                 return value
             case ast.Lambda():
-                return self._define(node)
+                return self._define_function(node)
             case ast.Tuple() | ast.List():
                 kind = list if isinstance(node, ast.List) else tuple
-                return loops.listed(self._stream(node.elts), kind)
+                return loops.collect_stream(self._stream(node.elts), kind)
             case ast.Set():
-                return set_of(self._values(node.elts))
+                return build_set(self._evaluate_all(node.elts))
             case ast.Dict() if all(node.keys):
                 pairs = zip(filter(None, node.keys), node.values, strict=True)
-                return dict_of([*map(self._values, pairs)])
+                return build_dict([*map(self._evaluate_all, pairs)])
             case ast.Slice():
-                ends = [each and self.value(each) for each in (node.lower, node.upper, node.step)]
+                ends = [
+                    operand and self.evaluate(operand)
+                    for operand in (node.lower, node.upper, node.step)
+                ]
                 if all(map(is_constant, ends)):
                     return slice(*ends)
             case ast.GeneratorExp():
-                return loops.Lazy(self._comprehension(node.generators, node.elt))
+                return loops.Lazy(self._run_comprehension(node.generators, node.elt))
             case ast.ListComp():
-                return loops.listed(self._comprehension(node.generators, node.elt))
+                return loops.collect_stream(self._run_comprehension(node.generators, node.elt))
             case ast.SetComp():
-                return set_of(map(loops.single, self._comprehension(node.generators, node.elt)))
+                return build_set(
+                    map(loops.require_single, self._run_comprehension(node.generators, node.elt))
+                )
             case ast.DictComp():
                 pair = ast.copy_location(ast.Tuple([node.key, node.value], ast.Load()), node)
-                return dict_of(map(loops.single, self._comprehension(node.generators, pair)))
+                return build_dict(
+                    map(loops.require_single, self._run_comprehension(node.generators, pair))
+                )
             case ast.JoinedStr():
-                return _message(self._values(node.values))
+                return _build_opaque_string(self._evaluate_all(node.values))
             case ast.FormattedValue():
                 if node.format_spec and self.path.in_invariant:
-                    _unknown(node)
-                return _message(self._values([*filter(None, (node.value, node.format_spec))]))
-        _unknown(node)
+                    _raise_unreadable(node)
+                return _build_opaque_string(
+                    self._evaluate_all([*filter(None, (node.value, node.format_spec))])
+                )
+        _raise_unreadable(node)
 
-    def _comprehension(self, clauses: Sequence[ast.comprehension], item: ast.expr) -> Iterator[Any]:
+    def _run_comprehension(
+        self, clauses: Sequence[ast.comprehension], item: ast.expr
+    ) -> Iterator[Any]:
         """As in Python, only the first iterable is computed at once."""
-        targets = (node for each in clauses for node in ast.walk(each.target))
+        targets = (node for clause in clauses for node in ast.walk(clause.target))
         names = {n.id for n in targets if isinstance(n, ast.Name) and type(n.ctx) is ast.Store}
 
-        def one_round(scope: Scope, at: int, value: object) -> Iterator[Any]:
+        def run_iteration(scope: InterpreterScope, depth: int, value: object) -> Iterator[Any]:
             if scope.path is not paths.current():  # a round for any key of a map
-                earlier, scope = scope.variables, Scope(self.source, names, self)
-                later = (node for each in clauses[at:] for node in ast.walk(each.target))
+                earlier, scope = scope.variables, InterpreterScope(self.source, names, self)
+                later = (node for clause in clauses[depth:] for node in ast.walk(clause.target))
                 changing = {node.id for node in later if isinstance(node, ast.Name)}
                 scope.variables |= {n: v for n, v in earlier.items() if n not in changing}
                 if changing & earlier.keys():
                     raise Unreadable("a variable that two loops of one comprehension assign")
-            scope.assign(clauses[at].target, value)
-            if not all(map(scope.holds, clauses[at].ifs)):
+            scope.assign(clauses[depth].target, value)
+            if not all(map(scope.branch_on, clauses[depth].ifs)):
                 return
-            if at + 1 == len(clauses):
-                yield scope.value(item)
+            if depth + 1 == len(clauses):
+                yield scope.evaluate(item)
             else:
-                inner = loops.stream(scope.value(clauses[at + 1].iter))
-                yield from loops.flat_map(partial(one_round, scope, at + 1), inner)
+                inner = loops.stream(scope.evaluate(clauses[depth + 1].iter))
+                yield from loops.flat_map(partial(run_iteration, scope, depth + 1), inner)
 
-        first = loops.stream(self.value(clauses[0].iter))
-        return loops.flat_map(partial(one_round, Scope(self.source, names, self), 0), first)
+        first = loops.stream(self.evaluate(clauses[0].iter))
+        return loops.flat_map(
+            partial(run_iteration, InterpreterScope(self.source, names, self), 0), first
+        )
 
 
-def _compared(op: ast.cmpop, left: object, right: object) -> Any:
+def _apply_comparison(op: ast.cmpop, left: object, right: object) -> Any:
     if isinstance(op, ast.Is | ast.IsNot):
         return operators.is_same(left, right) == isinstance(op, ast.Is)
     if isinstance(op, ast.In | ast.NotIn):

@@ -11,7 +11,7 @@ from typing import Any
 
 from grail.contract.audit.vacuity.names import ActionName
 from grail.verification import numbers, paths
-from grail.verification.numbers import Kind, Num
+from grail.verification.numbers import Num, NumberKind
 from grail.verification.paths import Unreadable
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
@@ -56,10 +56,10 @@ def flat_map(function: Callable[[Any], Iterable[Any]], items: Iterable[Any]) -> 
             continue
         cases = []
         for test, inner in item.cases:
-            ways = paths.explore(partial(run, item, inner), is_inner=True)
-            has_result = paths.any_of([path.facts for path, _ in ways])
+            branches = paths.explore(partial(run, item, inner), is_inner=True)
+            has_result = paths.any_of([path.facts for path, _ in branches])
             paths.need(t.for_all(item.keys, item.guard, t.implies(test, has_result)))
-            cases += [(t.and_(test, *path.facts), results) for path, results in ways]
+            cases += [(t.and_(test, *path.facts), results) for path, results in branches]
         yield Spread(item.keys, item.guard, cases)
 
 
@@ -71,53 +71,55 @@ def stream(value: Any) -> Iterator[Any]:
         numbers.check_ordinary(value if isinstance(value, EnumType) else type(value))
     elif not is_sequence(value) and type(value) not in {range, str, ActionName, bytes, dict}:
         raise Unreadable("a loop over this value")
-    return map(_counted, value)
+    return map(_count_item, value)
 
 
-def _counted(item: object) -> Any:
+def _count_item(item: object) -> Any:
     paths.count_step()
     return item
 
 
-def each(value: object) -> Iterator[Any]:
+def iter_items(value: object) -> Iterator[Any]:
     """Return `iter(value)`, for a known number of items."""
-    return map(single, stream(value))
+    return map(require_single, stream(value))
 
 
-def single(item: object) -> Any:
+def require_single(item: object) -> Any:
     """Return an item of a stream. Raises `Unreadable` for a `Spread`."""
     if isinstance(item, Spread):
         raise Unreadable("this use of a whole map or of all coins: use sum, all, any or len")
     return item
 
 
-def _folded(items: Iterable[Any], join: Callable[..., Term], loop: Callable[..., Term]) -> Term:
-    def one(item: Spread | Term) -> Term:
+def _fold_stream(
+    items: Iterable[Any], join: Callable[..., Term], loop: Callable[..., Term]
+) -> Term:
+    def fold_item(item: Spread | Term) -> Term:
         if isinstance(item, Term):
             return item
         body = None
         for test, inner in item.cases[::-1]:
-            value = _folded(inner, join, loop)
+            value = _fold_stream(inner, join, loop)
             body = value if body is None else t.choice(test, value, body)
         return loop(item.keys, item.guard, body or join())
 
-    return join(*map(one, items))
+    return join(*map(fold_item, items))
 
 
 def all_of(test: Callable[[Any], Term], items: Iterable[Any]) -> Term:
     """Return whether all items of a stream pass a test."""
-    return _folded(flat_map(lambda item: [test(item)], items), t.and_, t.for_all)
+    return _fold_stream(flat_map(lambda item: [test(item)], items), t.and_, t.for_all)
 
 
 def sum_of(items: Iterable[Any]) -> Num:
     """Return the sum of a stream in an invariant."""
-    kinds = {Kind.PLAIN}
+    kinds = {NumberKind.PLAIN}
 
     def addend(item: object) -> list[Term]:
-        kinds.add(numbers.used(item).kind)
-        return [numbers.used(item).term]
+        kinds.add(numbers.use_number(item).kind)
+        return [numbers.use_number(item).term]
 
-    result = Num(_folded(flat_map(addend, items), t.add, t.total), Kind.PLAIN)
+    result = Num(_fold_stream(flat_map(addend, items), t.add, t.total), NumberKind.PLAIN)
     if len(kinds) > 1:  # whether the sum is a number of the app would depend on the count
         raise Unreadable("a sum of results of where() and the like: use Python's own operators")
     return result
@@ -147,11 +149,11 @@ class Bag(Modelled):
         return sum_of(items) if any(isinstance(n, Spread) for n in items) else len(items)
 
 
-def listed(items: Iterable[Any], kind: type = list) -> Any:
+def collect_stream(items: Iterable[Any], kind: type = list) -> Any:
     """Return a stream as a list or a tuple, or as a `Bag` if its length is unknown."""
-    known = [*items]
-    is_open = any(isinstance(item, Spread) for item in known)
-    return Bag(lambda: known) if is_open else paths.own(kind(known))
+    elements = [*items]
+    is_open = any(isinstance(item, Spread) for item in elements)
+    return Bag(lambda: elements) if is_open else paths.mark_owned(kind(elements))
 
 
 class Lazy(Modelled):
@@ -162,7 +164,7 @@ class Lazy(Modelled):
     def __init__(self, items: Iterator[Any]) -> None:
         self._items = items
         self._reader: object = None
-        paths.own(self)
+        paths.mark_owned(self)
 
     def stream(self) -> Iterator[Any]:
         paths.check_owned(self)
@@ -173,4 +175,4 @@ class Lazy(Modelled):
             if isinstance(item, Spread):  # this reader may stop at any of its items
                 self._reader = reader
             yield item
-        self.lacks("a second use")
+        self.raise_unsupported("a second use")

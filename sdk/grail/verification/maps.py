@@ -12,22 +12,26 @@ from grail.contract.values import Number
 from grail.verification import loops, numbers, stored
 from grail.verification.model import this_run
 from grail.verification.numbers import Cond, Num
-from grail.verification.paths import current, decide, may_refuse, need
+from grail.verification.paths import current, decide, mark_may_reject, need
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.stored import Place, Table
+from grail.verification.stored import StorageSlot, SymbolicTable
 from grail.verification.values import Modelled, equals, is_sequence
 
 
-class Entries(Modelled):
+class SymbolicMap(Modelled):
     """A map that is never full; or with the `outer` terms of a key, an inner map."""
 
     WHAT = "a map"
 
     def __init__(
-        self, of: Declared, tables: dict[str | int, Table], level: int = 0, outer: Terms = ()
+        self,
+        of: Declared,
+        tables: dict[str | int, SymbolicTable],
+        level: int = 0,
+        outer: Terms = (),
     ) -> None:
-        self._of, self._tables, self._level, self._outer = of, tables, level, outer
+        self._declaration, self._tables, self._level, self._outer = of, tables, level, outer
         ends = 0, *of.shape.levels
         self._types = of.keys[ends[level] : ends[level + 1]]
         self._has_maps = ends[level + 1] < len(of.keys)
@@ -35,84 +39,91 @@ class Entries(Modelled):
         self._is_tuple = bool(of.record) and not of.form
 
     @property
-    def _table(self) -> Table:
-        return self._tables[self._of.shape.name]
+    def _table(self) -> SymbolicTable:
+        return self._tables[self._declaration.shape.name]
 
-    def _key(self, key: Any) -> Terms:
+    def _encode_key(self, key: Any) -> Terms:
         if len(self._types) > 1 and not (isinstance(key, tuple) and is_sequence(key)):
-            self.lacks("this key")
+            self.raise_unsupported("this key")
         current().is_exact = False  # so no proof depends on knowing all refusals of maps
-        return *self._outer, *stored.row_of(self._types, key if self._types[1:] else [key])
+        return *self._outer, *stored.encode_row(self._types, key if self._types[1:] else [key])
 
     def _put(self, key: Terms, cells: Terms | None) -> None:
-        may_refuse("a change of a map")
+        mark_may_reject("a change of a map")
         if self._has_maps:
-            self.lacks("a change of all inner entries")
-        self._tables[self._of.shape.name] = self._table.put(key, cells)
+            self.raise_unsupported("a change of all inner entries")
+        self._tables[self._declaration.shape.name] = self._table.put(key, cells)
 
-    def _place(self, key: Terms) -> Place:
-        type_ = self._of.form or self._of.values[0]
-        return Place(self._of.shape.name, key, type_, lambda cells: self._put(key, cells))
+    def _locate_entry(self, key: Terms) -> StorageSlot:
+        type_ = self._declaration.form or self._declaration.values[0]
+        return StorageSlot(
+            self._declaration.shape.name, key, type_, lambda cells: self._put(key, cells)
+        )
 
     def _has(self, key: Terms) -> Term:
         if self._has_maps:
-            self._check_whole()
+            self._check_can_iterate()
             inner = loops.new_keys(self._table.sorts[len(key) :])
             return t.exists(inner, self._table.has((*key, *inner)))
         return t.equal(self._table.row(key)[self._is_set], t.ONE)
 
-    def _value(self, key: Terms) -> Any:
-        of = self._of
+    def _read_value(self, key: Terms) -> Any:
+        declaration = self._declaration
         if self._has_maps:
-            return Entries(of, self._tables, self._level + 1, key)
+            return SymbolicMap(declaration, self._tables, self._level + 1, key)
         if self._is_set:
-            self.lacks("a value")
+            self.raise_unsupported("a value")
         row = self._table.row(key)[1:]
         if self._is_tuple:
-            kind: Any = of.record
-            parts = map(stored.decoded, of.values, stored.split(of.values, row))
-            return stored.record_of(kind, dict(zip(kind._fields, parts, strict=True)))
-        return this_run().references.read(self._place(key), row)
+            kind: Any = declaration.record
+            parts = map(
+                stored.decode_value, declaration.values, stored.split(declaration.values, row)
+            )
+            return stored.build_record(kind, dict(zip(kind._fields, parts, strict=True)))
+        return this_run().references.read(self._locate_entry(key), row)
 
     # ---- one key
 
     def attribute(self, name: str) -> Any:
         if name != "has" and self._is_set != (name in {"add", "discard", "remove"}):
-            self.lacks(f"`.{name}`")
+            self.raise_unsupported(f"`.{name}`")
         return super().attribute(name)
 
     def item(self, key: object) -> Any:
-        at = self._key(key)
-        if self._of.without_zero and not self._has_maps:
-            need(self._has(at))
-        return self._value(at)
+        encoded_key = self._encode_key(key)
+        if self._declaration.without_zero and not self._has_maps:
+            need(self._has(encoded_key))
+        return self._read_value(encoded_key)
 
     def set_item(self, key: object, value: Any) -> None:
         if not self._is_tuple:
-            this_run().references.write(self._place(self._key(key)), value)
-        elif type(value) is self._of.record and is_sequence(value):
-            self._put(self._key(key), stored.row_of(self._of.values, value))
+            this_run().references.write(self._locate_entry(self._encode_key(key)), value)
+        elif type(value) is self._declaration.record and is_sequence(value):
+            self._put(self._encode_key(key), stored.encode_row(self._declaration.values, value))
         else:
-            self.lacks("this value as an entry")
+            self.raise_unsupported("this value as an entry")
 
     def delete(self, key: object) -> None:
         (self.do_remove if self._is_set else self.do_discard)(key)
 
     def contains(self, value: object) -> Term:
         if value is None and all(len(stored.leaves(each)) == 1 for each in self._types):
-            self._check_whole()
+            self._check_can_iterate()
             return t.FALSE
-        return self._has(self._key(value))
+        return self._has(self._encode_key(value))
 
     def do_has(self, key: object) -> Cond:
         return Cond(self.contains(key), current().in_invariant)
 
     def do_get(self, key: object, default: object = None, /) -> Any:
-        has, of = self.contains(key), self._of
+        has, of = self.contains(key), self._declaration
         are_numbers = not of.record and issubclass(of.values[0], Number)
         if are_numbers and not current().in_invariant and numbers.is_number(default):
-            if type(default) is not int and numbers.number(default).kind is numbers.Kind.PLAIN:
-                self.lacks("this default")
+            if (
+                type(default) is not int
+                and numbers.number(default).kind is numbers.NumberKind.PLAIN
+            ):
+                self.raise_unsupported("this default")
             return numbers.where(has, self.item(key), default)
         return self.item(key) if decide(has) else default
 
@@ -129,11 +140,11 @@ class Entries(Modelled):
         return value
 
     def do_add(self, key: object) -> None:
-        self._put(self._key(key), (t.ONE,))
+        self._put(self._encode_key(key), (t.ONE,))
 
     def do_discard(self, key: object) -> None:
-        this_run().references.forget(self._place(at := self._key(key)))
-        self._put(at, None if self._of.shape.removes else self._table.missing)
+        this_run().references.forget(self._locate_entry(at := self._encode_key(key)))
+        self._put(at, None if self._declaration.shape.removes else self._table.missing)
 
     def do_remove(self, key: object) -> None:
         need(self.contains(key))
@@ -141,12 +152,12 @@ class Entries(Modelled):
 
     # ---- all keys
 
-    def _check_whole(self) -> None:
+    def _check_can_iterate(self) -> None:
         if not current().in_invariant:
-            self.lacks("a method's use of all keys")
+            self.raise_unsupported("a method's use of all keys")
 
-    def _all(self, item: Callable[[Terms], Any]) -> loops.Bag:
-        self._check_whole()
+    def _map_keys(self, item: Callable[[Terms], Any]) -> loops.Bag:
+        self._check_can_iterate()
         sorts = [
             get_stored_type_name(leaf)
             for each in self._types
@@ -157,9 +168,9 @@ class Entries(Modelled):
             lambda: loops.spread(sorts, lambda k: self._has(outer + k), lambda k: item(outer + k))
         )
 
-    def _shown(self, key: Terms) -> Any:
+    def _decode_key(self, key: Terms) -> Any:
         rows = stored.split(self._types, key[len(self._outer) :])
-        parts = (*map(stored.decoded, self._types, rows),)
+        parts = (*map(stored.decode_value, self._types, rows),)
         return parts if parts[1:] else parts[0]
 
     def stream(self) -> Iterator[Any]:
@@ -167,32 +178,32 @@ class Entries(Modelled):
 
     def length(self) -> Num | int:
         if current().in_invariant:
-            return self._all(lambda _: None).length()
-        if self._has_maps or self._outer or self._of.shape.removes:
-            self.lacks("the length")
+            return self._map_keys(lambda _: None).length()
+        if self._has_maps or self._outer or self._declaration.shape.removes:
+            self.raise_unsupported("the length")
         keys = loops.new_keys(self._table.sorts)
         return Num(t.total(keys, self._table.has(keys), t.ONE))
 
     def compare(self, op: str, other: object) -> Term:
-        is_alike = isinstance(other, Entries) and other._is_set == self._is_set  # noqa: SLF001
-        if not isinstance(other, Entries) or not is_alike or (op == "le" and not self._is_set):
-            self.lacks("this comparison")
+        is_alike = isinstance(other, SymbolicMap) and other._is_set == self._is_set  # noqa: SLF001
+        if not isinstance(other, SymbolicMap) or not is_alike or (op == "le" and not self._is_set):
+            self.raise_unsupported("this comparison")
         tests = [loops.all_of(other.contains, self.stream())]
         if op == "eq":
             tests.append(loops.all_of(self.contains, other.stream()))
         if not self._is_set:
 
             def is_equal(key: object) -> Term:
-                return equals(*(each._value(each._key(key)) for each in (self, other)))  # noqa: SLF001
+                return equals(*(each._read_value(each._encode_key(key)) for each in (self, other)))  # noqa: SLF001
 
             tests.append(loops.all_of(is_equal, self.stream()))
         return t.and_(*tests)
 
     def do_keys(self) -> loops.Bag:
-        return self._all(self._shown)
+        return self._map_keys(self._decode_key)
 
     def do_values(self) -> loops.Bag:
-        return self._all(self._value)
+        return self._map_keys(self._read_value)
 
     def do_items(self) -> loops.Bag:
-        return self._all(lambda key: (self._shown(key), self._value(key)))
+        return self._map_keys(lambda key: (self._decode_key(key), self._read_value(key)))

@@ -19,7 +19,7 @@ from grail.verification.numbers import check_ordinary
 from grail.verification.paths import Refused, Unreadable, current, decide
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.stored import AMOUNTS, References, Table
+from grail.verification.stored import AMOUNTS, RecordReferences, SymbolicTable
 from grail.verification.values import id_term
 
 GOT = "step.has_got"
@@ -28,7 +28,7 @@ GOT = "step.has_got"
 _ANY = range(-1 << 600, 1 << 600)  # terms take such limits as none
 
 
-class Record(NamedTuple):
+class CoinRecord(NamedTuple):
     """A coin between two calls. `holds` is as in a plain `Coin`."""
 
     kind: int
@@ -42,11 +42,11 @@ class Record(NamedTuple):
 
 
 @dataclass(frozen=True, eq=False)
-class State:
-    """The pool, and the tables by the names of maps and by the kinds of coins."""
+class SymbolicState:
+    """The main UTXO, and the tables by map name and by coin kind."""
 
-    pool: Record
-    tables: Mapping[str | int, Table]
+    pool: CoinRecord
+    tables: Mapping[str | int, SymbolicTable]
 
 
 class Model:
@@ -68,12 +68,14 @@ class Model:
         self.nothing = (t.ZERO,) * len(chain.units)
         tokens = "shares", *(f"self.{name}" for name in chain.units[1:-1]), "SATS"
         self._holds = [f".holds({name})" for name in tokens]
-        self.empty: dict[str | int, Table] = {n: _table(of) for n, of in self.maps.items()}
-        self.empty[GOT] = Table((Owner,), dict.fromkeys(self._holds, _ANY), self.nothing)
+        self.empty: dict[str | int, SymbolicTable] = {
+            n: _build_empty_table(of) for n, of in self.maps.items()
+        }
+        self.empty[GOT] = SymbolicTable((Owner,), dict.fromkeys(self._holds, _ANY), self.nothing)
         for kind, types in enumerate(self.types[1:], 1):
-            limits = _limits({f".{name}": type_ for name, type_ in types.items()})
+            limits = _compute_ranges({f".{name}": type_ for name, type_ in types.items()})
             limits |= dict.fromkeys(self._holds, AMOUNTS)
-            self.empty[kind] = Table((Number,), limits, (t.ZERO,) * len(limits))
+            self.empty[kind] = SymbolicTable((Number,), limits, (t.ZERO,) * len(limits))
         self.doubled = reach.doubled(chain.plain)
         self.trees: dict[object, Any] = {}
         """The source of the functions that have been read."""
@@ -91,11 +93,13 @@ class Model:
             if name in plain.defaults
         }
 
-    def any_state(self, name: str = "self") -> State:
+    def any_state(self, name: str = "self") -> SymbolicState:
         """Return a state of which nothing is known. Its unknowns begin with this name."""
         tokens = map(t.integer, self.chain.tokens)
         fields = {
-            field: (next(tokens),) if type_ is Token else stored.unknown(type_, f"{name}.{field}")
+            field: (next(tokens),)
+            if type_ is Token
+            else stored.make_variables(type_, f"{name}.{field}")
             for field, type_ in self.types[0].items()
         }
         tables = {
@@ -105,73 +109,77 @@ class Model:
             for key, table in self.empty.items()
         }
         holds = (*(t.variable(name + each, AMOUNTS) for each in self._holds),)
-        return State(Record(0, fields, holds), tables)
+        return SymbolicState(CoinRecord(0, fields, holds), tables)
 
-    def undeployed(self, chosen: State, height: Term) -> State:
+    def undeployed(self, chosen: SymbolicState, height: Term) -> SymbolicState:
         """Return the state before `start`. What the deployer may choose is as in `chosen`."""
         fields = {**chosen.pool.fields, **self.defaults(0), "last_block": (height,)}
-        given = [name for name, of in self.maps.items() if of.is_given]
-        tables = {n: chosen.tables[n] if n in given else each for n, each in self.empty.items()}
-        return State(Record(0, fields, self.nothing), tables)
+        initial_maps = [name for name, declaration in self.maps.items() if declaration.is_given]
+        tables = {
+            n: chosen.tables[n] if n in initial_maps else table for n, table in self.empty.items()
+        }
+        return SymbolicState(CoinRecord(0, fields, self.nothing), tables)
 
-    def coin(self, state: State, kind: int, serial: Terms) -> Record:
+    def coin(self, state: SymbolicState, kind: int, serial: Terms) -> CoinRecord:
         """Return a guarded coin, which may not exist."""
         row, types = state.tables[kind].row(serial)[1:], self.types[kind]
         fields = dict(zip(types, stored.split(types.values(), row), strict=True))
-        return Record(kind, fields | {"serial": serial}, row[-len(self.nothing) :])
+        return CoinRecord(kind, fields | {"serial": serial}, row[-len(self.nothing) :])
 
-    def place(self, token: object) -> int:
+    def resolve_token_index(self, token: object) -> int:
         """Branch on the place of a token in `holds`. Refuses a token that the app lacks."""
         if token is SATS:
             return len(self.nothing) - 1
         places = [*enumerate(self.chain.tokens, 1)]
         if self.chain.layout.holds_own or current().in_invariant:
             places.append((0, self.chain.token))
-        for at, each in places:
-            if decide(t.equal(id_term(Token, token), t.integer(each))):
-                return at
+        for index, candidate in places:
+            if decide(t.equal(id_term(Token, token), t.integer(candidate))):
+                return index
         raise Refused
 
 
-def _limits(types: Mapping[str, Any]) -> dict[str, range]:
+def _compute_ranges(types: Mapping[str, Any]) -> dict[str, range]:
     parts = (stored.leaves(type_, name) for name, type_ in types.items())
     return {name: stored.range_of(leaf) for each in parts for name, leaf in each.items()}
 
 
-def _table(of: Declared) -> Table:
-    keys = (*(leaf for each in of.keys for leaf in stored.leaves(each).values()),)
-    names = [f".{each.name}" if of.record else "" for each in of.shape.values]
-    missing = (*map(t.integer, stored.flat(of.values, of.shape.zeros)),)
-    return Table(keys, _limits(dict(zip(names, of.values, strict=True))), missing)
+def _build_empty_table(declaration: Declared) -> SymbolicTable:
+    keys = (*(leaf for each in declaration.keys for leaf in stored.leaves(each).values()),)
+    names = [f".{each.name}" if declaration.record else "" for each in declaration.shape.values]
+    missing = (*map(t.integer, stored.flat(declaration.values, declaration.shape.zeros)),)
+    return SymbolicTable(
+        keys, _compute_ranges(dict(zip(names, declaration.values, strict=True))), missing
+    )
 
 
-class Run(NamedTuple):
+class ModelRun(NamedTuple):
     """One run of a method or an invariant."""
 
     model: Model
-    references: References
+    references: RecordReferences
 
 
-_run: ContextVar[Run] = ContextVar("run")
+_run: ContextVar[ModelRun] = ContextVar("run")
 this_run = _run.get
 
 
 @contextmanager
-def running(model: Model) -> Iterator[Run]:
+def running(model: Model) -> Iterator[ModelRun]:
     """Begin a run. An error of the model itself decides nothing, so it becomes `Unreadable`."""
     current().doubled = model.doubled
-    token = _run.set(Run(model, References()))
+    token = _run.set(ModelRun(model, RecordReferences()))
     try:
         yield _run.get()
     except (Refused, Unreadable):
         raise
     except Exception as error:
-        raise unreadable(error) from error
+        raise make_unreadable_error(error) from error
     finally:
         _run.reset(token)
 
 
-def unreadable(error: Exception) -> Unreadable:
+def make_unreadable_error(error: Exception) -> Unreadable:
     """Return the `Unreadable` for any error."""
     if isinstance(error, Unreadable):
         return error

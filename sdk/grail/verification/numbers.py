@@ -11,14 +11,14 @@ from types import FunctionType
 
 from grail.contract import source
 from grail.contract.language import powers
-from grail.verification.paths import Unreadable, current, decide, either, need, need_limit
+from grail.verification.paths import Unreadable, current, decide, fork_path, need, need_limit
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
 from grail.zk.gadgets.signed import LIMIT
 from grail.zk.gadgets.wide import MOST
 
 
-class Kind(Enum):
+class NumberKind(Enum):
     """How a number computes: as one of an app's two kinds, or as Python's own `int`."""
 
     UNSIGNED = auto()
@@ -43,28 +43,28 @@ class Num:
     """
 
     term: Term
-    kind: Kind = Kind.UNSIGNED
+    kind: NumberKind = NumberKind.UNSIGNED
     up: Term | None = None
     in_doubt: bool = False
     was_rounded: bool = False
 
     def __add__(self, other: object) -> Num:
-        return computed("add", self, other)
+        return apply_arithmetic("add", self, other)
 
     def __sub__(self, other: object) -> Num:
-        return computed("sub", self, other)
+        return apply_arithmetic("sub", self, other)
 
     def __mul__(self, other: object) -> Num:
-        return computed("mul", self, other)
+        return apply_arithmetic("mul", self, other)
 
     def __floordiv__(self, other: object) -> Num:
-        return computed("floordiv", self, other)
+        return apply_arithmetic("floordiv", self, other)
 
     def __le__(self, other: object) -> Cond:
-        return compared("le", self, other)
+        return apply_comparison("le", self, other)
 
     def __ne__(self, other: object) -> Cond:  # type: ignore[override]
-        return compared("ne", self, other)
+        return apply_comparison("ne", self, other)
 
 
 _HARMLESS = frozenset(
@@ -88,7 +88,7 @@ def check_ordinary(kind: type, *allowed: str) -> None:
                 is_data = not callable(member) and not hasattr(type(member), "__get__")
                 if function is None and (is_data or name in _SET_BY_PYTHON):
                     continue
-                if function is None or is_written(function):
+                if function is None or is_user_function(function):
                     raise Unreadable(f"{kind.__name__}.{name}")
 
 
@@ -96,7 +96,7 @@ HEAP_TYPE = 1 << 9
 _SET_BY_PYTHON = frozenset({"__dict__", "__weakref__", "__format__", "__reduce_ex__"})
 
 
-def is_written(function: FunctionType) -> bool:
+def is_user_function(function: FunctionType) -> bool:
     """Return whether a function is neither Python's nor the SDK's."""
     module = function.__globals__.get("__name__", "")
     is_pythons = (
@@ -116,14 +116,14 @@ def number(value: object) -> Num:
         return value
     if isinstance(value, Cond):
         check_plain(value)
-        return Num(t.bit(value.term), Kind.PLAIN)
+        return Num(t.bit(value.term), NumberKind.PLAIN)
     if not is_number(value) or not isinstance(value, int):
         raise Unreadable("a float" if type(value) is float else "this value as a number")
     check_ordinary(type(value))
-    return Num(t.integer(value), Kind.PLAIN)
+    return Num(t.integer(value), NumberKind.PLAIN)
 
 
-def used(value: object) -> Num:
+def use_number(value: object) -> Num:
     """Convert a value. A quotient is rounded down from now on."""
     result = number(value)
     result.up = None
@@ -132,7 +132,7 @@ def used(value: object) -> Num:
 
 def check_plain(value: object) -> None:
     """In an invariant, the SDK's functions return values of a circuit, which only compute."""
-    is_of_app = isinstance(value, Num) and value.kind is not Kind.PLAIN
+    is_of_app = isinstance(value, Num) and value.kind is not NumberKind.PLAIN
     if current().in_invariant and (is_of_app or (isinstance(value, Cond) and not value.is_plain)):
         raise Unreadable("this use of a result of where() or the like: use Python's operators")
 
@@ -143,7 +143,7 @@ def check_no_bool(*operands: object) -> None:
         raise Unreadable("a bool as a number of the app: write int(..)")
 
 
-def glanced(value: object) -> Num:
+def peek_number(value: object) -> Num:
     """Return a copy of a number, for an operation that may or may not use it."""
     check_plain(value)
     original = number(value)
@@ -165,44 +165,53 @@ def _computes_itself(value: object) -> bool:
     return isinstance(value, bool | IntEnum) or (isinstance(value, Cond) and value.is_plain)
 
 
-def _app_kind(*operands: Num) -> Kind:
+def _infer_result_kind(*operands: Num) -> NumberKind:
     """Return the kind of a result in the app. A negative `int` counts as a signed number."""
-    is_signed = any(each.kind is Kind.SIGNED for each in operands) or any(
-        each.kind is Kind.PLAIN and decide(t.less(each.term, t.ZERO)) for each in operands
+    is_signed = any(operand.kind is NumberKind.SIGNED for operand in operands) or any(
+        operand.kind is NumberKind.PLAIN and decide(t.less(operand.term, t.ZERO))
+        for operand in operands
     )
-    for each in operands:
-        if is_signed or (each.kind is Kind.PLAIN and current().in_invariant):
-            _checked(each.term, Kind.SIGNED if is_signed else Kind.UNSIGNED)
-    return Kind.SIGNED if is_signed else Kind.UNSIGNED
+    for operand in operands:
+        if is_signed or (operand.kind is NumberKind.PLAIN and current().in_invariant):
+            _check_overflow(operand.term, NumberKind.SIGNED if is_signed else NumberKind.UNSIGNED)
+    return NumberKind.SIGNED if is_signed else NumberKind.UNSIGNED
 
 
-def _operands(left: object, right: object, *, compares: bool = False) -> tuple[Term, Term, Kind]:
+def _coerce_operands(
+    left: object, right: object, *, compares: bool = False
+) -> tuple[Term, Term, NumberKind]:
     if _computes_itself(left) and not current().in_invariant:
         current().is_exact = False
-        if compares or number(right).kind is Kind.PLAIN or either():  # a proof covers both readings
-            return number(left).term, glanced(right).term, Kind.PLAIN
-    a, b = used(left), used(right)
-    if a.kind is not Kind.PLAIN or b.kind is not Kind.PLAIN:
+        if (
+            compares or number(right).kind is NumberKind.PLAIN or fork_path()
+        ):  # a proof covers both readings
+            return number(left).term, peek_number(right).term, NumberKind.PLAIN
+    a, b = use_number(left), use_number(right)
+    if a.kind is not NumberKind.PLAIN or b.kind is not NumberKind.PLAIN:
         check_no_bool(left, right)
-    return a.term, b.term, Kind.PLAIN if a.kind is b.kind is Kind.PLAIN else _app_kind(a, b)
+    return (
+        a.term,
+        b.term,
+        NumberKind.PLAIN if a.kind is b.kind is NumberKind.PLAIN else _infer_result_kind(a, b),
+    )
 
 
-def _checked(term: Term, kind: Kind) -> Num:
-    if kind is Kind.SIGNED:
+def _check_overflow(term: Term, kind: NumberKind) -> Num:
+    if kind is NumberKind.SIGNED:
         need_limit(t.within(term, range(-LIMIT, LIMIT)))
-    elif kind is Kind.UNSIGNED:
+    elif kind is NumberKind.UNSIGNED:
         need_limit(t.at_most(term, t.integer(MOST)))
     return Num(term, kind)
 
 
-def _ceiling(a: Term, b: Term) -> Term:
+def _ceil_div(a: Term, b: Term) -> Term:
     return t.neg(t.div(t.neg(a), b))
 
 
-def _quotient(a: Term, b: Term, kind: Kind) -> Num:
-    result = _checked(t.div(a, b), kind)
-    if kind is not Kind.SIGNED:
-        result.up, result.in_doubt = _ceiling(a, b), kind is Kind.PLAIN
+def _quotient(a: Term, b: Term, kind: NumberKind) -> Num:
+    result = _check_overflow(t.div(a, b), kind)
+    if kind is not NumberKind.SIGNED:
+        result.up, result.in_doubt = _ceil_div(a, b), kind is NumberKind.PLAIN
     return result
 
 
@@ -214,15 +223,15 @@ def _and_facts(result: Term, *sides: Term) -> Term:
 _AND = t.Function("&", facts=_and_facts, compute=operator.and_)
 
 
-def _shared_bits(a: Term, b: Term) -> Term:
+def _bitwise_and(a: Term, b: Term) -> Term:
     """Return `a & b`. It is exact if one side is a constant."""
     a, b = (b, a) if a.op == "int" else (a, b)
     if b.op != "int":
         return _AND(a, b)
     if b.data < 0:
-        return t.sub(a, _shared_bits(a, t.integer(~b.data)))
+        return t.sub(a, _bitwise_and(a, t.integer(~b.data)))
     edges = b.data ^ b.data << 1  # where a run of ones begins or ends
-    lows = [t.mod(a, t.integer(1 << at)) for at in range(edges.bit_length()) if edges >> at & 1]
+    lows = [t.mod(a, t.integer(1 << bit)) for bit in range(edges.bit_length()) if edges >> bit & 1]
     return t.sub(t.add(*lows[1::2]), t.add(*lows[::2]))
 
 
@@ -231,13 +240,13 @@ _ARITHMETIC: Mapping[str, Callable[[Term, Term], Term]] = {
     "sub": t.sub,
     "mul": t.mul,
     "mod": t.mod,
-    "and_": _shared_bits,
-    "or_": lambda a, b: t.sub(t.add(a, b), _shared_bits(a, b)),
-    "xor": lambda a, b: t.add(a, b, t.mul(t.integer(-2), _shared_bits(a, b))),
+    "and_": _bitwise_and,
+    "or_": lambda a, b: t.sub(t.add(a, b), _bitwise_and(a, b)),
+    "xor": lambda a, b: t.add(a, b, t.mul(t.integer(-2), _bitwise_and(a, b))),
 }
 
 
-def computed(op: str, left: object, right: object) -> Num:
+def apply_arithmetic(op: str, left: object, right: object) -> Num:
     """Apply the arithmetic function of this name in the module `operator`."""
     if op == "truediv":
         raise Unreadable("a float")
@@ -246,52 +255,66 @@ def computed(op: str, left: object, right: object) -> Num:
             raise Unreadable("an exponent or a shift that is no small constant")
         if op == "pow":
             return number(powers.raise_to_power(number(left), right))
-        return number(left) * (1 << right) if op == "lshift" else used(number(left) // (1 << right))
-    a, b, kind = _operands(left, right)
+        return (
+            number(left) * (1 << right)
+            if op == "lshift"
+            else use_number(number(left) // (1 << right))
+        )
+    a, b, kind = _coerce_operands(left, right)
     if op in {"floordiv", "mod"}:
         need(t.not_(t.equal(b, t.ZERO)))
     if op == "floordiv":
         return _quotient(a, b, kind)
-    if op == "sub" and kind is Kind.UNSIGNED:
+    if op == "sub" and kind is NumberKind.UNSIGNED:
         need(t.at_most(b, a))
-    if op == "and_" and kind is Kind.SIGNED and _app_kind(used(left)) is not _app_kind(used(right)):
-        kind = Kind.UNSIGNED
-    return _checked(_ARITHMETIC[op](a, b), kind)
+    if (
+        op == "and_"
+        and kind is NumberKind.SIGNED
+        and _infer_result_kind(use_number(left)) is not _infer_result_kind(use_number(right))
+    ):
+        kind = NumberKind.UNSIGNED
+    return _check_overflow(_ARITHMETIC[op](a, b), kind)
 
 
-def compared(op: str, left: object, right: object) -> Cond:
+def apply_comparison(op: str, left: object, right: object) -> Cond:
     """Apply the comparison of this name in the module `operator`."""
-    a, b, kind = _operands(left, right, compares=True)
+    a, b, kind = _coerce_operands(left, right, compares=True)
     a, b = (b, a) if op in {"ge", "lt"} else (a, b)
     test = t.equal(a, b) if op in {"eq", "ne"} else t.at_most(a, b)
     is_of_app = any(isinstance(each, Cond) and not each.is_plain for each in (left, right))
-    is_plain = kind is Kind.PLAIN and not is_of_app
+    is_plain = kind is NumberKind.PLAIN and not is_of_app
     return Cond(t.not_(test) if op in {"ne", "lt", "gt"} else test, is_plain)
 
 
-def negated(value: object) -> Num:
+def negate(value: object) -> Num:
     """Return `-value`."""
-    return Num(t.ZERO, Kind.PLAIN if number(value).kind is Kind.PLAIN else Kind.SIGNED) - value
+    return (
+        Num(
+            t.ZERO,
+            NumberKind.PLAIN if number(value).kind is NumberKind.PLAIN else NumberKind.SIGNED,
+        )
+        - value
+    )
 
 
 def absolute(value: object, /) -> Num:
     """Return `abs(value)`."""
-    if (a := used(value)).kind is Kind.UNSIGNED:
+    if (a := use_number(value)).kind is NumberKind.UNSIGNED:
         raise Unreadable("abs() of an unsigned number")
-    return _checked(t.choice(t.less(a.term, t.ZERO), t.neg(a.term), a.term), a.kind)
+    return _check_overflow(t.choice(t.less(a.term, t.ZERO), t.neg(a.term), a.term), a.kind)
 
 
 def signed(value: object, /) -> Num:
     """Return `I64(value)`."""
-    return _checked(used(value).term, Kind.SIGNED)
+    return _check_overflow(use_number(value).term, NumberKind.SIGNED)
 
 
 def unsigned(value: object) -> Num:
     """Refuse a negative number. A quotient stays unused."""
-    if (a := number(value)).kind is Kind.UNSIGNED:
+    if (a := number(value)).kind is NumberKind.UNSIGNED:
         return a
     need(t.at_most(t.ZERO, a.term))
-    return Num(_checked(a.term, Kind.UNSIGNED).term, up=a.up, in_doubt=a.in_doubt)
+    return Num(_check_overflow(a.term, NumberKind.UNSIGNED).term, up=a.up, in_doubt=a.in_doubt)
 
 
 def rounded_up(value: object) -> Num:
@@ -303,26 +326,28 @@ def rounded_up(value: object) -> Num:
     return a
 
 
-def fitted(allowed: range, value: object, /) -> Num:
+def fit_to_range(allowed: range, value: object, /) -> Num:
     """Convert a number to the type of a field, or refuse it."""
-    a = used(value)
-    if a.kind is not Kind.UNSIGNED:
+    a = use_number(value)
+    if a.kind is not NumberKind.UNSIGNED:
         (need_limit if allowed.start else need)(t.at_most(t.integer(allowed.start), a.term))
     need_limit(t.less(a.term, t.integer(allowed.stop)))
-    return Num(a.term, Kind.SIGNED if allowed.start else Kind.UNSIGNED)
+    return Num(a.term, NumberKind.SIGNED if allowed.start else NumberKind.UNSIGNED)
 
 
 def where(test: Term, if_true: object, if_false: object) -> Num:
     """See `grail.where`."""
-    a, b = used(if_true), used(if_false)
-    return Num(t.choice(test, a.term, b.term), _app_kind(a, b))
+    a, b = use_number(if_true), use_number(if_false)
+    return Num(t.choice(test, a.term, b.term), _infer_result_kind(a, b))
 
 
 def mul_div(a: object, b: object, c: object, *, round_up: bool) -> Num:
     """See `grail.mul_div`. The result may have more than 64 bits."""
-    x, y, z = operands = used(a), used(b), used(c)
-    kind, product = _app_kind(*operands), t.mul(x.term, y.term)
+    x, y, z = operands = use_number(a), use_number(b), use_number(c)
+    kind, product = _infer_result_kind(*operands), t.mul(x.term, y.term)
     need(t.not_(t.equal(z.term, t.ZERO)))
     return (
-        _checked(_ceiling(product, z.term), kind) if round_up else _quotient(product, z.term, kind)
+        _check_overflow(_ceil_div(product, z.term), kind)
+        if round_up
+        else _quotient(product, z.term, kind)
     )

@@ -19,22 +19,22 @@ from grail.contract.reflection.dataclass_defaults import is_missing
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.values import Number, Token
 from grail.verification import stored
-from grail.verification.coins import Coin, new_coin
-from grail.verification.containers import container
+from grail.verification.coins import SymbolicCoin, new_coin
+from grail.verification.containers import as_container
 from grail.verification.model import this_run
 from grail.verification.numbers import check_ordinary
 from grail.verification.operators import as_plain
-from grail.verification.paths import Refused, Unreadable, count_step, current, decide, own
+from grail.verification.paths import Refused, Unreadable, count_step, current, decide, mark_owned
 from grail.verification.smt import terms as t
 from grail.verification.values import (
     Builtin,
-    Id,
     Modelled,
+    SymbolicId,
     equals,
+    get_field_values,
     is_constant,
     is_dataclass,
     is_sequence,
-    parts_of,
 )
 
 Caller = Callable[..., Any]
@@ -49,13 +49,13 @@ class Super(Modelled):
     """`super()` in a method of the class `after`."""
 
     def __init__(self, coin: object, after: object) -> None:
-        if not isinstance(coin, Coin) or current().in_invariant:
+        if not isinstance(coin, SymbolicCoin) or current().in_invariant:
             raise Unreadable("super() outside of an action")
         order = coin.held.__mro__
         self.coin, self.bases = coin, order[order.index(after) + 1 :]
 
 
-def _is_sdks(base: type) -> bool:
+def _is_sdk_class(base: type) -> bool:
     return base.__module__.startswith("grail.contract.")
 
 
@@ -63,7 +63,7 @@ def _lookup(bases: Sequence[type], name: str) -> tuple[type, Any]:
     return next(((b, vars(b)[name]) for b in bases if name in vars(b)), (object, _ABSENT))
 
 
-def _bound(call: Caller, member: Any, name: str, instance: object, kind: type) -> Any:
+def _bind_member(call: Caller, member: Any, name: str, instance: object, kind: type) -> Any:
     """Return a class's member as an instance has it; or for None, as the class has it."""
     if type(member) is staticmethod:
         return Builtin(partial(call, member.__func__))
@@ -78,72 +78,72 @@ def _bound(call: Caller, member: Any, name: str, instance: object, kind: type) -
     return member
 
 
-def _from_invariant(call: Caller, /, *given: object, **named: object) -> Any:
+def _call_from_invariant(call: Caller, /, *args: object, **kwargs: object) -> Any:
     """Call an app's method. It may get copies of lists, so from now on they must not change."""
-    arguments = _with_items(*given, *named.values())
-    for each in filter(is_sequence, arguments):
-        current().owned.pop(id(each), None)
-    result = call(*given, **named)
-    if any(map(_is_text, arguments)) and any(map(_is_text, _with_items(result))):
+    arguments = _flatten_values(*args, *kwargs.values())
+    for sequence in filter(is_sequence, arguments):
+        current().owned.pop(id(sequence), None)
+    result = call(*args, **kwargs)
+    if any(map(_is_text, arguments)) and any(map(_is_text, _flatten_values(result))):
         raise Unreadable("a text that a method may hand back as one of the app")
     return as_plain(result)
 
 
-def _with_items(*several: Any) -> list[Any]:
-    values = [*several]
-    for each in values:
+def _flatten_values(*roots: Any) -> list[Any]:
+    values = [*roots]
+    for value in values:
         count_step()
-        values += each if is_sequence(each) else ()
+        values += value if is_sequence(value) else ()
     return values
 
 
 def _is_text(value: object) -> bool:
-    return isinstance(value, str | bytes) or (isinstance(value, Id) and value.is_bytes)
+    return isinstance(value, str | bytes) or (isinstance(value, SymbolicId) and value.is_bytes)
 
 
-def _of_coin(call: Caller, coin: Coin, bases: Sequence[type], name: str) -> Any:
+def _get_coin_member(call: Caller, coin: SymbolicCoin, bases: Sequence[type], name: str) -> Any:
     base, member = _lookup(bases, name)
-    if member is not _ABSENT and not _is_sdks(base):
-        is_behind = any(map(_is_sdks, bases[: bases.index(base)]))
+    if member is not _ABSENT and not _is_sdk_class(base):
+        is_behind = any(map(_is_sdk_class, bases[: bases.index(base)]))
         if is_behind and _lookup(PlainPool.__mro__, name)[1] is not _ABSENT:
             raise Unreadable(f"{base.__name__}.{name}: name that base class first")
         if not current().in_invariant or type(member) is classmethod:
-            return _bound(call, member, name, coin, coin.held)
-        return _bound(partial(_from_invariant, call), member, name, coin, coin.held)
+            return _bind_member(call, member, name, coin, coin.held)
+        return _bind_member(partial(_call_from_invariant, call), member, name, coin, coin.held)
     if name == "holds":
         return Builtin(coin.holds)
     if name == "height" and coin.height is not None:
-        return stored.decoded(Number, (coin.height(),))
+        return stored.decode_value(Number, (coin.height(),))
     if name in {"token", "own_token"} and not coin.kind:
-        return Id(t.integer(this_run().model.chain.token), Token)
+        return SymbolicId(t.integer(this_run().model.chain.token), Token)
     if name in {"start", "before"} and not coin.kind:
         return Builtin(lambda _: None)
     raise Unreadable(f"{coin.held.__name__}.{name}")
 
 
-def attribute(call: Caller, value: Any, name: str) -> Any:
+def get_attribute(call: Caller, value: Any, name: str) -> Any:
     """Return `value.name`."""
     kind = type(value)
     if name.startswith("__"):
         raise Unreadable(f"`.{name}`")
     if isinstance(value, Super):
-        return _of_coin(call, value.coin, value.bases, name)
-    if isinstance(value, Coin):
+        return _get_coin_member(call, value.coin, value.bases, name)
+    if isinstance(value, SymbolicCoin):
         if name in _OF_VIEWS and current().in_invariant:
             base, _ = _lookup(value.held.__mro__, name)
-            if name != "holds" or not _is_sdks(base):
-                value.lacks(f"`.{name}`")
+            if name != "holds" or not _is_sdk_class(base):
+                value.raise_unsupported(f"`.{name}`")
         if not value.stores(name):
-            return _of_coin(call, value, value.held.__mro__, name)
+            return _get_coin_member(call, value, value.held.__mro__, name)
     if isinstance(value, Modelled) or kind in {list, tuple, dict}:
-        return container(value).attribute(name)
+        return as_container(value).attribute(name)
     if kind is ModuleType and (name in vars(value) or value.__name__ == "grail"):
         return getattr(value, name)
     if isinstance(value, type):
         check_ordinary(value, "__init__")
         if issubclass(value, Enum) and name in value.__members__:
             return value[name]
-        return _bound(call, _lookup(value.__mro__, name)[1], name, None, value)
+        return _bind_member(call, _lookup(value.__mro__, name)[1], name, None, value)
     if kind in {str, ActionName} and name in {"startswith", "endswith"}:
         return Builtin(getattr(value, name))
     if value is None:
@@ -164,52 +164,54 @@ def attribute(call: Caller, value: Any, name: str) -> Any:
     is_own = name in getattr(value, "__dict__", ()) and not hasattr(type(member), "__get__")
     if is_own or type(member) is MemberDescriptorType:
         return getattr(value, name)
-    return _bound(call, member, name, value, kind)
+    return _bind_member(call, member, name, value, kind)
 
 
 def set_attribute(target: Any, name: str, value: object) -> None:
     """`target.name = value`."""
-    if isinstance(target, Coin) and target.stores(name):
+    if isinstance(target, SymbolicCoin) and target.stores(name):
         if name in this_run().model.types[target.kind]:
             check_assignable(target.held, name)
         target.assign(name, value)
     elif (
-        is_dataclass(target) and name in parts_of(target) and not target.__dataclass_params__.frozen
+        is_dataclass(target)
+        and name in get_field_values(target)
+        and not target.__dataclass_params__.frozen
     ):
         this_run().references.change(target, name, value)
     else:
         raise Unreadable(f"an assignment to `.{name}`")
 
 
-def construct(call: Caller, kind: Any, /, *given: Any, **named: Any) -> Any:
+def construct(call: Caller, kind: Any, /, *args: Any, **kwargs: Any) -> Any:
     """Return `kind(..)`, for a coin, an enum or a record."""
     classes = this_run().model.classes
     if kind in classes[1:]:
-        return new_coin(classes.index(kind), *given, **named)
+        return new_coin(classes.index(kind), *args, **kwargs)
     check_ordinary(kind)
-    if issubclass(kind, Enum) and len(given) == 1 and not named:
-        if type(given[0]) is kind or (issubclass(kind, Flag) and type(given[0]) is int):
-            return kind(*given)
+    if issubclass(kind, Enum) and len(args) == 1 and not kwargs:
+        if type(args[0]) is kind or (issubclass(kind, Flag) and type(args[0]) is int):
+            return kind(*args)
         if issubclass(kind, Flag):
             raise Unreadable("flags that are made from an unknown number")
         if _lookup(kind.__mro__, "value")[0] is not Enum:
             raise Unreadable(f"{kind.__name__}(), which has its own `value`")
         for member in kind:
-            if decide(equals(member.value, given[0])):
+            if decide(equals(member.value, args[0])):
                 return member
         raise Refused
     if issubclass(kind, tuple) and hasattr(kind, "_fields"):
-        return kind(*given, **named)
+        return kind(*args, **kwargs)
     if "__dataclass_fields__" not in vars(kind) or "__init__" not in vars(kind):
         raise Unreadable(f"{kind.__name__}()")
     signature, fields = inspect.signature(kind), dataclasses.fields(kind)
-    if {*signature.parameters} != {each.name for each in fields}:
+    if {*signature.parameters} != {field.name for field in fields}:
         raise Unreadable(f"{kind.__name__}(), whose parameters are not its fields")
-    parts = signature.bind(*given, **named).arguments
-    for each in (each for each in fields if each.name not in parts):
-        has_factory = is_missing(each.default)
-        parts[each.name] = call(each.default_factory) if has_factory else each.default
-    record = own(stored.record_of(kind, parts))
+    parts = signature.bind(*args, **kwargs).arguments
+    for field in (field for field in fields if field.name not in parts):
+        has_factory = is_missing(field.default)
+        parts[field.name] = call(field.default_factory) if has_factory else field.default
+    record = mark_owned(stored.build_record(kind, parts))
     if "__post_init__" in summarize_bytecode(kind.__init__.__code__).names:
         call(kind.__post_init__, record)
     return record

@@ -11,14 +11,22 @@ from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.held import SATS
 from grail.contract.values import NOBODY
 from grail.verification import loops, numbers
-from grail.verification.coins import Coin
-from grail.verification.containers import Items, Keys, container, set_of
-from grail.verification.numbers import Cond, Kind, Num, is_number
-from grail.verification.paths import Refused, Unreadable, check_single, current, decide, need, own
+from grail.verification.coins import SymbolicCoin
+from grail.verification.containers import SymbolicSequence, SymbolicSet, as_container, build_set
+from grail.verification.numbers import Cond, Num, NumberKind, is_number
+from grail.verification.paths import (
+    Refused,
+    Unreadable,
+    check_not_copied,
+    current,
+    decide,
+    mark_owned,
+    need,
+)
 from grail.verification.smt import terms as t
-from grail.verification.smt.quantifiers import pinned
+from grail.verification.smt.quantifiers import find_pinned_key
 from grail.verification.smt.terms import Term
-from grail.verification.values import Id, Modelled, equals, is_constant, is_sequence
+from grail.verification.values import Modelled, SymbolicId, equals, is_constant, is_sequence
 
 
 def plain_bool(test: Term) -> Cond | bool:
@@ -26,7 +34,7 @@ def plain_bool(test: Term) -> Cond | bool:
     return test is t.TRUE if test.op == "bool" else Cond(test)
 
 
-def binary(op: str, a: Any, b: Any, /) -> Any:
+def apply_binary(op: str, a: Any, b: Any, /) -> Any:
     """Apply an arithmetic or a bitwise operator."""
     if op == "mod" and isinstance(a, str | bytes) and isinstance(b, Enum):
         raise Unreadable("the text of a member")
@@ -40,25 +48,25 @@ def binary(op: str, a: Any, b: Any, /) -> Any:
         term = t.choice(x, t.not_(y), y) if op == "xor" else getattr(t, op)(x, y)
         return Cond(term, all(getattr(each, "is_plain", True) for each in (a, b)))
     if op in {"add", "mul"} and all(is_sequence(each) or type(each) is int for each in (a, b)):
-        return own(getattr(operator, op)(a, b))
-    if type(a) is type(b) is Keys and op in {"sub", "and_", "or_"}:
+        return mark_owned(getattr(operator, op)(a, b))
+    if type(a) is type(b) is SymbolicSet and op in {"sub", "and_", "or_"}:
         if op == "or_":
-            return set_of([*a.keys, *b.keys])
-        return Keys(each for each in a.keys if decide(b.contains(each)) == (op == "and_"))
-    return numbers.computed(op, a, b)
+            return build_set([*a.keys, *b.keys])
+        return SymbolicSet(each for each in a.keys if decide(b.contains(each)) == (op == "and_"))
+    return numbers.apply_arithmetic(op, a, b)
 
 
-def in_place(op: str, a: Any, b: Any) -> Any:
+def apply_in_place(op: str, a: Any, b: Any) -> Any:
     """Apply `+=` or the like."""
     if type(a) is list and op == "add":
-        Items(a).do_extend(b)
+        SymbolicSequence(a).do_extend(b)
         return a
     if isinstance(a, list | Modelled):
         raise Unreadable("this change of a list or a set")
-    return binary(op, a, b)
+    return apply_binary(op, a, b)
 
 
-def unary(op: str, a: Any) -> Any:
+def apply_unary(op: str, a: Any) -> Any:
     """Apply "neg", "pos" or "invert"."""
     if op == "invert" and isinstance(a, Cond | bool):
         if isinstance(a, bool) or a.is_plain or current().in_invariant:
@@ -67,8 +75,8 @@ def unary(op: str, a: Any) -> Any:
     if is_constant(a):
         return getattr(operator, op)(a)
     if op == "invert":
-        return numbers.computed("sub", -1, a)
-    return numbers.negated(a) if op == "neg" else numbers.number(a)
+        return numbers.apply_arithmetic("sub", -1, a)
+    return numbers.negate(a) if op == "neg" else numbers.number(a)
 
 
 def compare(op: str, a: Any, b: Any) -> Any:
@@ -76,12 +84,12 @@ def compare(op: str, a: Any, b: Any) -> Any:
     if is_constant(a) and is_constant(b):
         return getattr(operator, op)(a, b)
     if is_number(a) and is_number(b):
-        return numbers.compared(op, a, b)
+        return numbers.apply_comparison(op, a, b)
     if op in {"eq", "ne"}:
         test = equals(a, b) if op == "eq" else t.not_(equals(a, b))
-        is_of_app = Id in {type(a), type(b)} and not current().in_invariant
+        is_of_app = SymbolicId in {type(a), type(b)} and not current().in_invariant
         is_of_app |= current().in_invariant and a is NOBODY is b
-        is_of_app |= (a is None and _is_of_app(b)) or (b is None and _is_of_app(a))
+        is_of_app |= (a is None and _is_circuit_value(b)) or (b is None and _is_circuit_value(a))
         return Cond(test, is_plain=False) if is_of_app else plain_bool(test)
     if is_sequence(a) and is_sequence(b) and isinstance(a, list) == isinstance(b, list):
         differing = (pair for pair in zip(a, b, strict=False) if not decide(equals(*pair)))
@@ -91,10 +99,10 @@ def compare(op: str, a: Any, b: Any) -> Any:
     raise Unreadable("a float" if float in {type(a), type(b)} else "the order of these values")
 
 
-def _is_of_app(value: object) -> bool:
+def _is_circuit_value(value: object) -> bool:
     if isinstance(value, Cond):
         return not value.is_plain
-    return isinstance(value, Num) and value.kind is not Kind.PLAIN
+    return isinstance(value, Num) and value.kind is not NumberKind.PLAIN
 
 
 def is_same(a: object, b: object) -> bool:
@@ -102,35 +110,40 @@ def is_same(a: object, b: object) -> bool:
     if not any(each is None or each is SATS or isinstance(each, Enum) for each in (a, b)):
         raise Unreadable("`is` without None or a member of an enum")
     if a is b:
-        check_single(type(a), "`is`")
+        check_not_copied(type(a), "`is`")
     return a is b
 
 
-def contains(whole: Any, part: Any) -> Term:
+def contains(collection: Any, part: Any) -> Term:
     """Return `part in whole`."""
-    if isinstance(whole, str | Flag) and is_constant(whole) and is_constant(part):
-        if isinstance(part, ActionName) and isinstance(whole, str):  # `in ("buy")` lacks a comma
-            part.used.actions.update(re.findall(r"\w+", whole))
-        return t.boolean(part in whole)
-    return container(whole).contains(part)
+    if isinstance(collection, str | Flag) and is_constant(collection) and is_constant(part):
+        if isinstance(part, ActionName) and isinstance(
+            collection, str
+        ):  # `in ("buy")` lacks a comma
+            part.used.actions.update(re.findall(r"\w+", collection))
+        return t.boolean(part in collection)
+    return as_container(collection).contains(part)
 
 
-def only_item(many: loops.Spread) -> Any:
+def unpack_only_item(spread: loops.Spread) -> Any:
     """Return the item of `[item] = ..`, for a list of coins whose condition names one serial."""
-    for test, items in (case for case in many.cases if case[1]):
-        key, others = pinned(test, many.keys), sum(len(each) for _, each in many.cases) - 1
-        if key is None or others or not isinstance(coin := items[0], Coin) or not coin.kind:
+    for test, items in (case for case in spread.cases if case[1]):
+        key, others = (
+            find_pinned_key(test, spread.keys),
+            sum(len(each) for _, each in spread.cases) - 1,
+        )
+        if key is None or others or not isinstance(coin := items[0], SymbolicCoin) or not coin.kind:
             break
-        names, record = dict(zip(many.keys, key, strict=True)), coin.record()
-        need(t.replaced(t.and_(many.guard, test), names))
-        fields = {n: (*(t.replaced(e, names) for e in row),) for n, row in record.fields.items()}
-        holds = (*(t.replaced(each, names) for each in record.holds),)
-        return Coin(record._replace(fields=fields, holds=holds), coin.height)
-    return loops.single(many)
+        names, record = dict(zip(spread.keys, key, strict=True)), coin.record()
+        need(t.substitute(t.and_(spread.guard, test), names))
+        fields = {n: (*(t.substitute(e, names) for e in row),) for n, row in record.fields.items()}
+        holds = (*(t.substitute(each, names) for each in record.holds),)
+        return SymbolicCoin(record._replace(fields=fields, holds=holds), coin.height)
+    return loops.require_single(spread)
 
 
 def as_plain(value: Any) -> Any:
     """Return a number or a condition as Python's own. Other values stay as they are."""
     if isinstance(value, Num):
-        return Num(value.term, Kind.PLAIN)
+        return Num(value.term, NumberKind.PLAIN)
     return Cond(value.term) if isinstance(value, Cond) else value

@@ -1,4 +1,4 @@
-"""Runs a function once for each way through its branches."""
+"""Runs a function once for each execution path."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Raised(Refused):
     """The author's code raises an error, whose class the model does not know."""
 
 
-class Path:
+class SymbolicPath:
     """One run. It happens for just the values that satisfy its `facts`.
 
     - `limits`: those of the facts that only exclude an overflow.
@@ -41,30 +41,34 @@ class Path:
     - `doubled`: see `reach.doubled`.
     """
 
-    def __init__(self, choices: list[bool], outer: Path | None, *, in_invariant: bool) -> None:
+    def __init__(
+        self, choices: list[bool], outer: SymbolicPath | None, *, in_invariant: bool
+    ) -> None:
         self.choices, self.taken, self.outer, self.in_invariant = choices, 0, outer, in_invariant
         self.facts: list[Term] = []
         self.limits: set[Term] = set()
         self.known: set[Term] = {*outer.known} if outer else {t.TRUE}
         self.keys: Terms = outer.keys if outer else ()
-        self.top: Path = outer.top if outer else self
+        self.top: SymbolicPath = outer.top if outer else self
         self.doubled: frozenset[type] = outer.doubled if outer else frozenset()
         self.owned: dict[int, object] = {}
         self.steps, self.is_exact, self.is_running = 0, True, True
 
 
-_running: ContextVar[Path] = ContextVar("path")
+_running: ContextVar[SymbolicPath] = ContextVar("path")
 current = _running.get
 
 
 def explore(
     run: Callable[[], T], *, in_invariant: bool = False, is_inner: bool = False
-) -> list[tuple[Path, T]]:
+) -> list[tuple[SymbolicPath, T]]:
     """Return each path that is not refused, with its result. Raises `Unreadable`."""
     results, choices, steps = [], list[bool](), 0
     outer = current() if is_inner else None
     for _ in range(MAX_PATHS):
-        path = Path(choices, outer, in_invariant=outer.in_invariant if outer else in_invariant)
+        path = SymbolicPath(
+            choices, outer, in_invariant=outer.in_invariant if outer else in_invariant
+        )
         path.steps, token = steps, _running.set(path)
         try:
             results.append((path, run()))
@@ -90,7 +94,7 @@ def count_step() -> int:
     return top.steps
 
 
-def either() -> bool:
+def fork_path() -> bool:
     """Return true on one path, and false on another."""
     path = current()
     if path.taken == len(path.choices):
@@ -106,7 +110,7 @@ def decide(test: Term) -> bool:
     known = current().known
     if test in known or t.not_(test) in known:
         return test in known
-    holds = either()
+    holds = fork_path()
     need(test if holds else t.not_(test))
     return holds
 
@@ -128,14 +132,14 @@ def need_limit(fact: Term) -> None:
     need(fact)
 
 
-def may_refuse(what: str) -> None:
+def mark_may_reject(operation: str) -> None:
     """Note that the app may refuse here, for a reason that the model lacks."""
     if current().in_invariant:
-        raise Unreadable(f"{what} in an invariant")
+        raise Unreadable(f"{operation} in an invariant")
     current().is_exact = False
 
 
-def own(value: T) -> T:
+def mark_owned(value: T) -> T:
     """Note that this run has made an object, and so may change it."""
     current().owned[id(value)] = value
     return value
@@ -147,10 +151,10 @@ def check_owned(value: object) -> None:
         raise Unreadable("a change of an object that other calls, fields or rounds of a loop share")
 
 
-def check_single(kind: type, what: str) -> None:
+def check_not_copied(kind: type, operation: str) -> None:
     """Raise `Unreadable` for a comparison that would tell a class from its copy."""
     if kind in current().doubled:
-        raise Unreadable(f"{what} of {kind.__name__}, which a simulation copies only in part")
+        raise Unreadable(f"{operation} of {kind.__name__}, which a simulation copies only in part")
 
 
 def any_of(paths: Sequence[Sequence[Term]]) -> Term:

@@ -1,4 +1,4 @@
-"""A story as a Python program for a simulation."""
+"""A counterexample as a Python program for a simulation."""
 
 from __future__ import annotations
 
@@ -60,14 +60,14 @@ class Story:
         return tag("pre", repr(self))
 
 
-class _Writer:
+class _ProgramWriter:
     def __init__(self, chain: Chain) -> None:
         self.chain, self.classes = chain, dict[str, type]()
         self.setup: dict[str, None] = {}
 
-    def _class(self, kind: type) -> str:
+    def _format_class(self, kind: type) -> str:
         if getattr(self.chain.app, kind.__name__, None) is kind:
-            return f"{self._class(self.chain.app)}.{kind.__name__}"
+            return f"{self._format_class(self.chain.app)}.{kind.__name__}"
         name = kind.__name__ if kind.__name__.isidentifier() else "App"
         self.classes[name] = kind
         return name
@@ -89,7 +89,7 @@ class _Writer:
     def _signer(self, key: int) -> str:
         return self.wallet(dict[int, int](zip(KEYS, OWNERS, strict=True)).get(key, key))
 
-    def value(self, type_: Any, number: int) -> str:
+    def format_value(self, type_: Any, number: int) -> str:
         chain = self.chain
         if type_ is values.Owner:
             return {0: "grail.NOBODY", chain.owner: "app"}.get(number) or self.wallet(number)
@@ -99,90 +99,114 @@ class _Writer:
             is_one = any(Price in each.types.values() for each in chain.plain.methods.values())
             return self._define(f"oracle{number % 100}", f"grail.Oracle{'Group' * (not is_one)}()")
         if type_ is PublicKey:
-            return f"{self._signer(number)}.public_key({self._class(chain.app)})"
+            return f"{self._signer(number)}.public_key({self._format_class(chain.app)})"
         if issubclass(type_, Packed):
-            return self._record(type_.RECORD, [*type_.PARTS.items()], type_.ABI.numbers(number))
-        shown = chain.shown(type_, number)
+            return self._format_record(
+                type_.RECORD, [*type_.PARTS.items()], type_.ABI.numbers(number)
+            )
+        decoded = chain.shown(type_, number)
         if issubclass(type_, Choice):
-            has_name = shown.name in type_.ENUM.__members__
-            return self._class(type_.ENUM) + (f".{shown.name}" if has_name else f"({number})")
+            has_name = decoded.name in type_.ENUM.__members__
+            return self._format_class(type_.ENUM) + (
+                f".{decoded.name}" if has_name else f"({number})"
+            )
         is_literal = issubclass(type_, values.Text | values.Condition | Bytes32)
-        return repr(shown) if is_literal else f"{int(shown):_}"
+        return repr(decoded) if is_literal else f"{int(decoded):_}"
 
-    def _record(self, kind: Any, parts: Sequence[tuple[str, Any]], numbers: Sequence[int]) -> str:
+    def _format_record(
+        self, kind: Any, parts: Sequence[tuple[str, Any]], numbers: Sequence[int]
+    ) -> str:
         if kind is None:
-            return self.value(parts[1][1], numbers[1]) if numbers[0] else "None"
-        given = (f"{n}={self.value(t, each)}" for (n, t), each in zip(parts, numbers, strict=True))
-        return f"{self._class(kind)}({', '.join(given)})"
+            return self.format_value(parts[1][1], numbers[1]) if numbers[0] else "None"
+        fields = (
+            f"{n}={self.format_value(t, number)}"
+            for (n, t), number in zip(parts, numbers, strict=True)
+        )
+        return f"{self._format_class(kind)}({', '.join(fields)})"
 
-    def _row(self, types: Sequence[Any], numbers: Sequence[int]) -> str:
-        text = ", ".join(map(self.value, types, numbers))
+    def _format_row(self, types: Sequence[Any], numbers: Sequence[int]) -> str:
+        text = ", ".join(map(self.format_value, types, numbers))
         return f"({text})" if types[1:] else text
 
-    def _entries(self, of: Declared, content: Mapping[Sequence[int], Sequence[int]]) -> str:
-        keys = [self._row(of.keys, key) for key in content]
-        if of.shape.is_set:
+    def _format_entries(
+        self, declaration: Declared, content: Mapping[Sequence[int], Sequence[int]]
+    ) -> str:
+        keys = [self._format_row(declaration.keys, key) for key in content]
+        if declaration.shape.is_set:
             return f"[{', '.join(keys)}]"
-        rows = (self._row(of.values, row) for row in content.values())
+        rows = (self._format_row(declaration.values, row) for row in content.values())
         return f"{{{', '.join(map('{}: {}'.format, keys, rows))}}}"
 
-    def _argument(self, parameter: arguments.Parameter, given: Any) -> str:
-        types, numbers, hint = parameter.types, parameter.numbers(given, 0), parameter.hint
+    def _format_argument(self, parameter: arguments.SymbolicParameter, argument: Any) -> str:
+        types, numbers, hint = parameter.types, parameter.to_numbers(argument, 0), parameter.hint
         match parameter:
             case arguments.ListParameter():
-                starts = range(1, len(numbers), len(hint.parts))[: len(given)]
-                return f"[{', '.join(self._row(hint.parts, numbers[at:]) for at in starts)}]"
+                starts = range(1, len(numbers), len(hint.parts))[: len(argument)]
+                return f"[{', '.join(self._format_row(hint.parts, numbers[start:]) for start in starts)}]"
             case arguments.PriceParameter():
-                return f"{self.value(types[2], numbers[2])}.sign(app, {numbers[0]:_})"
+                return f"{self.format_value(types[2], numbers[2])}.sign(app, {numbers[0]:_})"
             case arguments.MessageParameter():
                 fields = [*zip(hint.shape.names, hint.parts, strict=True)]
-                message = self._record(hint.record, fields, numbers[:-1])
+                message = self._format_record(hint.record, fields, numbers[:-1])
                 return f"{self._signer(numbers[-1])}.sign(app, {message})"
             case arguments.SecretParameter():
                 return f"grail.{hint.__name__}({', '.join(map(str, numbers))})"
-        return self._row(types, numbers)
+        return self._format_row(types, numbers)
 
-    def _arguments(self, deed: Deed) -> list[str]:
-        parameters = arguments.parameters_of(self.chain, deed.action).items()
-        return [f"{name}={self._argument(each, deed.given[name])}" for name, each in parameters]
+    def _format_arguments(self, step: Deed) -> list[str]:
+        parameters = arguments.build_parameters(self.chain, step.action).items()
+        return [
+            f"{name}={self._format_argument(parameter, step.given[name])}"
+            for name, parameter in parameters
+        ]
 
-    def calls(self, first: Deed, *others: Deed) -> Iterator[str]:
-        chain, given = self.chain, dict[str, Any](first.given)
-        types = {name: type_ for name, type_ in chain.types[0].items() if name in given}
+    def format_calls(self, first: Deed, *others: Deed) -> Iterator[str]:
+        chain, deploy_args = self.chain, dict[str, Any](first.given)
+        types = {name: type_ for name, type_ in chain.types[0].items() if name in deploy_args}
         types = {n: type_ for n, type_ in types.items() if n not in chain.plain.kinds[0].defaults}
-        fields = {n: self.value(type_, chain.stored(type_, given[n])) for n, type_ in types.items()}
-        for name, several in several_of(chain.app).items():
-            if several.names and fields.keys() >= {*several.names}:
-                fields[name] = f"[{', '.join(map(fields.pop, several.names))}]"
-        for name, of in maps_of(chain.app).items():
-            fields |= {name: self._entries(of, given[name].content)} if of.is_given else {}
-        app = f"{self._class(chain.app)}({', '.join(map('='.join, fields.items()))})"
+        fields = {
+            n: self.format_value(type_, chain.stored(type_, deploy_args[n]))
+            for n, type_ in types.items()
+        }
+        for name, list_field in several_of(chain.app).items():
+            if list_field.names and fields.keys() >= {*list_field.names}:
+                fields[name] = f"[{', '.join(map(fields.pop, list_field.names))}]"
+        for name, declaration in maps_of(chain.app).items():
+            fields |= (
+                {name: self._format_entries(declaration, deploy_args[name].content)}
+                if declaration.is_given
+                else {}
+            )
+        app = f"{self._format_class(chain.app)}({', '.join(map('='.join, fields.items()))})"
         yield f"net.mine_to({chain.first_block:_})"
-        deployed = ", ".join([app, *self._arguments(first)])
+        deployed = ", ".join([app, *self._format_arguments(first)])
         yield f"app = {self.wallet(first.by or 0)}.deploy({deployed})"
-        for deed in others:
-            if deed.by is not None:
-                action = f"app.{deed.action}({', '.join(self._arguments(deed))})"
-                yield f"{self.wallet(deed.by)}.use({action})"
-            elif deed.blocks:
-                yield f"net.mine({deed.blocks:_})"
+        for step in others:
+            if step.by is not None:
+                action = f"app.{step.action}({', '.join(self._format_arguments(step))})"
+                yield f"{self.wallet(step.by)}.use({action})"
+            elif step.blocks:
+                yield f"net.mine({step.blocks:_})"
 
-    def funding(self, deeds: Sequence[Deed]) -> Iterator[str]:
+    def format_funding(self, steps: Sequence[Deed]) -> Iterator[str]:
         state, needs = None, dict[tuple[int, int], int]()
-        for deed in deeds:
-            state = self.chain.act(deed, state).state
-            for who, (_, *got) in state.got.items():
-                needs |= {(who, at): max(needs.get((who, at), 0), -n) for at, n in enumerate(got)}
-        for (who, at), units in needs.items():
-            if at < len(self.chain.tokens) and units:
-                token = self.token(self.chain.tokens[at])
-                yield f"bank.transfer({token}, {units:_}, to={self.wallet(who)})"
+        for step in steps:
+            state = self.chain.act(step, state).state
+            for owner, (_, *got) in state.got.items():
+                needs |= {
+                    (owner, index): max(needs.get((owner, index), 0), -n)
+                    for index, n in enumerate(got)
+                }
+        for (owner, index), units in needs.items():
+            if index < len(self.chain.tokens) and units:
+                token = self.token(self.chain.tokens[index])
+                yield f"bank.transfer({token}, {units:_}, to={self.wallet(owner)})"
             elif units > _FUNDS:
-                yield f"net.faucet({self.wallet(who)}, {units:_})"
+                yield f"net.faucet({self.wallet(owner)}, {units:_})"
 
 
-def story_of(chain: Chain, deeds: Sequence[Deed]) -> Story:
+def build_counterexample(chain: Chain, steps: Sequence[Deed]) -> Story:
     """Return the program of calls that plain Python allows. Raises `Unreadable`."""
-    writer = _Writer(chain)
-    calls, funding = [*writer.calls(*deeds)], [*writer.funding(deeds)]
+    writer = _ProgramWriter(chain)
+    calls, funding = [*writer.format_calls(*steps)], [*writer.format_funding(steps)]
     return Story((*writer.setup, *funding, *calls), writer.classes)

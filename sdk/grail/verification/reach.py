@@ -22,9 +22,9 @@ from grail.contract.debug.printing import MUTATING_FUNCTIONS
 from grail.contract.forms.runs import get_original_class
 from grail.contract.plain.app import PlainApp
 from grail.contract.reflection.instructions import summarize_bytecode
-from grail.verification.containers import Pairs
+from grail.verification.containers import SymbolicDict
 from grail.verification.loops import Bag, Lazy
-from grail.verification.numbers import HEAP_TYPE, is_written
+from grail.verification.numbers import HEAP_TYPE, is_user_function
 from grail.verification.paths import Unreadable
 from grail.verification.values import Builtin
 
@@ -37,17 +37,17 @@ _READERS = frozenset(
 """Python's functions that change nothing, beside those that the model knows."""
 
 
-def _is_authors(kind: type) -> bool:
+def _is_user_class(kind: type) -> bool:
     module = kind.__module__
     file = getattr(sys.modules.get(module), "__file__", None) or ""
     return bool(kind.__flags__ & HEAP_TYPE) and not source.is_foreign(module, file)
 
 
-def _parts(value: Any) -> Iterator[Any]:
+def _iter_referents(value: Any) -> Iterator[Any]:
     """Yield what a value has, apart from the members of a class or a module."""
     if isinstance(value, FunctionType):
         yield from (value.__defaults__, value.__kwdefaults__)
-        if is_written(value):
+        if is_user_function(value):
             names = *summarize_bytecode(value.__code__).globals, *value.__code__.co_freevars
             for name in names:
                 own = source.resolve_name(value, name)
@@ -58,49 +58,51 @@ def _parts(value: Any) -> Iterator[Any]:
         yield value.func
     elif function := source.unwrap_function(value):
         yield from (function, value.__self__) if isinstance(value, MethodType) else (function,)
-    elif isinstance(value, dict | Pairs):
+    elif isinstance(value, dict | SymbolicDict):
         yield from value.items()
     elif isinstance(value, list | tuple | set | frozenset):
         yield from value
     if isinstance(value, type):
         yield from value if issubclass(value, Enum) else ()
-    elif _is_authors(type(value)) or type(value) is SimpleNamespace:
+    elif _is_user_class(type(value)) or type(value) is SimpleNamespace:
         yield from (type(value), *source.get_instance_attributes(value).values())
 
 
-def _members(holder: Any, names: set[str]) -> Iterator[Any]:
+def _iter_members(holder: Any, names: set[str]) -> Iterator[Any]:
     """Yield the members of these names, and the author's own operators."""
     if isinstance(holder, ModuleType):
         yield from (each for name, each in vars(holder).items() if name in names)
         return
-    for base in filter(_is_authors, getmro(holder)):
+    for base in filter(_is_user_class, getmro(holder)):
         is_replaced = get_original_class(holder) is not holder and base is not holder
         for name, member in vars(base).items():
             is_operator = name.startswith("__") and source.unwrap_function(member)
-            is_used = name in names or (is_operator and is_written(is_operator))
+            is_used = name in names or (is_operator and is_user_function(is_operator))
             if is_used and not (is_replaced and name in vars(holder)):
                 yield member
 
 
-def _reached(roots: Iterable[Any], attributes: Iterable[str] = ()) -> Iterator[Any]:
+def _iter_reachable(roots: Iterable[Any], attributes: Iterable[str] = ()) -> Iterator[Any]:
     """Yield each value that code can get from the roots, by attributes that it names."""
     seen, waiting, names = dict[int, Any](), [*roots], {*attributes}
     while waiting:
         if id(value := waiting.pop()) not in seen:
             seen[id(value)] = value
             yield value
-            waiting += _parts(value)
-            if isinstance(value, FunctionType) and is_written(value):
+            waiting += _iter_referents(value)
+            if isinstance(value, FunctionType) and is_user_function(value):
                 names.update(summarize_bytecode(value.__code__).names)
                 waiting += (code.co_consts for code in source.iter_code_objects(value.__code__))
             elif type(value) is str:  # for `getattr`
                 names.add(value)
         if not waiting:
             holders = (each for each in seen.values() if isinstance(each, type | ModuleType))
-            waiting = [m for each in holders for m in _members(each, names) if id(m) not in seen]
+            waiting = [
+                m for each in holders for m in _iter_members(each, names) if id(m) not in seen
+            ]
 
 
-def classes_of(app: PlainApp) -> list[Any]:
+def list_app_classes(app: PlainApp) -> list[Any]:
     """Return the classes of an app's coins, records and enums."""
     forms = (getattr(each, "RECORD", getattr(each, "ENUM", None)) for each in app.layout.forms)
     return [*filter(None, (*app.layout.classes, *forms, *(each.of.record for each in app.maps)))]
@@ -109,7 +111,9 @@ def classes_of(app: PlainApp) -> list[Any]:
 def doubled(app: PlainApp) -> frozenset[type]:
     """Return the classes of which a simulation can meet both the copy and the original."""
     copy_of = cast(Any, app.types).copy_of
-    reached = _reached(map(copy_of, classes_of(app)), {*app.methods, *source.APP_HOOKS})
+    reached = _iter_reachable(
+        map(copy_of, list_app_classes(app)), {*app.methods, *source.APP_HOOKS}
+    )
     return frozenset(e for e in reached if isinstance(e, type) and copy_of(e) is not e)
 
 
@@ -136,21 +140,23 @@ def _may_change(tree: ast.AST) -> bool:
     return False
 
 
-def check_print(look: ast.AST, values: Iterable[Any], is_known: Callable[[Any], object]) -> None:
+def check_print(
+    print_node: ast.AST, values: Iterable[Any], is_known: Callable[[Any], object]
+) -> None:
     """Raise `Unreadable` unless a print, which has these values at hand, changes nothing."""
 
     def only_reads(value: Any) -> bool:
         if isinstance(value, Lazy | Bag | Builtin | Iterator):
             return value is sys.stdout or value is sys.stderr
-        if isinstance(value, FunctionType) and is_written(value):
+        if isinstance(value, FunctionType) and is_user_function(value):
             return (tree := source.parse_function(value)) is not None and not _may_change(tree)
-        if isinstance(value, type) and (_is_authors(value) or issubclass(value, Exception)):
+        if isinstance(value, type) and (_is_user_class(value) or issubclass(value, Exception)):
             return True
         if not callable(value) or isinstance(value, staticmethod | partial) or is_known(value):
             return True
         library = source.get_stdlib_module(value)
         return library == "math" or any(value is vars(builtins)[name] for name in _READERS)
 
-    names = (each.attr for each in ast.walk(look) if isinstance(each, ast.Attribute))
-    if _may_change(look) or not all(map(only_reads, _reached(values, names))):
+    names = (node.attr for node in ast.walk(print_node) if isinstance(node, ast.Attribute))
+    if _may_change(print_node) or not all(map(only_reads, _iter_reachable(values, names))):
         raise Unreadable("a print that may change something: compute its values in a line before")

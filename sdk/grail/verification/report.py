@@ -37,7 +37,7 @@ class Verdict(Renderable):
     def __bool__(self) -> bool:
         return self.verdict == PROVED
 
-    def _reasons(self) -> Iterator[str]:
+    def _format_reasons(self) -> Iterator[str]:
         """Yield the lines that say why it is not proved."""
         steps: dict[str, list[str]] = {}
         for action, reason in () if self.story else self.actions.items():
@@ -56,10 +56,12 @@ class Verdict(Renderable):
         return ()
 
     def __str__(self) -> str:
-        return "\n".join((super().__str__(), *(indent(line, "  ") for line in self._reasons())))
+        return "\n".join(
+            (super().__str__(), *(indent(line, "  ") for line in self._format_reasons()))
+        )
 
     def _parts(self) -> list[Html]:
-        text = "\n".join(self._reasons())
+        text = "\n".join(self._format_reasons())
         return [*super()._parts(), *([tag("pre", text)] if text else [])]
 
     def as_dict(self) -> dict[str, Any]:
@@ -112,20 +114,22 @@ class Verdicts(Renderable):
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return [(name, each.verdict) for name, each in self.promises.items()]
 
-    def _open(self) -> list[Verdict]:
-        return [each for each in self.promises.values() if each.verdict != PROVED]
+    def _list_unproved(self) -> list[Verdict]:
+        return [verdict for verdict in self.promises.values() if verdict.verdict != PROVED]
 
-    def _assumes(self) -> list[str]:
+    def _format_assumptions(self) -> list[str]:
         first = "A proof holds for all inputs and any number of calls. It assumes that"
         lines = first, f"- {ASSUMES[0]};", f"- {ASSUMES[1]}."
-        return ["\n".join(lines)] if len(self._open()) < len(self.promises) else []
+        return ["\n".join(lines)] if len(self._list_unproved()) < len(self.promises) else []
 
     def __str__(self) -> str:
-        return "\n\n".join((super().__str__(), *map(str, self._open()), *self._assumes()))
+        return "\n\n".join(
+            (super().__str__(), *map(str, self._list_unproved()), *self._format_assumptions())
+        )
 
     def _parts(self) -> list[Html]:
-        details = (part for each in self._open() for part in each._parts())  # noqa: SLF001
-        notes = (tag("div", each, class_="more") for each in self._assumes())
+        details = (part for each in self._list_unproved() for part in each._parts())  # noqa: SLF001
+        notes = (tag("div", each, class_="more") for each in self._format_assumptions())
         return [*super()._parts(), *details, *notes]
 
     def as_dict(self) -> dict[str, Any]:

@@ -6,7 +6,7 @@ from typing import Any
 
 from grail.contract.audit.vacuity.names import ActionName
 from grail.verification import loops
-from grail.verification.containers import Keys, Pairs
+from grail.verification.containers import SymbolicDict, SymbolicSet
 from grail.verification.numbers import Cond
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
@@ -30,9 +30,9 @@ def _has_message(value: object) -> bool:
 
 def _join_conditions(value: Any) -> Term:
     """Return when all conditions in a collection hold."""
-    if isinstance(value, Pairs):
+    if isinstance(value, SymbolicDict):
         value = value.values
-    elif isinstance(value, Keys):
+    elif isinstance(value, SymbolicSet):
         value = value.keys
     if type(value) not in {tuple, list, loops.Bag}:
         return t.TRUE
@@ -41,7 +41,7 @@ def _join_conditions(value: Any) -> Term:
     def translate_item(item: object) -> Term:
         if _is_message(item):
             if isinstance(value, loops.Bag):  # it may be a tuple or a list
-                value.lacks("a string among the items")
+                value.raise_unsupported("a string among the items")
             return t.TRUE
         conditions = []
         if has_message or type(item) in {bool, Cond}:

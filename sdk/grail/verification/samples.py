@@ -11,10 +11,10 @@ from itertools import product
 from grail.contract.audit import simulation as plain
 from grail.contract.call import DEPLOY
 from grail.verification import stored
-from grail.verification.arguments import parameters_of
-from grail.verification.calls import sender_of
-from grail.verification.induction import BLOCKS, HEIGHT, WAITING, Induction, Way
-from grail.verification.model import GOT, Model, State
+from grail.verification.arguments import build_parameters
+from grail.verification.calls import make_sender_variable
+from grail.verification.induction import BLOCKS, HEIGHT, WAITING, Induction, StepPath
+from grail.verification.model import GOT, Model, SymbolicState
 from grail.verification.paths import Unreadable
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
@@ -39,7 +39,7 @@ class Differs(Exception):
     """The model does not do what plain Python does. This is a fault of the SDK."""
 
 
-class Values:
+class TermEvaluator:
     """Values for the unknowns. The default is 0. Loops run over the `keys` of each sort."""
 
     def __init__(self) -> None:
@@ -55,7 +55,7 @@ class Values:
             if term in into:
                 pass
             elif term.op in t.BINDERS:
-                into[term] = self._loop(term, keys or {})
+                into[term] = self._evaluate_loop(term, keys or {})
             elif term.op in {"int", "bool", "variable"}:
                 into[term] = 0 if term.op == "variable" else term.data
             else:
@@ -66,7 +66,7 @@ class Values:
                 raise Differs("a number is outside its limits")
         return (inner if whole.free else known)[whole]
 
-    def _loop(self, loop: Term, outer: Mapping[Term, int]) -> int:
+    def _evaluate_loop(self, loop: Term, outer: Mapping[Term, int]) -> int:
         guard, body = loop.args
         rows = product(*(self.keys[key.data[0]] for key in loop.data))
         rounds = ({**outer, **dict(zip(loop.data, row, strict=True))} for row in rows)
@@ -79,48 +79,57 @@ class Values:
         self.known |= {term: int(number) for term, number in pairs if term.op == "variable"}
 
 
-def _cells(model: Model, coin: plain.Coin) -> Row:
+def _flatten_coin(model: Model, coin: plain.Coin) -> Row:
     fields = dict(zip(model.chain.names[coin.kind], coin.fields, strict=True))
     types = model.types[coin.kind]
     return *stored.flat(types.values(), map(fields.__getitem__, types)), *coin.holds
 
 
-def _tables(model: Model, state: plain.State) -> dict[str | int, dict[Row, Row]]:
+def _flatten_tables(model: Model, state: plain.State) -> dict[str | int, dict[Row, Row]]:
     tables: dict[str | int, dict[Row, Row]] = {name: {} for name in model.empty}
-    for (name, of), content in zip(model.maps.items(), state.maps, strict=True):
+    for (name, declaration), content in zip(model.maps.items(), state.maps, strict=True):
         for key, row in content.items():
-            tables[name][*stored.flat(of.keys, key),] = 1, *stored.flat(of.values, row)
+            tables[name][*stored.flat(declaration.keys, key),] = (
+                1,
+                *stored.flat(declaration.values, row),
+            )
     for coin in state.coins:
-        tables[coin.kind][model.chain.serial(coin),] = 1, *_cells(model, coin)
-    tables[GOT] = {(int(who),): (1, *got) for who, got in state.got.items()}
+        tables[coin.kind][model.chain.serial(coin),] = 1, *_flatten_coin(model, coin)
+    tables[GOT] = {(int(owner),): (1, *got) for owner, got in state.got.items()}
     return tables
 
 
-def values_of(proof: Induction, was: plain.State, deed: plain.Deed, *later: plain.State) -> Values:
+def build_evaluator(
+    proof: Induction, was: plain.State, step: plain.Deed, *later: plain.State
+) -> TermEvaluator:
     """Return the unknowns of a real step. Loops also know the keys of the `later` states."""
-    model, values = proof.model, Values()
-    values.assign(proof.state.pool.cells, _cells(model, was.pool))
-    values.assign([HEIGHT, BLOCKS, sender_of()], [was.height, deed.blocks, deed.by or 1])
+    model, values = proof.model, TermEvaluator()
+    values.assign(proof.state.pool.cells, _flatten_coin(model, was.pool))
+    values.assign([HEIGHT, BLOCKS, make_sender_variable()], [was.height, step.blocks, step.by or 1])
     for state in (*later, was):
-        for name, rows in _tables(model, state).items():
+        for name, rows in _flatten_tables(model, state).items():
             table = proof.state.tables[name]
             for sort, number in (
                 pair for key in rows for pair in zip(table.sorts, key, strict=True)
             ):
                 values.keys[sort].add(number)
-            for at, missing in enumerate((t.ZERO, *table.missing)):
-                cells = {key: row[at] for key, row in rows.items()}
-                values.columns[table.columns[at]] = defaultdict(missing.data.__int__, cells)
-    for name, each in parameters_of(model.chain, deed.action).items() if deed.action else ():
-        numbers = stored.flat(each.types, each.numbers(deed.given[name], was.height))
-        values.assign((term for row in each.unknown(name) for term in row), numbers)
+            for index, missing in enumerate((t.ZERO, *table.missing)):
+                cells = {key: row[index] for key, row in rows.items()}
+                values.columns[table.columns[index]] = defaultdict(missing.data.__int__, cells)
+    for name, parameter in (
+        build_parameters(model.chain, step.action).items() if step.action else ()
+    ):
+        numbers = stored.flat(parameter.types, parameter.to_numbers(step.given[name], was.height))
+        values.assign((term for row in parameter.make_variables(name) for term in row), numbers)
     return values
 
 
-def _is_state(model: Model, values: Values, state: State, real: plain.State) -> bool:
-    if (*map(values, state.pool.cells),) != _cells(model, real.pool):
+def _matches_state(
+    model: Model, values: TermEvaluator, state: SymbolicState, real: plain.State
+) -> bool:
+    if (*map(values, state.pool.cells),) != _flatten_coin(model, real.pool):
         return False
-    for name, rows in _tables(model, real).items():
+    for name, rows in _flatten_tables(model, real).items():
         table = state.tables[name]
         columns = [values.columns[each] for each in table.columns]
         keys = [key for key, there in columns[0].items() if there] if columns else []
@@ -131,34 +140,45 @@ def _is_state(model: Model, values: Values, state: State, real: plain.State) -> 
     return True
 
 
-def _way(proof: Induction, values: Values, ways: Iterable[Way], real: plain.State) -> Way:
-    allowed = [way for way in ways if all(map(values, way.path.facts))]
-    for way in allowed:
-        if _is_state(proof.model, values, way.step.now, real):
-            return way
+def _find_matching_path(
+    proof: Induction, values: TermEvaluator, step_paths: Iterable[StepPath], real: plain.State
+) -> StepPath:
+    allowed = [step_path for step_path in step_paths if all(map(values, step_path.path.facts))]
+    for step_path in allowed:
+        if _matches_state(proof.model, values, step_path.step.now, real):
+            return step_path
     raise Differs("the model has another result" if allowed else "the model refuses it")
 
 
-def modelled(
-    proof: Induction, state: plain.State, deed: plain.Deed, after: plain.State
+def evaluate_invariants(
+    proof: Induction, state: plain.State, step: plain.Deed, after: plain.State
 ) -> Iterator[tuple[str, bool]]:
     """Yield what the model says of each invariant for a real step. Raises `Differs`."""
-    chain, action = proof.model.chain, deed.action
+    chain, action = proof.model.chain, step.action
     was, now = state if action == DEPLOY else chain.now(state), chain.now(after)
     if was is not state:
-        _way(proof, values_of(proof, state, plain.Deed(None), was), proof.ways(WAITING, True), was)
+        _find_matching_path(
+            proof,
+            build_evaluator(proof, state, plain.Deed(None), was),
+            proof.step_paths(WAITING, True),
+            was,
+        )
     with suppress(Unreadable):
-        ways = proof.ways(action, action == DEPLOY)
+        step_paths = proof.step_paths(action, action == DEPLOY)
         if action in proof.unreadable:
             return
-        values = values_of(proof, was if action else state, deed, was, now, after)
+        values = build_evaluator(proof, was if action else state, step, was, now, after)
         if action:
-            _way(proof, values, proof.ways(action, True), after)
+            _find_matching_path(proof, values, proof.step_paths(action, True), after)
         if action == DEPLOY:
             return
         if not action:
-            ways = [each for each in ways if _is_state(proof.model, values, each.assumed[1], was)]
-        way = _way(proof, values, ways, now)
+            step_paths = [
+                candidate
+                for candidate in step_paths
+                if _matches_state(proof.model, values, candidate.assumed[1], was)
+            ]
+        step_path = _find_matching_path(proof, values, step_paths, now)
         for name in proof.invariants:
             with suppress(Unreadable):
-                yield name, bool(values(proof.goal(name, way)))
+                yield name, bool(values(proof.goal(name, step_path)))

@@ -1,4 +1,4 @@
-"""An invariant as one formula. This restates the audit's `Step`."""
+"""An invariant as one formula. This restates the audit's `SymbolicStep`."""
 
 # ruff: noqa: D102 -- `Step` explains the methods
 from __future__ import annotations
@@ -10,21 +10,21 @@ from typing import Any
 from grail.contract.audit.vacuity.names import ActionName, UsedNames
 from grail.contract.values import NOBODY, Owner
 from grail.verification import loops, numbers, paths
-from grail.verification.calls import TermCall, sender_of
-from grail.verification.coins import Coin
+from grail.verification.calls import TermCall, make_sender_variable
+from grail.verification.coins import SymbolicCoin
 from grail.verification.interpreter import call
-from grail.verification.model import GOT, Model, Record, State, running, this_run
-from grail.verification.numbers import Cond, Kind, Num
+from grail.verification.model import GOT, CoinRecord, Model, SymbolicState, running, this_run
+from grail.verification.numbers import Cond, Num, NumberKind
 from grail.verification.operators import as_plain
 from grail.verification.paths import Unreadable, decide
 from grail.verification.results import translate_result
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.values import Arguments, Id, Modelled, Namespace, id_term
+from grail.verification.values import Modelled, Namespace, StepArguments, SymbolicId, id_term
 
 
-def _plain(row: Sequence[Term]) -> tuple[Num, ...]:
-    return (*(Num(each, Kind.PLAIN) for each in row),)
+def _to_plain_numbers(row: Sequence[Term]) -> tuple[Num, ...]:
+    return (*(Num(term, NumberKind.PLAIN) for term in row),)
 
 
 @dataclass(eq=False)
@@ -33,15 +33,15 @@ class StateOnly(Modelled):
 
     WHAT = "`step`"
 
-    now: State
+    now: SymbolicState
 
-    def view(self, record: Record, state: State) -> Coin:
-        return Coin(record, None, None if record.kind else {**state.tables})
+    def view(self, record: CoinRecord, state: SymbolicState) -> SymbolicCoin:
+        return SymbolicCoin(record, None, None if record.kind else {**state.tables})
 
-    def _coin(self, state: State, kind: int, serial: Terms) -> Coin:
+    def _coin(self, state: SymbolicState, kind: int, serial: Terms) -> SymbolicCoin:
         return self.view(this_run().model.coin(state, kind, serial), state)
 
-    def _number(self, kind: Any) -> int:
+    def _get_kind_index(self, kind: Any) -> int:
         return this_run().model.classes.index(kind, 1)
 
     def attribute(self, name: str) -> Any:
@@ -50,21 +50,23 @@ class StateOnly(Modelled):
         return self.view(self.now.pool, self.now) if name == "after" else super().attribute(name)
 
     def do_coins(self, kind: object) -> loops.Bag:
-        table = self.now.tables[number := self._number(kind)]
+        table = self.now.tables[number := self._get_kind_index(kind)]
         return loops.Bag(
             lambda: loops.spread(table.sorts, table.has, lambda k: self._coin(self.now, number, k))
         )
 
     def do_has_got(self, who: object) -> tuple[Num, ...]:
         table = self.now.tables[GOT]
-        return _plain(table.missing if who is None else table.row((id_term(Owner, who),))[1:])
+        return _to_plain_numbers(
+            table.missing if who is None else table.row((id_term(Owner, who),))[1:]
+        )
 
 
 @dataclass(eq=False)
-class Step(StateOnly):
+class SymbolicStep(StateOnly):
     """A call of an `action`; or without one, `blocks` pass. An unreadable action has no `tx`."""
 
-    was: State
+    was: SymbolicState
     block: Term
     action: str = ""
     tx: TermCall | None = None
@@ -72,7 +74,7 @@ class Step(StateOnly):
     used: UsedNames = field(default_factory=UsedNames)
 
     def __post_init__(self) -> None:
-        self.was = State(self.was.pool, self.was.tables)  # `view` tells the two by identity
+        self.was = SymbolicState(self.was.pool, self.was.tables)  # `view` tells the two by identity
 
     @property
     def _call(self) -> TermCall | None:
@@ -80,12 +82,12 @@ class Step(StateOnly):
             raise Unreadable(self.action)
         return self.tx
 
-    def view(self, record: Record, state: State) -> Coin:
+    def view(self, record: CoinRecord, state: SymbolicState) -> SymbolicCoin:
         coin = super().view(record, state)
         coin.height = lambda: t.sub(self.block, self.blocks) if state is self.was else self.block
         return coin
 
-    def coin_at(self, kind: int, serial: Terms) -> Coin:
+    def coin_at(self, kind: int, serial: Terms) -> SymbolicCoin:
         return self._coin(self.was, kind, serial)
 
     def attribute(self, name: str) -> Any:
@@ -96,22 +98,22 @@ class Step(StateOnly):
                 return ActionName(self.action, self.used)
             case "sender":
                 if self.tx:
-                    return Id(self.tx.by, Owner)
-                return Id(sender_of(), Owner) if self.action else None
+                    return SymbolicId(self.tx.by, Owner)
+                return SymbolicId(make_sender_variable(), Owner) if self.action else None
             case "height" | "blocks":
-                return Num(self.block if name == "height" else self.blocks, Kind.PLAIN)
+                return Num(self.block if name == "height" else self.blocks, NumberKind.PLAIN)
             case "given":
                 tx = self._call
                 parts = {n: (tx.parameters[n], tx.rows[n]) for n in tx.rows} if tx else {}
-                return Arguments(parts, lambda pair: pair[0].value(pair[1], self))
+                return StepArguments(parts, lambda pair: pair[0].value(pair[1], self))
         return super().attribute(name)
 
     def do_flows(self, who: object) -> tuple[Num, ...]:
         owner, tx = None if who is None else id_term(Owner, who), self._call
-        return _plain(tx.flows(owner) if tx and owner else this_run().model.nothing)
+        return _to_plain_numbers(tx.flows(owner) if tx and owner else this_run().model.nothing)
 
     def do_gets(self, who: object, token: object) -> Num:
-        return self.do_flows(who)[this_run().model.place(token)]
+        return self.do_flows(who)[this_run().model.resolve_token_index(token)]
 
     def do_events(self, name: object) -> list[Namespace]:
         if type(name) is str:
@@ -119,36 +121,42 @@ class Step(StateOnly):
         elif type(name) is not ActionName:
             raise Unreadable("the name of this event")
         events = self._call.events if self._call else ()
-        return [Namespace(parts, _published) for each, parts in events if each == str(name)]
+        return [
+            Namespace(parts, _convert_event_value) for each, parts in events if each == str(name)
+        ]
 
-    def _only(self, kind: object, these: Sequence[Record], not_in: Sequence[Record]) -> list[Terms]:
-        others: Collection[Terms] = [each.fields["serial"] for each in not_in]
-        serials = (each.fields["serial"] for each in these if each.kind == self._number(kind))
+    def _subtract_serials(
+        self, kind: object, records: Sequence[CoinRecord], excluded: Sequence[CoinRecord]
+    ) -> list[Terms]:
+        others: Collection[Terms] = [each.fields["serial"] for each in excluded]
+        serials = (
+            each.fields["serial"] for each in records if each.kind == self._get_kind_index(kind)
+        )
         return [each for each in serials if each not in others]
 
-    def do_opened(self, kind: object) -> list[Coin]:
-        serials = self._only(kind, tx.left, tx.taken) if (tx := self._call) else []
-        return [self._coin(self.now, self._number(kind), each) for each in serials]
+    def do_opened(self, kind: object) -> list[SymbolicCoin]:
+        serials = self._subtract_serials(kind, tx.left, tx.taken) if (tx := self._call) else []
+        return [self._coin(self.now, self._get_kind_index(kind), each) for each in serials]
 
-    def do_closed(self, kind: object) -> list[Coin] | loops.Bag:
-        serials = self._only(kind, tx.taken, tx.left) if (tx := self._call) else []
-        number = self._number(kind)
+    def do_closed(self, kind: object) -> list[SymbolicCoin] | loops.Bag:
+        serials = self._subtract_serials(kind, tx.taken, tx.left) if (tx := self._call) else []
+        number = self._get_kind_index(kind)
         if len(serials) < 2:
             return [self.coin_at(number, each) for each in serials]
 
         def is_one(key: Terms) -> Term:
-            return t.or_(*(t.same(key, each) for each in serials))
+            return t.or_(*(t.rows_equal(key, each) for each in serials))
 
         sorts = self.was.tables[number].sorts  # their order is unknown
         return loops.Bag(lambda: loops.spread(sorts, is_one, lambda k: self.coin_at(number, k)))
 
     def do_changes(self, kind: object) -> loops.Bag:
-        number, states = self._number(kind), (self.was, self.now)
+        number, states = self._get_kind_index(kind), (self.was, self.now)
 
         def exists(key: Terms) -> Term:
             return t.or_(*(each.tables[number].has(key) for each in states))
 
-        def side(state: State, key: Terms) -> Coin | None:
+        def side(state: SymbolicState, key: Terms) -> SymbolicCoin | None:
             return self._coin(state, number, key) if decide(state.tables[number].has(key)) else None
 
         sorts = self.was.tables[number].sorts
@@ -157,15 +165,17 @@ class Step(StateOnly):
         )
 
 
-def _published(value: object) -> Any:
-    if type(value) not in {Num, Cond, Id, int, bool} and value is not NOBODY:
+def _convert_event_value(value: object) -> Any:
+    if type(value) not in {Num, Cond, SymbolicId, int, bool} and value is not NOBODY:
         raise Unreadable("this value of an event")
     return as_plain(numbers.number(value) if type(value) is int else value)
 
 
-def formula(model: Model, invariant: str, step: StateOnly, known: Collection[Term] = ()) -> Term:
+def translate_invariant(
+    model: Model, invariant: str, step: StateOnly, known: Collection[Term] = ()
+) -> Term:
     """Return when an invariant is true and raises no error, given some `known` facts."""
-    if isinstance(step, Step):
+    if isinstance(step, SymbolicStep):
         step = replace(step, used=model.used_names.setdefault(invariant, UsedNames()))
 
     def run() -> None:

@@ -13,11 +13,11 @@ from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed, find_mutable_record
 from grail.contract.language.texts import MAX_TEXT
 from grail.verification import numbers
-from grail.verification.numbers import Cond, Kind, Num
-from grail.verification.paths import Unreadable, check_owned, current, decide, need, own
+from grail.verification.numbers import Cond, Num, NumberKind
+from grail.verification.paths import Unreadable, check_owned, current, decide, mark_owned, need
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.values import Id, id_term
+from grail.verification.values import SymbolicId, id_term
 
 AMOUNTS, HEIGHTS, IDS = range(1 << 64), range(1 << 32), range(1 << 256)
 
@@ -39,7 +39,7 @@ def range_of(leaf: Any) -> range:
     return range(2) if leaf is values.Condition else getattr(leaf, "RANGE", IDS)
 
 
-def unknown(type_: Any, name: str) -> Terms:
+def make_variables(type_: Any, name: str) -> Terms:
     """Return any value of a type."""
     return (*(t.variable(path, range_of(leaf)) for path, leaf in leaves(type_, name).items()),)
 
@@ -53,11 +53,11 @@ def flat(types: Iterable[Any], stored: Iterable[int]) -> Iterator[int]:
             yield int(number) + range_of(type_).start
 
 
-def joined(type_: Any, row: Iterator[int]) -> int:
+def unflatten(type_: Any, row: Iterator[int]) -> int:
     """The reverse of `flat`, for one value."""
     if not issubclass(type_, Packed):
         return next(row) - range_of(type_).start
-    parts = [joined(each, row) for each in type_.PARTS.values()]
+    parts = [unflatten(each, row) for each in type_.PARTS.values()]
     return int(type_.ABI.joined(parts)) if type_.RECORD or parts[0] else 0
 
 
@@ -72,7 +72,7 @@ def split(types: Iterable[Any], row: Iterable[Term]) -> list[Terms]:
     return [(*(next(rest) for _ in leaves(each)),) for each in types]
 
 
-def record_of(kind: Any, parts: dict[str, Any]) -> Any:
+def build_record(kind: Any, parts: dict[str, Any]) -> Any:
     """Return a dataclass or a `NamedTuple`, without running its constructor."""
     numbers.check_ordinary(kind)
     if issubclass(kind, tuple):
@@ -85,37 +85,37 @@ def record_of(kind: Any, parts: dict[str, Any]) -> Any:
     return record
 
 
-def decoded(type_: Any, row: Terms) -> Any:
+def decode_value(type_: Any, row: Terms) -> Any:
     """Return a stored value as the running code sees it. An enum or an `X | None` branches."""
     first, is_plain = row[0], current().in_invariant
     if issubclass(type_, Packed):
         types = [*type_.PARTS.values()]
         if type_.RECORD is None:
-            return decoded(types[1], row[1:]) if decide(t.equal(first, t.ONE)) else None
-        parts = map(decoded, types, split(types, row))
-        return record_of(type_.RECORD, dict(zip(type_.PARTS, parts, strict=True)))
+            return decode_value(types[1], row[1:]) if decide(t.equal(first, t.ONE)) else None
+        parts = map(decode_value, types, split(types, row))
+        return build_record(type_.RECORD, dict(zip(type_.PARTS, parts, strict=True)))
     if issubclass(type_, Choice):
         *others, last = type_.stored_numbers()
-        at = next((n for n in others if decide(t.equal(first, t.integer(n)))), last)
-        return type_.member_at(at)
+        index = next((n for n in others if decide(t.equal(first, t.integer(n)))), last)
+        return type_.member_at(index)
     if type_ is values.Condition:
         return Cond(t.equal(first, t.ONE), is_plain)
     if type_ in {values.Number, values.Wide, values.Signed}:
-        kind = Kind.SIGNED if type_ is values.Signed else Kind.UNSIGNED
-        return Num(first, Kind.PLAIN if is_plain else kind)
+        kind = NumberKind.SIGNED if type_ is values.Signed else NumberKind.UNSIGNED
+        return Num(first, NumberKind.PLAIN if is_plain else kind)
     if not issubclass(type_, values.Id) or not type_.__module__.startswith("grail."):
         raise Unreadable(f"a value of the type {type_.__name__}")
-    return Id(first, type_)
+    return SymbolicId(first, type_)
 
 
-def encoded(type_: Any, value: Any) -> Terms:
+def encode_value(type_: Any, value: Any) -> Terms:
     """Return what is stored for a value. Refuses a number that does not fit."""
     numbers.check_plain(value)
     if issubclass(type_, Packed):
         if type_.RECORD not in {None, type(value)}:
             raise Unreadable(f"this value as a {type_.RECORD.__name__}")
         parts = type_.parts_of(value)
-        return constant(type_, 0) if parts is None else row_of(type_.PARTS.values(), parts)
+        return constant(type_, 0) if parts is None else encode_row(type_.PARTS.values(), parts)
     if issubclass(type_, Choice):
         if type(value) is not type_.ENUM:
             raise Unreadable(f"this value as a {type_.ENUM.__name__}")
@@ -123,20 +123,20 @@ def encoded(type_: Any, value: Any) -> Terms:
     if type_ is values.Condition:
         return (t.bit(numbers.condition(value)),)
     if issubclass(type_, values.Number):
-        return (numbers.fitted(type_.RANGE, value).term,)
+        return (numbers.fit_to_range(type_.RANGE, value).term,)
     term = id_term(type_, value)
     if issubclass(type_, values.Text) and getattr(value, "type", None) is not type_:
         need(t.less(term, t.integer(1 << 8 * getattr(type_, "SIZE", MAX_TEXT))))
     return (term,)
 
 
-def row_of(types: Iterable[Any], parts: Iterable[Any]) -> Terms:
+def encode_row(types: Iterable[Any], parts: Iterable[Any]) -> Terms:
     """Return what is stored for several values."""
-    return (*(term for pair in zip(types, parts, strict=True) for term in encoded(*pair)),)
+    return (*(term for pair in zip(types, parts, strict=True) for term in encode_value(*pair)),)
 
 
 @dataclass(frozen=True, eq=False)
-class Table:
+class SymbolicTable:
     """A map, or the coins of a class by their serials. A row begins with 1 if its key is there.
 
     It has the `writes` of the calls so far, on top of the unknown `columns` or of an empty table.
@@ -153,7 +153,7 @@ class Table:
         """The names of the types of a key's terms."""
         return (*(get_stored_type_name(each) for each in self.keys),)
 
-    def with_any_rows(self, name: str, last_serial: Term | None = None) -> Table:
+    def with_any_rows(self, name: str, last_serial: Term | None = None) -> SymbolicTable:
         """Return a table like this, with unknown rows."""
 
         def of_key(there: Term, *key: Term) -> Term:
@@ -174,22 +174,22 @@ class Table:
 
     def row(self, key: Terms) -> Terms:
         """Return the row of a key."""
-        row = (*(each(*key) for each in self.columns),) or (t.ZERO, *self.missing)
-        for at, new in self.writes:
-            row = (*map(partial(t.choice, t.same(at, key)), new, row),)
+        row = (*(column(*key) for column in self.columns),) or (t.ZERO, *self.missing)
+        for written_key, new in self.writes:
+            row = (*map(partial(t.choice, t.rows_equal(written_key, key)), new, row),)
         return row
 
     def has(self, key: Terms) -> Term:
         """Return whether a key is there."""
         return t.equal(self.row(key)[0], t.ONE)
 
-    def put(self, key: Terms, cells: Sequence[Term] | None) -> Table:
+    def put(self, key: Terms, cells: Sequence[Term] | None) -> SymbolicTable:
         """Return the table with a new row; or for None, without the key."""
         row = (t.ZERO, *self.missing) if cells is None else (t.ONE, *cells)
         return replace(self, writes=(*(w for w in self.writes if w[0] != key), (key, row)))
 
 
-class Place(NamedTuple):
+class StorageSlot(NamedTuple):
     """A field, an item of a list or an entry of a map. `key` tells it from its neighbours."""
 
     container: object
@@ -198,52 +198,52 @@ class Place(NamedTuple):
     write: Callable[[Terms], None]
 
 
-class References:
+class RecordReferences:
     """The dataclasses that a call has read or stored. A change reaches their places."""
 
     def __init__(self) -> None:
-        self._places: list[tuple[Place, Any]] = []
+        self._places: list[tuple[StorageSlot, Any]] = []
         self._forms: dict[int, Any] = {}
         self.is_shared = False
         """Whether a record or a list has been in two places."""
 
-    def _find(self, place: Place) -> int | None:
-        for at, (other, _) in enumerate(self._places):
-            if other.container == place.container and decide(t.same(other.key, place.key)):
-                return at
+    def _find(self, place: StorageSlot) -> int | None:
+        for index, (other, _) in enumerate(self._places):
+            if other.container == place.container and decide(t.rows_equal(other.key, place.key)):
+                return index
         return None
 
-    def _keep(self, place: Place, record: object) -> None:
+    def _keep(self, place: StorageSlot, record: object) -> None:
         if record is not None:
-            self._places.append((place, own(record)))
+            self._places.append((place, mark_owned(record)))
             self._forms[id(record)] = find_mutable_record(place.type)
 
-    def read(self, place: Place, row: Terms) -> Any:
+    def read(self, place: StorageSlot, row: Terms) -> Any:
         """Return the value in a place, which stores this row."""
-        if (at := self._find(place)) is not None:
-            return self._places[at][1]
-        value = decoded(place.type, row)
+        if (index := self._find(place)) is not None:
+            return self._places[index][1]
+        value = decode_value(place.type, row)
         if find_mutable_record(place.type) and not current().in_invariant:
             self._keep(place, value)
         return value
 
-    def forget(self, place: Place) -> None:
+    def forget(self, place: StorageSlot) -> None:
         """Note that a place loses its value."""
         if current().in_invariant:
             raise Unreadable("an invariant that changes the app")
-        if (at := self._find(place)) is not None:
-            del self._places[at]
+        if (index := self._find(place)) is not None:
+            del self._places[index]
 
-    def write(self, place: Place, value: object) -> None:
+    def write(self, place: StorageSlot, value: object) -> None:
         """Store a value."""
         self.forget(place)
-        place.write(encoded(place.type, value))
+        place.write(encode_value(place.type, value))
         if value is not None and (form := find_mutable_record(place.type)):
             check_owned(value)
             self.is_shared |= any(each is value for _, each in self._places)
             for name, type_ in form.PARTS.items():
                 object.__setattr__(
-                    value, name, decoded(type_, encoded(type_, getattr(value, name)))
+                    value, name, decode_value(type_, encode_value(type_, getattr(value, name)))
                 )
             self._keep(place, value)
 
@@ -251,7 +251,7 @@ class References:
         """`record.name = value`."""
         check_owned(record)
         if form := self._forms.get(id(record)):
-            value = decoded(form.PARTS[name], encoded(form.PARTS[name], value))
+            value = decode_value(form.PARTS[name], encode_value(form.PARTS[name], value))
         object.__setattr__(record, name, value)
         for place in (place for place, each in self._places if each is record):
-            place.write(encoded(place.type, record))
+            place.write(encode_value(place.type, record))

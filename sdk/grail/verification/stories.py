@@ -27,7 +27,7 @@ from grail.contract.values import OracleKey, Owner, Token
 from grail.errors import InvalidInput
 from grail.verification import model as modelled
 from grail.verification import stored
-from grail.verification.arguments import PriceParameter, for_deed
+from grail.verification.arguments import PriceParameter, to_step_argument
 from grail.verification.calls import TermCall
 from grail.verification.induction import WAITING, Induction
 from grail.verification.model import GOT
@@ -35,7 +35,7 @@ from grail.verification.paths import Unreadable, explore, need
 from grail.verification.smt import solver
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.steps import Step, formula
+from grail.verification.steps import SymbolicStep, translate_invariant
 
 MAX_QUERIES, HARD = 150, 15
 """The queries for one invariant with an effort of 1. One without an answer counts as `HARD`."""
@@ -44,136 +44,156 @@ MAX_SATS, MAX_UNITS = 10**14, 1 << 62
 """What one user may have paid in a story, so that the wallets of a simulation can pay it."""
 
 
-def step_of(chain: Chain, was: State, deed: Deed, done: Done) -> invariant.Step:
+def build_plain_step(chain: Chain, was: State, step: Deed, outcome: Done) -> invariant.Step:
     """Return a real step, at the height that the app saw."""
-    states = (each.at(each.height - deed.late) if deed.late else each for each in (was, done.state))
+    states = (
+        state.at(state.height - step.late) if step.late else state for state in (was, outcome.state)
+    )
     before, after = map(chain.now, states)
-    return invariant.Step(chain, deed, before, after, done)
+    return invariant.Step(chain, step, before, after, outcome)
 
 
-def breach(
-    chain: Chain, promise: invariant.Promise, deeds: Sequence[Deed]
+def find_violation(
+    chain: Chain, rule: invariant.Promise, steps: Sequence[Deed]
 ) -> invariant.Promise | None:
-    """Return the promise if plain Python allows these calls, and the last step breaks it."""
+    """Return the invariant if plain Python allows these calls and the last one breaks it."""
     try:
-        done = chain.act(deeds[0], None)
-        for deed in deeds[1:]:
-            was, done = done.state, chain.act(deed, done.state)
+        outcome = chain.act(steps[0], None)
+        for step in steps[1:]:
+            was, outcome = outcome.state, chain.act(step, outcome.state)
     except Refusal:
         return None
-    return promise.broken(step_of(chain, was, deeds[-1], done))
+    return rule.broken(build_plain_step(chain, was, steps[-1], outcome))
 
 
-def shortened(chain: Chain, promise: invariant.Promise, deeds: Sequence[Deed]) -> list[Deed] | None:
-    """Return a story without needless steps, or None if it does not break the promise in time."""
-    story = [Deed(each.by, each.action, each.given, each.blocks) for each in deeds]
-    if not breach(chain, promise, story):
+def shrink_counterexample(
+    chain: Chain, rule: invariant.Promise, steps: Sequence[Deed]
+) -> list[Deed] | None:
+    """Drop needless steps. Return None unless the undelayed calls break the invariant."""
+    sequence = [Deed(step.by, step.action, step.given, step.blocks) for step in steps]
+    if not find_violation(chain, rule, sequence):
         return None
-    for at in range(len(story) - 2, 0, -1):
-        if breach(chain, promise, shorter := [*story[:at], *story[at + 1 :]]):
-            story = shorter
-    at_once = [*story[:-1], replace(story[-1], blocks=0)]
-    return at_once if breach(chain, promise, at_once) else story
+    for index in range(len(sequence) - 2, 0, -1):
+        if find_violation(chain, rule, shorter := [*sequence[:index], *sequence[index + 1 :]]):
+            sequence = shorter
+    at_once = [*sequence[:-1], replace(sequence[-1], blocks=0)]
+    return at_once if find_violation(chain, rule, at_once) else sequence
 
 
-def _playable(chain: Chain, type_: Any, row: Terms) -> None:
+def _restrict_to_known_ids(chain: Chain, type_: Any, row: Terms) -> None:
     ids = {Owner: OWNERS, Token: chain.tokens, OracleKey: chain.keys, PublicKey: KEYS}
     for leaf, term in zip(stored.leaves(type_).values(), row, strict=True):
         if ids.get(leaf) and term.op == "variable":
             need(t.or_(*(t.equal(term, t.integer(each)) for each in ids[leaf])))
 
 
-def _wait(at: int) -> Term:
-    return t.variable(f"{at}: step.blocks", range(10**8))
+def _make_wait_variable(index: int) -> Term:
+    return t.variable(f"{index}: step.blocks", range(10**8))
 
 
-def _play(proof: Induction, actions: Sequence[str]) -> tuple[list[TermCall], Step]:
+def _run_sequence(proof: Induction, actions: Sequence[str]) -> tuple[list[TermCall], SymbolicStep]:
     """Run the deploy and these actions. Blocks may pass before each."""
     model, chain, calls = proof.model, proof.model.chain, list[TermCall]()
     height = t.integer(chain.first_block)
-    state = model.undeployed(modelled.State(proof.state.pool, model.empty), height)
+    state = model.undeployed(modelled.SymbolicState(proof.state.pool, model.empty), height)
     for name, type_ in model.types[0].items():
-        _playable(chain, type_, state.pool.fields[name])
-    for at, action in enumerate((DEPLOY, *actions)):
-        if at:
-            earlier, height = height, t.add(height, _wait(at))
+        _restrict_to_known_ids(chain, type_, state.pool.fields[name])
+    for index, action in enumerate((DEPLOY, *actions)):
+        if index:
+            earlier, height = height, t.add(height, _make_wait_variable(index))
             if action == WAITING:
-                was, now = proof.seen(state, earlier), proof.seen(state, height)
-                return calls, Step(now, was, height, blocks=_wait(at))
+                was, now = (
+                    proof.compute_visible_state(state, earlier),
+                    proof.compute_visible_state(state, height),
+                )
+                return calls, SymbolicStep(now, was, height, blocks=_make_wait_variable(index))
             state = TermCall(model, STATE, state, height).state
-        calls.append(tx := TermCall(model, action, state, height, f"{at}: "))
+        calls.append(tx := TermCall(model, action, state, height, f"{index}: "))
         state = tx.state
-        _playable(chain, Owner, (tx.by,))
+        _restrict_to_known_ids(chain, Owner, (tx.by,))
         for name, parameter in tx.parameters.items():
             for pair in zip(parameter.types, tx.rows[name], strict=True):
-                _playable(chain, *pair)
+                _restrict_to_known_ids(chain, *pair)
             if isinstance(parameter, PriceParameter):
-                need(t.same(tx.rows[name][1], [height]))
+                need(t.rows_equal(tx.rows[name][1], [height]))
         need(t.and_(*(t.equal(each, t.ZERO) for each in tx.collected.values())))
         limits = 0, *[MAX_UNITS] * len(chain.tokens), MAX_SATS
-        for most, got in zip(limits, state.tables[GOT].row((tx.by,))[1:], strict=True):
-            need(t.at_most(t.integer(-most), got))
-    return calls, Step(state, tx.was, height, tx.name, tx)
+        for limit, got in zip(limits, state.tables[GOT].row((tx.by,))[1:], strict=True):
+            need(t.at_most(t.integer(-limit), got))
+    return calls, SymbolicStep(state, tx.was, height, tx.name, tx)
 
 
 def stored_number(type_: Any, row: Terms, example: Mapping[Term, int]) -> int:
     """Return the stored number that an example gives to some variables and constants."""
-    return stored.joined(type_, (e.data if e.op == "int" else example.get(e, 0) for e in row))
+    return stored.unflatten(type_, (e.data if e.op == "int" else example.get(e, 0) for e in row))
 
 
-def deed_of(tx: TermCall, example: Mapping[Term, int], height: int) -> Deed:
+def concretize_call(tx: TermCall, example: Mapping[Term, int], height: int) -> Deed:
     """Return a call with the solver's values."""
-    model, chain, given = tx.model, tx.model.chain, {}
+    model, chain, arguments = tx.model, tx.model.chain, {}
     if tx.name == DEPLOY:
         for name in (name for name in model.types[0] if name not in model.defaults(0)):
             type_ = model.types[0][name]
-            given[name] = for_deed(
+            arguments[name] = to_step_argument(
                 chain, type_, stored_number(type_, tx.was.pool.fields[name], example)
             )
-        given |= {name: FirstEntries({}, "{}") for name, of in model.maps.items() if of.is_given}
-    for name, each in tx.parameters.items():
-        numbers = map(partial(stored_number, example=example), each.types, tx.rows[name])
-        given[name] = each.given([*numbers], height)
-    return Deed(chain.shown(Owner, example.get(tx.by, OWNERS[0])), tx.name, given)
+        arguments |= {
+            name: FirstEntries({}, "{}")
+            for name, declaration in model.maps.items()
+            if declaration.is_given
+        }
+    for name, parameter in tx.parameters.items():
+        numbers = map(partial(stored_number, example=example), parameter.types, tx.rows[name])
+        arguments[name] = parameter.from_numbers([*numbers], height)
+    return Deed(chain.shown(Owner, example.get(tx.by, OWNERS[0])), tx.name, arguments)
 
 
-def _deeds(calls: Sequence[TermCall], step: Step, example: Mapping[Term, int]) -> Iterator[Deed]:
+def _concretize_steps(
+    calls: Sequence[TermCall], step: SymbolicStep, example: Mapping[Term, int]
+) -> Iterator[Deed]:
     height = Chain.first_block
-    for at, tx in enumerate(calls):
-        yield deed_of(tx, example, height)
+    for index, tx in enumerate(calls):
+        yield concretize_call(tx, example, height)
         if tx is not step.tx:
-            yield Deed(None, blocks=(blocks := example.get(_wait(at + 1), 0)))
+            yield Deed(None, blocks=(blocks := example.get(_make_wait_variable(index + 1), 0)))
             height += blocks
 
 
-def _orders(
+def _iter_action_sequences(
     actions: Sequence[str], failing: Sequence[str], depth: int
 ) -> Iterator[tuple[str, ...]]:
     """Yield the shortest sequences first, and among them those with the most different actions."""
     if DEPLOY in failing:
         yield (WAITING,)
     for length in range(depth):
-        lasts = [each for each in failing if each != DEPLOY]
+        lasts = [action for action in failing if action != DEPLOY]
         orders = islice(product(*[actions] * length, lasts), 10_000)
         yield from sorted(orders, key=lambda order: -len({*order}))
 
 
-def solved(proof: Induction, name: str, failing: Sequence[str], depth: int) -> Iterator[list[Deed]]:
-    """Yield stories of at most `depth` steps that break an invariant in the model."""
+def solve_counterexamples(
+    proof: Induction, name: str, failing: Sequence[str], depth: int
+) -> Iterator[list[Deed]]:
+    """Yield sequences of at most `depth` steps that break an invariant in the model."""
     budget = MAX_QUERIES * proof.effort
-    readable = [each for each in proof.actions if each not in proof.unreadable]
-    for order in _orders(readable, failing, depth):
+    readable = [action for action in proof.actions if action not in proof.unreadable]
+    for order in _iter_action_sequences(readable, failing, depth):
         if (budget := budget - 1) < 0:
             return
         with suppress(Unreadable, OverflowError, RecursionError):
-            for at, (path, (calls, step)) in enumerate(explore(partial(_play, proof, order))):
-                facts = [*path.facts, t.not_(formula(proof.model, name, step, path.known))]
-                answer = solver.ask(facts)
+            for index, (path, (calls, step)) in enumerate(
+                explore(partial(_run_sequence, proof, order))
+            ):
+                facts = [
+                    *path.facts,
+                    t.not_(translate_invariant(proof.model, name, step, path.known)),
+                ]
+                answer = solver.solve(facts)
                 if answer.example is not None:
-                    for example in solver.small_example(facts, answer.example), answer.example:
+                    for example in solver.shrink_example(facts, answer.example), answer.example:
                         with suppress(InvalidInput, ValueError):  # such as a number that is no text
-                            yield [*_deeds(calls, step, example)]
-                if (budget := budget - (bool(at) if answer.is_impossible else HARD)) < 0:
+                            yield [*_concretize_steps(calls, step, example)]
+                if (budget := budget - (bool(index) if answer.is_impossible else HARD)) < 0:
                     return
 
 
@@ -182,14 +202,14 @@ def solve_deploys(proof: Induction) -> Iterator[Deed]:
     if not source.is_outside_sdk(cast(Any, proof.model.chain.app.start)):
         return
     for name in proof.invariants:
-        if name in proof.of_state:
+        if name in proof.state_invariants:
             continue
         with suppress(Unreadable, OverflowError, RecursionError):
-            for path, ([deploy], step) in explore(partial(_play, proof, ()))[:MAX_QUERIES]:
-                holds = formula(proof.model, name, replace(step, action=""), path.known)
+            for path, ([deploy], step) in explore(partial(_run_sequence, proof, ()))[:MAX_QUERIES]:
+                holds = translate_invariant(proof.model, name, replace(step, action=""), path.known)
                 if holds is t.TRUE:
                     continue
-                example = solver.ask([*path.facts, t.not_(holds)]).example
+                example = solver.solve([*path.facts, t.not_(holds)]).example
                 if example is not None:
                     with suppress(InvalidInput, ValueError):  # such as a number that is no text
-                        yield deed_of(deploy, example, Chain.first_block)
+                        yield concretize_call(deploy, example, Chain.first_block)

@@ -24,7 +24,7 @@ from grail.zk import location
 Definition = ast.FunctionDef | ast.Lambda
 
 
-class Source(NamedTuple):
+class FunctionSource(NamedTuple):
     """A function, its tree, and the nodes that only print, which an app skips."""
 
     function: Any
@@ -32,13 +32,13 @@ class Source(NamedTuple):
     skipped: Collection[ast.AST]
 
 
-def source_of(function: FunctionType, app: type) -> Source:
+def read_function_source(function: FunctionType, app: type) -> FunctionSource:
     """Read a function. Raises `Unreadable` if its source is missing, or has been edited."""
     restore_source(function, app)
     guard = printing.find_print_guard(function.__code__)
     code = function.__code__ if guard is None else guard.original
     text = text_of(code, function.__globals__)
-    module, compiled = _compiled(text)
+    module, compiled = _compile_module(text)
     tree: ast.AST | None = source.parse_function(function)
     if code.co_name == "<lambda>":
         lambdas = (each for each in ast.walk(module) if isinstance(each, ast.Lambda))
@@ -48,11 +48,11 @@ def source_of(function: FunctionType, app: type) -> Source:
         error = Unreadable(f"{code.co_name}, because its source is missing or has been edited")
         error.place = location.place(code.co_filename, code.co_firstlineno)
         raise error
-    return Source(function, tree, printing.find_skipped_nodes(function, tree))
+    return FunctionSource(function, tree, printing.find_skipped_nodes(function, tree))
 
 
 @lru_cache(8)
-def _compiled(text: str) -> tuple[ast.Module, list[CodeType]]:
+def _compile_module(text: str) -> tuple[ast.Module, list[CodeType]]:
     try:
         with warnings.catch_warnings(action="ignore"):  # Python has warned of this text before
             module = ast.parse(text)
@@ -75,7 +75,7 @@ def _is_source(tree: Definition, code: CodeType, text: str, compiled: list[CodeT
     return dumps == [ast.dump(tree)]
 
 
-def _own_nodes(node: ast.AST) -> Iterator[ast.AST]:
+def _walk_scope(node: ast.AST) -> Iterator[ast.AST]:
     """Yield a node and those inside it, apart from what belongs to an inner scope."""
     yield node
     inner: list[ast.AST] = [*ast.iter_child_nodes(node)]
@@ -83,11 +83,11 @@ def _own_nodes(node: ast.AST) -> Iterator[ast.AST]:
         inner = [*node.args.defaults, *filter(None, node.args.kw_defaults)]
     elif isinstance(node, ast.comprehension):
         inner.remove(node.target)
-    for each in inner:
-        yield from _own_nodes(each)
+    for child in inner:
+        yield from _walk_scope(child)
 
 
-_NEVER = (
+_UNSUPPORTED_NODES = (
     *(ast.Yield, ast.YieldFrom, ast.Global, ast.Import, ast.ImportFrom, ast.ClassDef),
     *(ast.Try, ast.TryStar, ast.AsyncFunctionDef, ast.MatchMapping),
 )
@@ -101,8 +101,8 @@ def local_names(tree: Definition) -> frozenset[str]:
     parameters = *args.posonlyargs, *args.args, *args.kwonlyargs, args.vararg, args.kwarg
     names, outer = {each.arg for each in parameters if each}, set[str]()
     body = tree.body if isinstance(tree.body, list) else [tree.body]
-    for node in (node for each in body for node in _own_nodes(each)):
-        if isinstance(node, _NEVER):
+    for node in (node for each in body for node in _walk_scope(each)):
+        if isinstance(node, _UNSUPPORTED_NODES):
             raise Unreadable(f"`{ast.unparse(node).splitlines()[0]:.40}` in line {node.lineno}")
         if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load):
             names.add(node.id)

@@ -17,13 +17,13 @@ from grail.contract.maps.hashes import Digest, Hash, Note
 from grail.contract.values import NOBODY, Owner, Text, text_number
 from grail.verification import numbers
 from grail.verification.numbers import Cond, Num, check_ordinary, is_number
-from grail.verification.paths import Refused, Unreadable, check_single, current, decide, need
+from grail.verification.paths import Refused, Unreadable, check_not_copied, current, decide, need
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
 
 
 @dataclass(eq=False)
-class Id:
+class SymbolicId:
     """An owner, a token, a key, a hash or a text. `type` is the compiler's class for it."""
 
     term: Term
@@ -44,37 +44,37 @@ class Modelled:
 
     WHAT = "this object"
 
-    def lacks(self, what: str) -> NoReturn:
+    def raise_unsupported(self, operation: str) -> NoReturn:
         """Raise `Unreadable` for an operation."""
-        raise Unreadable(f"{what} of {self.WHAT}")
+        raise Unreadable(f"{operation} of {self.WHAT}")
 
     def attribute(self, name: str) -> Any:
         """`self.name`. The author's `self.get(..)` is the subclass's `do_get`."""
-        return Builtin(getattr(self, f"do_{name}", None) or self.lacks(f"`.{name}`"))
+        return Builtin(getattr(self, f"do_{name}", None) or self.raise_unsupported(f"`.{name}`"))
 
     def item(self, _key: Any, /) -> Any:
         """`self[key]`."""
-        self.lacks("an item")
+        self.raise_unsupported("an item")
 
     def set_item(self, _key: Any, _value: Any, /) -> None:
         """`self[key] = value`."""
-        self.lacks("a change")
+        self.raise_unsupported("a change")
 
     def delete(self, _key: Any, /) -> None:
         """`del self[key]`."""
-        self.lacks("a change")
+        self.raise_unsupported("a change")
 
     def stream(self) -> Iterator[Any]:
         """`iter(self)`. See `loops.stream`."""
-        self.lacks("the items")
+        self.raise_unsupported("the items")
 
     def contains(self, _value: Any, /) -> Term:
         """`value in self`."""
-        self.lacks("a search")
+        self.raise_unsupported("a search")
 
     def length(self) -> Num | int:
         """`len(self)`."""
-        self.lacks("the length")
+        self.raise_unsupported("the length")
 
     def truth(self) -> Term:
         """`bool(self)`."""
@@ -82,11 +82,11 @@ class Modelled:
 
     def compare(self, _op: str, _other: Any, /) -> Term:
         """`self == other` for "eq", and `self <= other` for "le"."""
-        self.lacks("a comparison")
+        self.raise_unsupported("a comparison")
 
     def as_owner(self) -> Term:
         """Return the owner for which this object stands."""
-        self.lacks("the address")
+        self.raise_unsupported("the address")
 
 
 class Namespace(Modelled):
@@ -99,7 +99,7 @@ class Namespace(Modelled):
         return self._show(self.parts[name]) if name in self.parts else super().attribute(name)
 
 
-class Arguments(Namespace):
+class StepArguments(Namespace):
     """`step.given`, which has no other attributes than its `parts`."""
 
     def attribute(self, name: str) -> Any:  # noqa: D102
@@ -136,9 +136,9 @@ def is_dataclass(value: object) -> bool:
 _OURS = "grail.verification.", "grail.contract."
 
 
-def parts_of(record: Any) -> dict[str, Any]:
+def get_field_values(record: Any) -> dict[str, Any]:
     """Return the fields of a dataclass."""
-    return {each.name: getattr(record, each.name) for each in dataclasses.fields(record)}
+    return {field.name: getattr(record, field.name) for field in dataclasses.fields(record)}
 
 
 def id_term(type_: type, value: object) -> Term:
@@ -146,7 +146,7 @@ def id_term(type_: type, value: object) -> Term:
     if type_ is Note:
         raise Unreadable("a note outside of a hash")
     is_text = issubclass(type_, Text)
-    if isinstance(value, Id) and (
+    if isinstance(value, SymbolicId) and (
         value.type is type_ or (is_text and issubclass(value.type, Text))
     ):
         return value.term
@@ -166,10 +166,10 @@ def truth(value: Any) -> Term:
     if isinstance(value, Cond):
         return value.term
     if isinstance(value, Num):
-        return numbers.compared("ne", value, 0).term
+        return numbers.apply_comparison("ne", value, 0).term
     if isinstance(value, Modelled):
         return value.truth()
-    if isinstance(value, Id) and not issubclass(value.type, Text):
+    if isinstance(value, SymbolicId) and not issubclass(value.type, Text):
         if current().in_invariant:  # NOBODY is false there, but true in a method that it calls
             need(t.not_(t.equal(value.term, t.ZERO)))
         return t.TRUE
@@ -190,14 +190,14 @@ def equals(a: Any, b: Any) -> Term:
             raise Unreadable("a float")
         return t.boolean(a == b)
     if is_number(a) and is_number(b):
-        return t.equal(numbers.glanced(a).term, numbers.glanced(b).term)
+        return t.equal(numbers.peek_number(a).term, numbers.peek_number(b).term)
     for one, other in (a, b), (b, a):
-        if one is None and (type(other) in {Num, Cond, Id} or other is NOBODY):
+        if one is None and (type(other) in {Num, Cond, SymbolicId} or other is NOBODY):
             return t.FALSE
         if one is None and (is_sequence(other) or is_dataclass(other)):
             return t.FALSE
-        if (isinstance(one, Id) or one is NOBODY) and other is not None:
-            type_ = one.type if isinstance(one, Id) else Owner
+        if (isinstance(one, SymbolicId) or one is NOBODY) and other is not None:
+            type_ = one.type if isinstance(one, SymbolicId) else Owner
             return t.equal(id_term(type_, one), id_term(type_, other))
     if isinstance(a, Modelled):
         return a.compare("eq", b)
@@ -205,7 +205,7 @@ def equals(a: Any, b: Any) -> Term:
         is_alike = isinstance(a, list) == isinstance(b, list) and len(a) == len(b)
         return t.and_(*map(equals, a, b)) if is_alike else t.FALSE
     if is_dataclass(a) and type(a) is type(b) and "__eq__" in vars(type(a)):
-        check_single(type(a), "`==`")
+        check_not_copied(type(a), "`==`")
         names = [each.name for each in dataclasses.fields(a) if each.compare]
         return t.and_(*(equals(getattr(a, name), getattr(b, name)) for name in names))
     raise Unreadable("a comparison of these two types")

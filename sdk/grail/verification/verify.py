@@ -1,4 +1,4 @@
-"""`verify`: plays the audit's games, checks the model on their calls, proves, and tells stories."""
+"""`verify`: checks the model on the audit's calls, then proves or refutes each invariant."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput
 from grail.simulation.network import simulate
 from grail.verification import samples, stories
-from grail.verification.induction import FAILS, GAVE_UP, Failure, Induction, Outcome
+from grail.verification.induction import FAILS, GAVE_UP, Induction, Outcome, ProofFailure
 from grail.verification.model import Model
 from grail.verification.paths import Unreadable
-from grail.verification.program import story_of
+from grail.verification.program import build_counterexample
 from grail.verification.report import BROKEN, NOT_DECIDED, PROVED, Verdict, Verdicts
 from grail.verification.smt import solver
 from grail.verification.smt import terms as t
@@ -33,10 +33,10 @@ from grail.verification.smt import terms as t
 SAMPLES = 12
 """The number of calls of each action on which the model is checked."""
 
-STORIES = 8
+MAX_COUNTEREXAMPLES = 8
 """The number of the games' stories that are tried for one broken invariant."""
 
-Games = Mapping[str, Sequence[tuple[Moment, Deed]]]
+AcceptedCalls = Mapping[str, Sequence[tuple[Moment, Deed]]]
 """The calls that have succeeded, by action."""
 
 
@@ -60,18 +60,21 @@ def verify(
             hint="write grail.verify(Shop); to compare a deployed app with a class, net.verify_app",
         )
     depth, effort = whole(depth, "calls"), whole(effort, "times")
-    for name, number, least in ("depth", depth, 0), ("effort", effort, 1):
-        if not least <= number <= 100:
-            raise InvalidInput(f"{name}: got {number:,}, expected {least} to 100")
-    solver.program()
+    for name, number, minimum in ("depth", depth, 0), ("effort", effort, 1):
+        if not minimum <= number <= 100:
+            raise InvalidInput(f"{name}: got {number:,}, expected {minimum} to 100")
+    solver.find_z3()
     check_asserts()
     syntax.check_app(app)
     ignored = issue_warnings(find_ignored_invariants(Layout(app)))
-    if not (names := invariants_of(app)):
+    if not (names := list_invariant_names(app)):
         return Verdicts(app.__name__, {}, warnings=ignored)
-    chain, own = Chain(app), {each.name: each for each in promises(app) if each.name in names}
+    chain, invariants = (
+        Chain(app),
+        {each.name: each for each in promises(app) if each.name in names},
+    )
 
-    def undecided(reason: str) -> Verdicts:
+    def make_undecided_report(reason: str) -> Verdicts:
         steps = dict.fromkeys((DEPLOY, *actions_of(app), ""), reason)
         verdicts = {name: Verdict(name, NOT_DECIDED, steps) for name in names}
         return Verdicts(app.__name__, verdicts, warnings=ignored)
@@ -81,18 +84,24 @@ def verify(
         try:
             proof = Induction(Model(chain), names, effort)
             search = Search(app, 1)
-            games = played(search)
-            count = check_model(proof, own, games)
+            games = sample_calls(search)
+            count = check_model(proof, invariants, games)
         except (Unreadable, samples.Differs) as error:
-            return undecided(str(error))
-        breaches, outcomes, verdicts = _breaches(chain, own, games), proof.prove(step), {}
+            return make_undecided_report(str(error))
+        breaches, outcomes, verdicts = (
+            _find_violations(chain, invariants, games),
+            proof.prove(step),
+            {},
+        )
         for name in names:
             step(name)
             if breaches[name] and not any(outcomes[name].values()):
-                return undecided(
+                return make_undecided_report(
                     f"a fault of Grail Pro: a sample call contradicts a proof of {name}"
                 )
-            verdicts[name] = _verdict(proof, own[name], outcomes[name], breaches[name], depth)
+            verdicts[name] = _decide_verdict(
+                proof, invariants[name], outcomes[name], breaches[name], depth
+            )
         idle = [each for each in proof.actions if not games.get(each)] + [DEPLOY] * (not games)
         unused = (*(each for each in idle if not proof.can_succeed(each)),)
     return Verdicts(app.__name__, verdicts, unused, count, ignored + _check_vacuity(search, proof))
@@ -108,13 +117,13 @@ def _check_vacuity(search: Search, proof: Induction) -> tuple[str, ...]:
     return issue_warnings(checker.list_doubts())
 
 
-def invariants_of(app: type[Pooled]) -> list[str]:
+def list_invariant_names(app: type[Pooled]) -> list[str]:
     """Return the names of an app's invariants, in the order of their lines."""
     return [name for name in attributes_of(app) if is_invariant(getattr(app, name, None))]
 
 
-def played(search: Search) -> Games:
-    """Play one round of the audit's games."""
+def sample_calls(search: Search) -> AcceptedCalls:
+    """Run one round of the audit's random calls, and return those that succeed."""
     search.promises = []
     with suppress(InvalidInput):  # nobody could deploy it
         for _ in search.play():
@@ -122,60 +131,68 @@ def played(search: Search) -> Games:
     return {action: calls for action, calls in search.accepted.items() if calls}
 
 
-def check_model(proof: Induction, own: Mapping[str, Promise], games: Games) -> int:
+def check_model(proof: Induction, invariants: Mapping[str, Promise], games: AcceptedCalls) -> int:
     """Return the number of steps on which the model agrees. Raises `Differs`."""
     chain, count = proof.model.chain, 0
     calls = [each for known in games.values() for each in known[:: -(-len(known) // SAMPLES)]]
     firsts = [moment.story()[0] for moment, _ in calls[:SAMPLES]]
-    steps = [(chain.build_initial_state(deed), deed) for deed in firsts]
-    steps += [(m.state.at(m.state.height - deed.late), replace(deed, late=0)) for m, deed in calls]
-    for state, deed in steps:
+    steps = [(chain.build_initial_state(call), call) for call in firsts]
+    steps += [(m.state.at(m.state.height - call.late), replace(call, late=0)) for m, call in calls]
+    for state, call in steps:
         try:
-            done = chain.act(deed, state)
-            step = stories.step_of(chain, state, deed, done)
-            for name, holds in samples.modelled(proof, state, deed, done.state):
-                if holds and own[name].broken(step):
+            outcome = chain.act(call, state)
+            step = stories.build_plain_step(chain, state, call, outcome)
+            for name, holds in samples.evaluate_invariants(proof, state, call, outcome.state):
+                if holds and invariants[name].broken(step):
                     raise samples.Differs(f"{name} is true only in the model")  # noqa: TRY301
         except Refusal:  # the call needs a payment by another app
             continue
         except samples.Differs as error:
-            what = f"a fault of Grail Pro in a sample of {deed.action or 'waiting'}: {error}"
-            raise samples.Differs(what) from None
-        count += deed.action not in proof.unreadable
+            message = f"a fault of Grail Pro in a sample of {call.action or 'waiting'}: {error}"
+            raise samples.Differs(message) from None
+        count += call.action not in proof.unreadable
     return count
 
 
-def _breaches(
-    chain: Chain, own: Mapping[str, Promise], games: Games
+def _find_violations(
+    chain: Chain, invariants: Mapping[str, Promise], games: AcceptedCalls
 ) -> dict[str, list[list[Deed]]]:
-    """Return the games' shortest stories that break each invariant."""
-    breaches: dict[str, list[list[Deed]]] = {name: [] for name in own}
-    for moment, deed in sorted(chained(*games.values()), key=lambda each: each[0].steps):
+    """Return the shortest sampled call sequences that break each invariant."""
+    breaches: dict[str, list[list[Deed]]] = {name: [] for name in invariants}
+    for moment, call in sorted(chained(*games.values()), key=lambda each: each[0].steps):
         with suppress(Refusal):
-            step = stories.step_of(chain, moment.state, deed, chain.act(deed, moment.state))
-            for name, promise in own.items():
-                if len(breaches[name]) < STORIES and promise.broken(step):
-                    breaches[name].append([*moment.story(), deed])
+            step = stories.build_plain_step(
+                chain, moment.state, call, chain.act(call, moment.state)
+            )
+            for name, invariant in invariants.items():
+                if len(breaches[name]) < MAX_COUNTEREXAMPLES and invariant.broken(step):
+                    breaches[name].append([*moment.story(), call])
     return breaches
 
 
-def _verdict(
-    proof: Induction, promise: Promise, outcome: Outcome, breaches: Sequence[list[Deed]], depth: int
+def _decide_verdict(
+    proof: Induction,
+    invariant: Promise,
+    outcome: Outcome,
+    breaches: Sequence[list[Deed]],
+    depth: int,
 ) -> Verdict:
     actions = {action: each.reason if each else PROVED for action, each in outcome.items()}
     if not any(outcome.values()):
-        return Verdict(promise.name, PROVED, actions)
-    verdict = Verdict(promise.name, NOT_DECIDED, actions)
+        return Verdict(invariant.name, PROVED, actions)
+    verdict = Verdict(invariant.name, NOT_DECIDED, actions)
     failing = [action for action, why in actions.items() if depth and why in {FAILS, GAVE_UP}]
-    solved = stories.solved(proof, promise.name, failing, depth)
-    broken = _broken(proof.model.chain, promise, verdict, chained(breaches, solved))
+    solved = stories.solve_counterexamples(proof, invariant.name, failing, depth)
+    broken = _confirm_counterexample(
+        proof.model.chain, invariant, verdict, chained(breaches, solved)
+    )
     if broken is not None:
         return broken
     if breaches:
         why = "an outdated height, an order or a payment by another app"
         return replace(verdict, note=f"a random call with {why} broke it: run the audit")
     for action, failure in outcome.items():
-        if failure and (state := _state(failure)):
+        if failure and (state := _extract_failing_state(failure)):
             cure = "if no calls lead here, add an invariant that excludes it"
             return replace(
                 verdict, state=state, note=f"{action or 'waiting'} fails as below; {cure}"
@@ -183,21 +200,23 @@ def _verdict(
     return verdict
 
 
-def _broken(
-    chain: Chain, promise: Promise, verdict: Verdict, candidates: Iterable[list[Deed]]
+def _confirm_counterexample(
+    chain: Chain, invariant: Promise, verdict: Verdict, candidates: Iterable[list[Deed]]
 ) -> Verdict | None:
-    """Return the verdict with a story that plain Python confirms; if possible, a simulation too."""
-    confirmed = filter(None, (stories.shortened(chain, promise, each) for each in candidates))
+    """Return a verdict whose counterexample plain Python, and ideally a simulation, confirms."""
+    confirmed = filter(
+        None, (stories.shrink_counterexample(chain, invariant, each) for each in candidates)
+    )
     refused = None
-    for deeds in islice(confirmed, STORIES + 2):
-        breach = stories.breach(chain, promise, deeds)
+    for steps in islice(confirmed, MAX_COUNTEREXAMPLES + 2):
+        breach = stories.find_violation(chain, invariant, steps)
         note = breach.says if breach and breach.raised else ""
         with suppress(Unreadable):
-            story = story_of(chain, deeds)
-            broken = replace(verdict, verdict=BROKEN, story=story, note=note)
+            counterexample = build_counterexample(chain, steps)
+            broken = replace(verdict, verdict=BROKEN, story=counterexample, note=note)
             try:
                 with redirect_stdout(StringIO()), redirect_stderr(StringIO()):
-                    story.replay(simulate())
+                    counterexample.replay(simulate())
             except GrailError as error:
                 note = f"the class allows these calls, but a simulation stops: {error.args[0]}"
                 if refused is None:
@@ -207,11 +226,11 @@ def _broken(
     return refused
 
 
-def _state(failure: Failure) -> dict[str, int]:
+def _extract_failing_state(failure: ProofFailure) -> dict[str, int]:
     """Return the fields, entries and arguments for which a step fails."""
     if failure.example is None:
         return {}
-    example, state = solver.small_example(failure.facts, failure.example), {}
+    example, state = solver.shrink_example(failure.facts, failure.example), {}
     used = {each.data for each in t.walk(failure.facts)}
     for term, value in example.items():
         if term.op == "variable" and term.data in used:

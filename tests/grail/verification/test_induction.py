@@ -6,7 +6,7 @@ from proved_apps import Boxes, Exchange, Lender, induction, proved, written
 from random_expressions import NUMBERS, compared, expressions
 
 from grail.verification import samples
-from grail.verification.stories import step_of
+from grail.verification.stories import build_plain_step
 
 MAP, LOANS = "m: Map[U64, U64] = Map()", "m: Map[U64, Loan] = Map()"
 BUYS, BACKED = (
@@ -168,9 +168,11 @@ def test_a_formula_is_true_just_when_python_says_so(promise):
     app = written("self.m[n % 7] = self.a = n\ntx.pay_in(SATS, n % 9)", promise, MAP)
     proof, answers = induction(app), set()
     for state, deed, done in false_proofs.random_steps(chain := proof.model.chain, 1, 3, 12):
-        step = step_of(chain, state, deed, done)
+        step = build_plain_step(chain, state, deed, done)
         answers.add(expected := app.promise(step.after, step))
-        assert dict(samples.modelled(proof, state, deed, done.state)) == {"promise": expected}
+        assert dict(samples.evaluate_invariants(proof, state, deed, done.state)) == {
+            "promise": expected
+        }
     assert answers == {True, False}
 
 

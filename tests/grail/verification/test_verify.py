@@ -97,7 +97,7 @@ def test_a_wrong_model_decides_nothing(monkeypatch):
 
 def test_one_class_gives_the_same_queries(monkeypatch):
     queries = []
-    monkeypatch.setattr(solver, "_output", lambda text, _: queries[-1].append(text) or "unsat")
+    monkeypatch.setattr(solver, "_run_z3", lambda text, _: queries[-1].append(text) or "unsat")
     for _ in range(2):
         queries.append([])
         app = written(
@@ -111,7 +111,7 @@ def test_one_class_gives_the_same_queries(monkeypatch):
 
 @pytest.mark.parametrize("output", ["", "unknown\n", '(error "line 1")\nunsat\n'])
 def test_a_failing_solver_proves_nothing(monkeypatch, output):
-    monkeypatch.setattr(solver, "_output", lambda *_: output)
+    monkeypatch.setattr(solver, "_run_z3", lambda *_: output)
     assert not grail.verify(Exchange, depth=0).proved
 
 
@@ -123,7 +123,7 @@ def test_ctrl_c_ends_the_solver(monkeypatch):
         raise KeyboardInterrupt
 
     monkeypatch.setattr(subprocess.Popen, "communicate", interrupted)
-    solver._output.cache_clear()
+    solver._run_z3.cache_clear()
     with pytest.raises(KeyboardInterrupt):
         grail.verify(Exchange)
     [(child, pipe)] = children
@@ -137,7 +137,7 @@ def test_ctrl_c_ends_the_solver(monkeypatch):
 )
 def test_a_missing_solver_is_named(monkeypatch, change, word):
     monkeypatch.setattr(*change)
-    solver.program.cache_clear()
+    solver.find_z3.cache_clear()
     with pytest.raises(Unavailable, match=word):
         grail.verify(Exchange)
 

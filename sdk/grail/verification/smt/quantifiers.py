@@ -18,7 +18,7 @@ from grail.verification.smt.terms import Term, Terms
 MAX_KEYS, MAX_PRODUCTS = 24, 64
 
 
-def pinned(test: Term, keys: Terms) -> Terms | None:
+def find_pinned_key(test: Term, keys: Terms) -> Terms | None:
     """Return the only key for which a condition can hold, if the condition names it."""
     pairs = (each.args for each in t.conjuncts(test) if each.op == "=")
     values = {a: b for pair in pairs for a, b in (pair, pair[::-1]) if not b.free}
@@ -26,9 +26,9 @@ def pinned(test: Term, keys: Terms) -> Terms | None:
 
 
 @lru_cache(256)
-def _pins(loop: Term) -> dict[Term, Terms]:
-    inside = t.walk(loop.args, lambda each: each.free)
-    return {each: key for each in inside if each.free and (key := pinned(each, loop.data))}
+def _find_pins(loop: Term) -> dict[Term, Terms]:
+    inside = t.walk(loop.args, lambda term: term.free)
+    return {term: key for term in inside if term.free and (key := find_pinned_key(term, loop.data))}
 
 
 Pattern = tuple[str, tuple[int, ...]]
@@ -36,34 +36,34 @@ Pattern = tuple[str, tuple[int, ...]]
 
 
 @lru_cache(1024)
-def _patterns(part: Term, keys: Terms) -> frozenset[Pattern]:
-    reads = (e for e in t.walk([part], lambda each: each.free) if e.op == "apply" and e.data.table)
+def _find_patterns(part: Term, keys: Terms) -> frozenset[Pattern]:
+    reads = (e for e in t.walk([part], lambda term: term.free) if e.op == "apply" and e.data.table)
     return frozenset(
-        (each.data.table, (*map(each.args.index, keys),))
-        for each in reads
-        if {*keys} <= {*each.args}
+        (term.data.table, (*map(term.args.index, keys),))
+        for term in reads
+        if {*keys} <= {*term.args}
     )
 
 
-def _keys(loops: Sequence[Term], reads: Sequence[Term]) -> list[Terms]:
+def _find_accessed_keys(loops: Sequence[Term], reads: Sequence[Term]) -> list[Terms]:
     """Return the keys at which the tables of some loops are written or read."""
-    keys = [key for each in loops for key in _pins(each).values()]
-    patterns = {p for each in loops for part in each.args for p in _patterns(part, each.data)}
+    keys = [key for each in loops for key in _find_pins(each).values()]
+    patterns = {p for each in loops for part in each.args for p in _find_patterns(part, each.data)}
     for table, places in sorted(patterns):
-        keys += [(*(e.args[at] for at in places),) for e in reads if e.data.table == table]
+        keys += [(*(e.args[index] for index in places),) for e in reads if e.data.table == table]
     return [key for key in dict.fromkeys(keys) if not any(each.free for each in key)][:MAX_KEYS]
 
 
 @lru_cache(1024)
-def _at(loop: Term, key: Terms) -> Terms:
-    return (*(t.replaced(each, dict(zip(loop.data, key, strict=True))) for each in loop.args),)
+def _instantiate_loop(loop: Term, key: Terms) -> Terms:
+    return (*(t.substitute(each, dict(zip(loop.data, key, strict=True))) for each in loop.args),)
 
 
 @lru_cache(1024)
-def _nesting(loop: Term) -> int:
+def _measure_nesting(loop: Term) -> int:
     """Return the depth of a loop, without the inner loops that do not depend on it."""
     inner = t.walk(loop.args, lambda each: each.free and t.is_no_loop(each))
-    return 1 + max((_nesting(e) for e in inner if e.free and e.op in t.BINDERS), default=0)
+    return 1 + max((_measure_nesting(e) for e in inner if e.free and e.op in t.BINDERS), default=0)
 
 
 def loop_facts(query: Sequence[Term]) -> list[Term]:
@@ -74,69 +74,78 @@ def loop_facts(query: Sequence[Term]) -> list[Term]:
     def with_op(op: str) -> list[Term]:
         terms = (each for each in t.walk([*query, *facts]) if each.op == op)
         return [
-            each for each in terms if op == "apply" or (not each.free and _nesting(each) == depth)
+            each
+            for each in terms
+            if op == "apply" or (not each.free and _measure_nesting(each) == depth)
         ]
 
     for depth in range(max((each.depth for each in query), default=0), 0, -1):  # noqa: B007
         groups: dict[object, list[Term]] = {}
         for loop in with_op("sum"):
-            groups.setdefault(_patterns(loop.args[0], loop.data) or loop, []).append(loop)
+            groups.setdefault(_find_patterns(loop.args[0], loop.data) or loop, []).append(loop)
         reads = with_op("apply")
         for sums in groups.values():
-            keys = _keys(sums, reads)
-            facts += [fact for each in sums for fact in _split(each, keys, has_alls)]
+            keys = _find_accessed_keys(sums, reads)
+            facts += [fact for each in sums for fact in _split_sum(each, keys, has_alls)]
         alls = with_op("all")
         for loop in (each for each in alls if each not in assumed):
             key = (*(t.Function(f"key {len(facts)}.{at}")() for at in range(len(loop.data))),)
-            facts.append(t.or_(loop, t.not_(t.implies(*_at(loop, key)))))
+            facts.append(t.or_(loop, t.not_(t.implies(*_instantiate_loop(loop, key)))))
         reads = with_op("apply")
         for loop in alls:
-            facts += [t.implies(loop, t.implies(*_at(loop, key))) for key in _keys([loop], reads)]
+            facts += [
+                t.implies(loop, t.implies(*_instantiate_loop(loop, key)))
+                for key in _find_accessed_keys([loop], reads)
+            ]
     return [*dict.fromkeys(facts)]
 
 
-def _split(loop: Term, keys: Sequence[Terms], has_alls: bool) -> Iterator[Term]:
+def _split_sum(loop: Term, keys: Sequence[Terms], has_alls: bool) -> Iterator[Term]:
     """Yield the facts about a sum. Some are of use only if the query `has_alls`."""
     addends = []
-    for at, key in enumerate(keys):
-        guard, value = _at(loop, key)
-        addends.append(t.choice(t.and_(guard, _is_other(key, keys[:at])), value, t.ZERO))
-    impossible = {test: t.FALSE for test, key in _pins(loop).items() if key in keys}
-    guard, value = (t.replaced(each, impossible) for each in loop.args)
+    for index, key in enumerate(keys):
+        guard, value = _instantiate_loop(loop, key)
+        addends.append(t.choice(t.and_(guard, _is_other(key, keys[:index])), value, t.ZERO))
+    impossible = {test: t.FALSE for test, key in _find_pins(loop).items() if key in keys}
+    guard, value = (t.substitute(each, impossible) for each in loop.args)
     guard = t.and_(guard, _is_other(loop.data, keys))
-    rests = {each: t.total(loop.data, guard, each, "rest") for _, each in _products(value)}
-    whole = t.add(*(t.mul(factor, rests[each]) for factor, each in _products(value)))
-    yield t.equal(loop, t.add(*addends, whole))
-    for addend, rest in (rests | {value: whole} if has_alls else rests).items():
+    rests = {each: t.total(loop.data, guard, each, "rest") for _, each in _expand_products(value)}
+    remainder = t.add(*(t.mul(factor, rests[each]) for factor, each in _expand_products(value)))
+    yield t.equal(loop, t.add(*addends, remainder))
+    for addend, rest in (rests | {value: remainder} if has_alls else rests).items():
         is_natural = t.for_all(loop.data, guard, t.at_most(t.ZERO, addend))
         yield t.implies(is_natural, t.at_most(t.ZERO, rest))
     if has_alls:
-        yield t.implies(t.for_all(loop.data, guard, t.equal(value, t.ZERO)), t.equal(whole, t.ZERO))
+        yield t.implies(
+            t.for_all(loop.data, guard, t.equal(value, t.ZERO)), t.equal(remainder, t.ZERO)
+        )
 
 
 def _is_other(key: Terms, keys: Sequence[Terms]) -> Term:
-    return t.not_(t.or_(*(t.same(key, each) for each in keys)))
+    return t.not_(t.or_(*(t.rows_equal(key, each) for each in keys)))
 
 
 @lru_cache(256)
-def _products(term: Term) -> list[tuple[Term, Term]]:
+def _expand_products(term: Term) -> list[tuple[Term, Term]]:
     """Write a term as a sum of products: a factor without the key, and a factor with it."""
     if not term.free:
         return [(term, t.ONE)]
     parts = [(t.ONE, term)]
     if term.op == "+":
-        parts = [part for each in term.args for part in _products(each)]
+        parts = [part for operand in term.args for part in _expand_products(operand)]
     elif term.op == "*":
         parts = [(t.ONE, t.ONE)]
-        for each in term.args:
-            parts = [(t.mul(a, b), t.mul(x, y)) for a, x in parts for b, y in _products(each)]
+        for operand in term.args:
+            parts = [
+                (t.mul(a, b), t.mul(x, y)) for a, x in parts for b, y in _expand_products(operand)
+            ]
             if len(parts) > MAX_PRODUCTS:
                 break
     elif term.op == "ite":
         parts = [
             (a, t.choice(test, x, t.ZERO)) if test.free else (t.choice(test, a, t.ZERO), x)
             for test, side in ((term.args[0], term.args[1]), (t.not_(term.args[0]), term.args[2]))
-            for a, x in _products(side)
+            for a, x in _expand_products(side)
             if a is not t.ZERO
         ]
     return parts if len(parts) <= MAX_PRODUCTS else [(t.ONE, term)]

@@ -29,7 +29,7 @@ _TACTIC = "(then simplify propagate-values solve-eqs smt)"
 _INSTALL = 'install the extra: pip install "grail-pro[verify]"'
 
 
-class Answer(NamedTuple):
+class SolverAnswer(NamedTuple):
     """Whether facts contradict each other; or values for which they hold; or neither."""
 
     is_impossible: bool = False
@@ -37,7 +37,7 @@ class Answer(NamedTuple):
 
 
 @cache
-def program() -> Path:
+def find_z3() -> Path:
     """Return the path of z3. Raises `Unavailable`."""
     browser.refuse("grail.verify", "search for faults with the class's audit()")
     try:
@@ -51,17 +51,19 @@ def program() -> Path:
 
 
 @lru_cache(1024)
-def _output(text: str, seconds: int) -> str:
+def _run_z3(text: str, seconds: int) -> str:
     """`subprocess.run` ends the solver at Ctrl-C. The CPU limit ends it if Python is killed."""
     script = f'ulimit -c 0; ulimit -t {seconds}; exec "$0" -in -memory:2048'
-    command = ["/bin/sh", "-c", script, str(program())]
-    done = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
-    if done.returncode in {1, 126, 127} and not done.stdout:
-        raise Unavailable(f"the solver does not start: {done.stderr.strip():.200}", hint=_INSTALL)
-    return done.stdout if done.returncode >= 0 else ""
+    command = ["/bin/sh", "-c", script, str(find_z3())]
+    process = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
+    if process.returncode in {1, 126, 127} and not process.stdout:
+        raise Unavailable(
+            f"the solver does not start: {process.stderr.strip():.200}", hint=_INSTALL
+        )
+    return process.stdout if process.returncode >= 0 else ""
 
 
-def _number(value: float) -> str:
+def _format_number(value: float) -> str:
     return str(value) if value >= 0 else f"(- {-value})"
 
 
@@ -74,14 +76,16 @@ def _with_function_facts(facts: Sequence[Term]) -> list[Term]:
     return [*known]
 
 
-def _lines(facts: Sequence[Term], names: dict[Term, str], *, is_loose: bool) -> Iterator[str]:
+def _format_query(
+    facts: Sequence[Term], names: dict[Term, str], *, is_loose: bool
+) -> Iterator[str]:
     """Yield a query. It has none of the author's names, so they cannot change its meaning."""
     functions: dict[object, str] = {}
     for term in t.walk(facts, t.is_no_loop):
         op, sort = term.op, "Bool" if term.op in t.CONDITIONS else "Int"
         assert not term.free
         if op in {"int", "bool"}:
-            names[term] = _number(term.data) if op == "int" else str(term.data).lower()
+            names[term] = _format_number(term.data) if op == "int" else str(term.data).lower()
             continue
         name = names[term] = f"t{len(names)}"
         args = [names[each] for each in term.args] if t.is_no_loop(term) else []
@@ -109,43 +113,47 @@ def _lines(facts: Sequence[Term], names: dict[Term, str], *, is_loose: bool) -> 
         elif is_unknown:
             for sign, limit in (">=", term.low), ("<=", term.high):
                 if abs(limit) < (SMALL if is_loose else t.INFINITY):
-                    yield f"(assert ({sign} {name} {_number(limit)}))"
+                    yield f"(assert ({sign} {name} {_format_number(limit)}))"
     yield from (f"(assert {names[each]})" for each in facts)
 
 
-def ask(facts: Sequence[Term], effort: int = 1, seed: int = 0, *, is_loose: bool = False) -> Answer:
+def solve(
+    facts: Sequence[Term], effort: int = 1, seed: int = 0, *, is_loose: bool = False
+) -> SolverAnswer:
     """Try once to satisfy all facts. The example of a loose query may be out of range."""
-    if (whole := t.and_(*facts)) is t.FALSE:
-        return Answer(is_impossible=True)
-    facts, names = t.conjuncts(whole), dict[Term, str]()
-    lines = [*_lines(_with_function_facts([*facts, *loop_facts(facts)]), names, is_loose=is_loose)]
-    unknowns = [each for each in names if each.op in {"variable", "apply"}]
-    wanted = {names[e]: e for each in unknowns for e in (each, *each.args) if e.op != "int"}
+    if (conjunction := t.and_(*facts)) is t.FALSE:
+        return SolverAnswer(is_impossible=True)
+    facts, names = t.conjuncts(conjunction), dict[Term, str]()
+    lines = [
+        *_format_query(_with_function_facts([*facts, *loop_facts(facts)]), names, is_loose=is_loose)
+    ]
+    unknowns = [term for term in names if term.op in {"variable", "apply"}]
+    terms_by_name = {names[e]: e for term in unknowns for e in (term, *term.args) if e.op != "int"}
     lines = [
         f"(set-option :smt.random_seed {seed})",
         *lines,
         f"(set-option :rlimit {min(STEPS * effort, 2**31)})",
         f"(check-sat-using {_TACTIC})",
         "(set-option :rlimit 0)",
-        f"(get-value (0 {' '.join(wanted)}))",
+        f"(get-value (0 {' '.join(terms_by_name)}))",
     ]
-    verdict, _, rest = _output("\n".join(lines), SECONDS * effort).partition("\n")
+    verdict, _, rest = _run_z3("\n".join(lines), SECONDS * effort).partition("\n")
     pairs = re.findall(r"\((t\d+)\s+(\(-\s+)?(\d{1,4000})\)", rest)
-    if verdict != "sat" or len(pairs) != len(wanted):
-        return Answer(verdict == "unsat")
+    if verdict != "sat" or len(pairs) != len(terms_by_name):
+        return SolverAnswer(verdict == "unsat")
     example = {
-        wanted[name]: -int(digits) if minus else int(digits) for name, minus, digits in pairs
+        terms_by_name[name]: -int(digits) if minus else int(digits) for name, minus, digits in pairs
     }
-    return Answer(example=example | {each: each.data for each in names if each.op == "int"})
+    return SolverAnswer(example=example | {term: term.data for term in names if term.op == "int"})
 
 
-def small_example(facts: Sequence[Term], example: Mapping[Term, int]) -> Mapping[Term, int]:
+def shrink_example(facts: Sequence[Term], example: Mapping[Term, int]) -> Mapping[Term, int]:
     """Return an example with numbers that are easier to read, if the solver finds one."""
     unknowns = [e for e in example if e.op == "variable" or (e.op == "apply" and e.args)]
-    for most in 2_000, 10**7:
-        if all(abs(example[each]) < most for each in unknowns):
+    for limit in 2_000, 10**7:
+        if all(abs(example[term]) < limit for term in unknowns):
             break
-        limits = [t.within(each, range(-most, most)) for each in unknowns]
-        if (smaller := ask([*facts, *limits]).example) is not None:
+        limits = [t.within(term, range(-limit, limit)) for term in unknowns]
+        if (smaller := solve([*facts, *limits]).example) is not None:
             return smaller
     return example

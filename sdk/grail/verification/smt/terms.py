@@ -48,7 +48,7 @@ _rank = attrgetter("rank")
 _terms: WeakValueDictionary[object, Term] = WeakValueDictionary()
 
 
-def _term(
+def _intern_term(
     op: str, args: Terms = (), data: Any = None, low: float = -INFINITY, high: float = INFINITY
 ) -> Term:
     key = op, args, data, low, high
@@ -71,71 +71,71 @@ class Function:
 
     def __call__(self, *args: Term) -> Term:
         """Return the function's result."""
-        return _term("apply", args, self, self.low, self.high)
+        return _intern_term("apply", args, self, self.low, self.high)
 
 
 def integer(value: int) -> Term:
     """Return a constant."""
-    return _term("int", (), int(value), int(value), int(value))
+    return _intern_term("int", (), int(value), int(value), int(value))
 
 
 def variable(name: str, allowed: range) -> Term:
     """Return the unknown with this name."""
-    return _term("variable", (), name, allowed.start, allowed.stop - 1)
+    return _intern_term("variable", (), name, allowed.start, allowed.stop - 1)
 
 
 def bound(sort: str, name: object) -> Term:
     """Return a variable for `for_all` or `total`. Its sort is the name of its type."""
-    return _term("bound", (), (sort, name))
+    return _intern_term("bound", (), (sort, name))
 
 
-TRUE, FALSE = _term("bool", data=True), _term("bool", data=False)
+TRUE, FALSE = _intern_term("bool", data=True), _intern_term("bool", data=False)
 ZERO, ONE = integer(0), integer(1)
 
 # ---- integers
 
 
-def _factors(term: Term) -> tuple[int, Terms]:
+def _split_factors(term: Term) -> tuple[int, Terms]:
     parts = term.args if term.op == "*" else (term,)
     return (parts[0].data, parts[1:]) if parts[0].op == "int" else (1, parts)
 
 
-def _product(scale: int, factors: Terms) -> Term:
+def _build_product(scale: int, factors: Terms) -> Term:
     if not scale or not factors:
         return integer(scale)
     args = factors if scale == 1 else (integer(scale), *factors)
     if len(args) == 1:
         return args[0]
     low, high = args[0].low, args[0].high
-    for each in args[1:]:
-        ends = [a * b if a and b else 0 for a in (low, high) for b in (each.low, each.high)]
+    for factor in args[1:]:
+        ends = [a * b if a and b else 0 for a in (low, high) for b in (factor.low, factor.high)]
         low = -INFINITY if min(ends) < -_HUGE else min(*ends, _HUGE)
         high = INFINITY if max(ends) > _HUGE else max(*ends, -_HUGE)
-    return _term("*", args, None, low, high)
+    return _intern_term("*", args, None, low, high)
 
 
 def add(*terms: Term) -> Term:
     """Return a sum."""
     scales: dict[Terms, int] = {}
     for term in terms:
-        for scale, factors in map(_factors, term.args if term.op == "+" else (term,)):
+        for scale, factors in map(_split_factors, term.args if term.op == "+" else (term,)):
             scales[factors] = scales.get(factors, 0) + scale
-    args = sorted((_product(n, factors) for factors, n in scales.items() if n), key=_rank)
+    args = sorted((_build_product(n, factors) for factors, n in scales.items() if n), key=_rank)
     if len(args) < 2:
         return args[0] if args else ZERO
-    return _term("+", (*args,), None, sum(a.low for a in args), sum(a.high for a in args))
+    return _intern_term("+", (*args,), None, sum(a.low for a in args), sum(a.high for a in args))
 
 
 def mul(*terms: Term) -> Term:
     """Return a product."""
-    parts = [*map(_factors, terms)]
+    parts = [*map(_split_factors, terms)]
     scale = math.prod(n for n, _ in parts)
     factors = sorted((each for _, several in parts for each in several), key=_rank)
     if len(factors) == 1 and factors[0].op == "+":
         return add(*(mul(integer(scale), each) for each in factors[0].args))
     if len(factors) > 64:
         raise OverflowError("a product of more than 64 unknown numbers")
-    return _product(scale, (*factors,))
+    return _build_product(scale, (*factors,))
 
 
 def neg(a: Term) -> Term:
@@ -154,17 +154,17 @@ def div(a: Term, b: Term) -> Term:
         return ZERO
     if b is ONE or a.op == b.op == "int":
         return a if b is ONE else integer(a.data // b.data)
-    most = max(-a.low, a.high)
-    if b.low > 0 and most < INFINITY:
-        most = -(-most // b.low)
-    return _term("//", (a, b), None, 0 if min(a.low, b.low) >= 0 else -most, most)
+    limit = max(-a.low, a.high)
+    if b.low > 0 and limit < INFINITY:
+        limit = -(-limit // b.low)
+    return _intern_term("//", (a, b), None, 0 if min(a.low, b.low) >= 0 else -limit, limit)
 
 
 def mod(a: Term, b: Term) -> Term:
     """Return `a % b`, and `a` if `b` is 0."""
     quotient = div(a, b)
     if b.op == "int" and b.data > 1 and quotient.op != "int":
-        return _term("%", (a, b), None, 0, b.data - 1)
+        return _intern_term("%", (a, b), None, 0, b.data - 1)
     return sub(a, mul(b, quotient))
 
 
@@ -172,8 +172,8 @@ def root(a: Term) -> Term:
     """Return `isqrt(a)`, and 0 if `a` is negative."""
     if a.op == "int":
         return integer(math.isqrt(max(0, a.data)))
-    most = math.isqrt(max(0, int(a.high))) if a.high < INFINITY else INFINITY
-    return _term("root", (a,), None, 0, most)
+    limit = math.isqrt(max(0, int(a.high))) if a.high < INFINITY else INFINITY
+    return _intern_term("root", (a,), None, 0, limit)
 
 
 def choice(test: Term, a: Term, b: Term) -> Term:
@@ -183,7 +183,7 @@ def choice(test: Term, a: Term, b: Term) -> Term:
     if test.op == "not":
         return choice(test.args[0], b, a)
     if a.op not in CONDITIONS:
-        return _term("ite", (test, a, b), None, min(a.low, b.low), max(a.high, b.high))
+        return _intern_term("ite", (test, a, b), None, min(a.low, b.low), max(a.high, b.high))
     if a is FALSE or b is FALSE:
         return and_(test, a) if b is FALSE else and_(not_(test), b)
     return and_(implies(test, a), or_(test, b))
@@ -207,7 +207,7 @@ def boolean(value: object) -> Term:
 def at_most(a: Term, b: Term) -> Term:
     """Return `a <= b`."""
     gap = sub(b, a)
-    return boolean(gap.low >= 0) if gap.low >= 0 or gap.high < 0 else _term("<=", (a, b))
+    return boolean(gap.low >= 0) if gap.low >= 0 or gap.high < 0 else _intern_term("<=", (a, b))
 
 
 def less(a: Term, b: Term) -> Term:
@@ -224,12 +224,12 @@ def equal(a: Term, b: Term) -> Term:
     for one, other in (a, b), (b, a):
         if one.op == "ite" and other.op == one.args[1].op == one.args[2].op == "int":
             return choice(one.args[0], *(equal(each, other) for each in one.args[1:]))
-    return _term("=", (*sorted((a, b), key=_rank),))
+    return _intern_term("=", (*sorted((a, b), key=_rank),))
 
 
-def same(one: Sequence[Term], other: Sequence[Term]) -> Term:
+def rows_equal(left: Sequence[Term], right: Sequence[Term]) -> Term:
     """Return whether two rows are equal."""
-    return and_(*(equal(a, b) for a, b in zip(one, other, strict=True)))
+    return and_(*(equal(a, b) for a, b in zip(left, right, strict=True)))
 
 
 def within(a: Term, allowed: range) -> Term:
@@ -241,7 +241,7 @@ def not_(a: Term) -> Term:
     """Return `not a`."""
     if a.op == "bool":
         return boolean(a is FALSE)
-    return a.args[0] if a.op == "not" else _term("not", (a,))
+    return a.args[0] if a.op == "not" else _intern_term("not", (a,))
 
 
 def conjuncts(term: Term) -> Terms:
@@ -254,7 +254,7 @@ def and_(*terms: Term) -> Term:
     args = dict.fromkeys(each for term in terms for each in conjuncts(term))
     if FALSE in args or any(each.op == "not" and each.args[0] in args for each in args):
         return FALSE
-    return _term("and", (*args,)) if len(args) > 1 else next(iter(args), TRUE)
+    return _intern_term("and", (*args,)) if len(args) > 1 else next(iter(args), TRUE)
 
 
 def or_(*terms: Term) -> Term:
@@ -270,24 +270,24 @@ def implies(a: Term, b: Term) -> Term:
 # ---- loops. Their `guard` must hold for only finitely many keys.
 
 
-def _binder(op: str, keys: Terms, guard: Term, body: Term) -> Term:
+def _build_binder(op: str, keys: Terms, guard: Term, body: Term) -> Term:
     if op == "all":
-        return TRUE if implies(guard, body) is TRUE else _term(op, (guard, body), keys)
+        return TRUE if implies(guard, body) is TRUE else _intern_term(op, (guard, body), keys)
     if guard is FALSE or body is ZERO:
         return ZERO
-    return _term(op, (guard, body), keys, 0 if body.low >= 0 else -INFINITY)
+    return _intern_term(op, (guard, body), keys, 0 if body.low >= 0 else -INFINITY)
 
 
-def _renamed(op: str, keys: Terms, *args: Term) -> Term:
+def _build_canonical_binder(op: str, keys: Terms, *args: Term) -> Term:
     """Name the keys after the depth of the inner loops, so that equal loops are one term."""
-    depth = max(each.depth for each in args)
-    names = {key: bound(key.data[0], (depth, at)) for at, key in enumerate(keys)}
-    return _binder(op, (*names.values(),), *(replaced(each, names) for each in args))
+    depth = max(arg.depth for arg in args)
+    names = {key: bound(key.data[0], (depth, index)) for index, key in enumerate(keys)}
+    return _build_binder(op, (*names.values(),), *(substitute(arg, names) for arg in args))
 
 
 def for_all(keys: Terms, guard: Term, body: Term) -> Term:
     """Return `all(body for keys if guard)`."""
-    return _renamed("all", keys, guard, body)
+    return _build_canonical_binder("all", keys, guard, body)
 
 
 def exists(keys: Terms, guard: Term) -> Term:
@@ -298,8 +298,8 @@ def exists(keys: Terms, guard: Term) -> Term:
 def total(keys: Terms, guard: Term, body: Term, op: str = "sum") -> Term:
     """Return `sum(body for keys if guard)`. The sums of all inner maps become one sum."""
     if body.op == "sum" and guard is exists(body.data, body.args[0]):
-        return _renamed(op, (*keys, *body.data), *body.args)
-    return _renamed(op, keys, guard, body)
+        return _build_canonical_binder(op, (*keys, *body.data), *body.args)
+    return _build_canonical_binder(op, keys, guard, body)
 
 
 # ---- whole terms
@@ -338,18 +338,22 @@ _CONSTRUCTORS: Mapping[str, Callable[..., Term]] = {
 }
 
 
-def replaced(whole: Term, new: Mapping[Term, Term]) -> Term:
+def substitute(expression: Term, replacements: Mapping[Term, Term]) -> Term:
     """Replace bound variables, or terms that have them."""
-    keys = frozenset[Term]().union(*(each.free for each in new))
-    done = dict(new)
-    for term in walk([whole], lambda each: each.free & keys and is_no_loop(each)):
-        if term in done or not term.args or not term.free & keys:
-            done.setdefault(term, term)
+    keys = frozenset[Term]().union(*(each.free for each in replacements))
+    results = dict(replacements)
+    for term in walk([expression], lambda each: each.free & keys and is_no_loop(each)):
+        if term in results or not term.args or not term.free & keys:
+            results.setdefault(term, term)
         elif term.op in BINDERS:
-            outer = {old: each for old, each in new.items() if old.free.isdisjoint(term.data)}
+            outer = {
+                old: each for old, each in replacements.items() if old.free.isdisjoint(term.data)
+            }
             if any(each.free.intersection(term.data) for each in outer.values()):
                 raise OverflowError("loops that are nested too deeply")
-            done[term] = _binder(term.op, term.data, *(replaced(a, outer) for a in term.args))
+            results[term] = _build_binder(
+                term.op, term.data, *(substitute(a, outer) for a in term.args)
+            )
         else:
-            done[term] = _CONSTRUCTORS.get(term.op, term.data)(*(done[a] for a in term.args))
-    return done[whole]
+            results[term] = _CONSTRUCTORS.get(term.op, term.data)(*(results[a] for a in term.args))
+    return results[expression]
