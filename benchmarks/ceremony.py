@@ -33,13 +33,15 @@ def timed(work: Callable[..., T], *arguments: object) -> tuple[T, float]:
 def main(ptau: Path, chosen: list[str]) -> None:
     """Print a line for each action."""
     circuits = {f"{each.app}/{each.action}": each.r1cs for each in list_circuits(network_apps())}
-    powers = phase2.Powers(ptau.read_bytes(), max(map(phase2.power_for, circuits.values())))
+    powers = phase2.PowersOfTau(
+        ptau.read_bytes(), max(map(phase2.compute_min_ptau_power, circuits.values()))
+    )
     print(f"check of the powers of tau: {timed(powers.check)[1]:.2f}")
     print("action: new, contribute, verify (snarkjs)")
     with tempfile.TemporaryDirectory() as folder, reference.Snarkjs(Path(folder)) as node:
         for name in chosen or circuits:
-            first, new = timed(powers.first_key, circuits[name])
-            last, contribute = timed(phase2.contribute, first, "ann")
+            first, new = timed(powers.create_initial_key, circuits[name])
+            last, contribute = timed(phase2.add_contribution, first, "ann")
             _, verify = timed(powers.verify, circuits[name], last)
             made = node.run("first", node.path("0.r1cs", circuits[name]), ptau, "0.zkey")["cpu"]
             added = node.run("contribute", "0.zkey", "1.zkey", "ben")["cpu"]

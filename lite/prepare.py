@@ -55,5 +55,5 @@ with ZipFile("prepared.zip", "w") as archive:
         archive.writestr(name, bytecode(loader.get_data(file), file))
     for path in sorted(cache_root().rglob("*")):
         if path.is_file():
-            place = browser.PREPARED.relative_to(SITE) / path.relative_to(cache_root())
+            place = browser.PREBUILT_CACHE.relative_to(SITE) / path.relative_to(cache_root())
             archive.write(path, f"site/{place}")

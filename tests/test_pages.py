@@ -62,7 +62,7 @@ def starter_project():
 def handed_in():
     Path("handed-in/ann").mkdir(parents=True)
     result = {"rob": {"tries": 2, "solved": True, "hints": 0}}
-    Path("handed-in/ann", results.FILE).write_text(json.dumps(result))
+    Path("handed-in/ann", results.RESULTS_FILE).write_text(json.dumps(result))
 
 
 BEFORE = {"docs/audit.md": starter_project, "docs/teaching.md": handed_in}

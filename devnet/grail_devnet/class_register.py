@@ -24,7 +24,7 @@ from grail.storage.class_list import ExerciseName, Progress, Student
 from grail.storage.store import FAUCET, Store
 from grail.types import XOnlyKey
 from grail.wallet import account, class_names, names
-from grail.wallet.class_names import ClassNames, qualified, wallet_claim
+from grail.wallet.class_names import ClassNames, hash_wallet_claim, qualify_with_student
 from grail.wallet.names import Labels
 from grail.wallet.payee import scripts
 
@@ -37,7 +37,7 @@ MOST_RENAMINGS = 5
 
 
 class WalletClaim(msgspec.Struct):
-    """A wallet's name, its internal key, and the key's signature of `wallet_claim`."""
+    """A wallet's name, its internal key, and the key's signature of `hash_wallet_claim`."""
 
     name: str
     key: bytes
@@ -68,7 +68,7 @@ class Register:
 
     def __init__(self, store: Store, zkbtc: App) -> None:
         self.store = store
-        self.students = class_list.read(store)
+        self.students = class_list.read_students(store)
         self._labels = Labels(store, zkbtc)
         self._faucet = account.Account.find(store, FAUCET, REGTEST)
 
@@ -123,19 +123,23 @@ class Register:
         """Write the files that have changed, and return that of the names."""
         self._labels.read()
         wallets = {
-            qualified(name, TEACHER, wallet=True): script
+            qualify_with_student(name, TEACHER, wallet=True): script
             for script, name in scripts(self.store, REGTEST).items()
         }
         if self._faucet is not None:
-            wallets[qualified(self._faucet.name, TEACHER)] = self._faucet.script
-        tokens = {qualified(name, TEACHER): app for name, app in self._labels.own.items()}
+            wallets[qualify_with_student(self._faucet.name, TEACHER)] = self._faucet.script
+        tokens = {
+            qualify_with_student(name, TEACHER): app for name, app in self._labels.own.items()
+        }
         for student in self.students.values():
             for name, script in student.wallets.items():
-                wallets[qualified(name, student.name, wallet=True)] = bytes.fromhex(script)
+                wallets[qualify_with_student(name, student.name, wallet=True)] = bytes.fromhex(
+                    script
+                )
             for name, token in student.tokens.items():
-                tokens[qualified(name, student.name)] = App.from_text(token)
+                tokens[qualify_with_student(name, student.name)] = App.from_text(token)
         files = {
-            class_list.FILE: class_list.serialize(self.students),
+            class_list.FILE: class_list.serialize_students(self.students),
             class_names.FILE: ClassNames(wallets, tokens).serialize(),
         }
         for file, raw in files.items():
@@ -155,7 +159,7 @@ def _script(student_id: str, claim: WalletClaim) -> str | None:
         return None
     try:
         key = XOnlyKey(claim.key)
-        schnorr.verify(key, wallet_claim(student_id, claim.name), claim.signature)
+        schnorr.verify(key, hash_wallet_claim(student_id, claim.name), claim.signature)
     except GrailError:
         return None
     return taproot.output(key).script_pubkey.hex()

@@ -135,12 +135,12 @@ class CoveragePlugin:
         return ended and not self._config.option.collectonly
 
     def _write(self, path: Path) -> None:
-        from grail.commands.output_files import write_all
+        from grail.commands.output_files import write_files_atomically
         from grail.errors import InvalidInput
 
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
-            write_all({path: self._coverage.format_lcov(self._config.rootpath)})
+            write_files_atomically({path: self._coverage.format_lcov(self._config.rootpath)})
         except (OSError, InvalidInput) as exc:
             self._failures.append(f"the LCOV file was not written: {exc}")
 

@@ -19,7 +19,7 @@ from grail.contract.ceremony.keys import Keys
 from grail.display import Cell, Renderable
 from grail.errors import FoundingInvalid, InvalidInput, NodeUnfit
 from grail.node.node import Node
-from grail.node.own_node import NodeChain, examine
+from grail.node.own_node import NodeChain, check_node_requirements
 from grail.protocol.attestation.root import AWS_ROOT
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter, Invite, check_distinct
@@ -119,7 +119,7 @@ async def found(
     consent.check_builds(builds, [own.build], inputs.builds, cards)
     authority, root = emulated.new_authority() if folder.choices().emulated else (b"", AWS_ROOT)
     async with folder.node() as node:
-        on = await examine(node, calls=("scantxoutset",))
+        on = await check_node_requirements(node, calls=("scantxoutset",))
         if inputs.keys is None and on.chain != REGTEST:
             raise InvalidInput(
                 f"got no keys, and operators on {on.chain.name} refuse those of the public seed",
@@ -172,7 +172,7 @@ def _check_hardware(folder: Folder, charter: Charter) -> None:
 async def check_chain(node: Node, charter: Charter) -> None:
     """Raise `NodeUnfit` unless the node is fit, and has the block from which enclaves start."""
     policy = charter.policy
-    await examine(node, NodeChain(policy.network.chain, charter.challenge))
+    await check_node_requirements(node, NodeChain(policy.network.chain, charter.challenge))
     height, header = policy.pinned.height, policy.pinned.header.serialize()
     if await node.getblockcount() < height or await node.headers(height, height) != [header]:
         raise NodeUnfit(

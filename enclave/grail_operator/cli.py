@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Annotated, TypeVar
 
 import typer
 
-from grail.commands.shared_options import FeeRate, example, show
-from grail.commands.terminal import ASKING, READING, Json, emit, note
-from grail.commands.verb_groups import grouped
+from grail.commands.shared_options import FeeRate, format_epilog, print_result
+from grail.commands.terminal import READ_EXITS, SIGNING_EXITS, Json, emit, print_note
+from grail.commands.verb_groups import make_help_group_class
 from grail.errors import InvalidInput, Unavailable
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ AGREE_SECONDS = 15.0
 
 verbs = typer.Typer(
     name="operator",
-    cls=grouped(TASKS),
+    cls=make_help_group_class(TASKS),
     help="Run one operator of a network of independent operators.",
     no_args_is_help=True,
 )
@@ -85,7 +85,9 @@ def _cards(paths: list[Path] | None) -> list[Card]:
     return [texts.read(Card, path) for path in paths or ()]
 
 
-@verbs.command(epilog=example("operator init --name ann --url https://HOST --node URL", READING))
+@verbs.command(
+    epilog=format_epilog("operator init --name ann --url https://HOST --node URL", READ_EXITS)
+)
 def init(
     *,
     name: Annotated[str, typer.Option(metavar="NAME", help="Your name in the roster.")],
@@ -129,12 +131,14 @@ def init(
     told = {"card": card.text(), "fingerprint": card.fingerprint, "home": str(folder.path)}
     emit(told | {"wallet": account and account.address}, as_json=as_json, text=card.text())
     if not as_json:
-        note(f"{card.name}'s folder is {folder.path}\ncard {card.fingerprint}")
+        print_note(f"{card.name}'s folder is {folder.path}\ncard {card.fingerprint}")
         if account is not None:
-            note(f"If you will make the charter or a proposal: {wallet.funding_hint(account)}.")
+            print_note(
+                f"If you will make the charter or a proposal: {wallet.funding_hint(account)}."
+            )
 
 
-@verbs.command(epilog=example("operator found *.card --keys keys/", READING))
+@verbs.command(epilog=format_epilog("operator found *.card --keys keys/", READ_EXITS))
 def found(
     cards: Cards = None,
     *,
@@ -164,10 +168,10 @@ def found(
     shown = _done(chartering.found(_folder(home), inputs, quorum, depth))
     emit(shown.as_dict(), as_json=as_json, text=shown.charter.text())
     if not as_json:
-        note(str(shown))
+        print_note(str(shown))
 
 
-@verbs.command(epilog=example("operator run charter *.card --keys keys/", READING))
+@verbs.command(epilog=format_epilog("operator run charter *.card --keys keys/", READ_EXITS))
 def run(
     network: Annotated[
         str | None,
@@ -227,14 +231,14 @@ def run(
     start = running.Start(given, inputs, settings, afresh)
     if prepare:
         with folder.running():
-            shown = chartering.CharterShown(_done(running.prepare(folder, start, note)))
+            shown = chartering.CharterShown(_done(running.prepare(folder, start, print_note)))
         emit(shown.as_dict(), as_json=as_json, text=f"{folder.path} is ready to run")
         return
     log_to_stderr()
-    running.run(folder, start, note)
+    running.run(folder, start, print_note)
 
 
-@verbs.command(epilog=example("operator publish", ASKING))
+@verbs.command(epilog=format_epilog("operator publish", SIGNING_EXITS))
 def publish(*, fee_rate: FeeRate = None, home: Home = None, as_json: Json = False) -> None:
     """Put the first roster on the chain, or the next one. Your operator's wallet pays the fee."""
     from grail_operator import changes
@@ -245,7 +249,7 @@ def publish(*, fee_rate: FeeRate = None, home: Home = None, as_json: Json = Fals
     emit({"txid": str(txid), "blocks": k}, as_json=as_json, text=text)
 
 
-@verbs.command(epilog=example("operator status --wait", READING))
+@verbs.command(epilog=format_epilog("operator status --wait", READ_EXITS))
 def status(
     *,
     wait: Annotated[
@@ -266,12 +270,12 @@ def status(
             raise Unavailable(f"after {timeout:g} s: {found.stage.text}", hint=found.stage.hint)
         if found.stage.text != said:
             said, hint = found.stage.text, found.stage.hint
-            note(f"waiting: {said}" + (f"\nnext: {hint}" if hint else ""))
+            print_note(f"waiting: {said}" + (f"\nnext: {hint}" if hint else ""))
         time.sleep(PAUSE if time.monotonic() - begun < 60 else 8 * PAUSE)
-    show(found, as_json=as_json)
+    print_result(found, as_json=as_json)
 
 
-@verbs.command(epilog=example("operator propose --add eve.card --remove dan", READING))
+@verbs.command(epilog=format_epilog("operator propose --add eve.card --remove dan", READ_EXITS))
 def propose(
     *,
     add: Annotated[
@@ -307,10 +311,10 @@ def propose(
     shown = _done(changes.propose(_folder(home), change))
     emit(shown.as_dict(), as_json=as_json, text=shown.proposal.text())
     if not as_json:
-        note(f"{shown}\nYou have not agreed yet. The newcomers agree first.")
+        print_note(f"{shown}\nYou have not agreed yet. The newcomers agree first.")
 
 
-@verbs.command(epilog=example("operator agree proposal eve.card", READING))
+@verbs.command(epilog=format_epilog("operator agree proposal eve.card", READ_EXITS))
 def agree(
     proposal: Annotated[str, typer.Argument(metavar="PROPOSAL", help="Its file or its text.")],
     cards: Cards = None,
@@ -328,12 +332,12 @@ def agree(
 
     shown = changes.ProposalShown(texts.read(Proposal, proposal))
     if show_only:
-        show(shown, as_json=as_json)
+        print_result(shown, as_json=as_json)
         return
     folder = _folder(home)
     _done(changes.agree(folder, shown.proposal, _cards(cards), builds or ()))
-    note(str(shown))
-    show(_next_status(folder), as_json=as_json)
+    print_note(str(shown))
+    print_result(_next_status(folder), as_json=as_json)
 
 
 def _next_status(folder: Folder) -> OperatorStatus:
@@ -348,7 +352,7 @@ def _next_status(folder: Folder) -> OperatorStatus:
     return found
 
 
-@verbs.command(epilog=example("operator leave", READING))
+@verbs.command(epilog=format_epilog("operator leave", READ_EXITS))
 def leave(
     *,
     stay: Annotated[bool, typer.Option("--stay", help="Withdraw the request.")] = False,
@@ -370,7 +374,7 @@ def leave(
     emit({"name": name, "leaving": not stay}, as_json=as_json, text=text)
 
 
-@verbs.command(epilog=example("operator withdraw tb1p...", READING))
+@verbs.command(epilog=format_epilog("operator withdraw tb1p...", READ_EXITS))
 def withdraw(
     to: Annotated[str, typer.Argument(metavar="ADDRESS", help="Who gets the sats.")],
     *,

@@ -310,7 +310,7 @@ class Exchange:
         store = HashedFiles(self._folder / "files")
         bundles = self.board.charter.parsed_bundles
         for digest in (each for bundle in bundles for each in get_zkey_hashes(bundle).values()):
-            while store.size(digest) is None:
+            while store.get_size(digest) is None:
                 try:
                     hosts = [self._host(card) for card in self.board.contacts()]
                     async with HttpTransport(hosts) as transport:
@@ -319,7 +319,7 @@ class Exchange:
                         )
                 except GrailError as exc:
                     log.info("%s", exc)
-                if store.size(digest) is None:
+                if store.get_size(digest) is None:
                     await asyncio.sleep(FILES_PAUSE)
 
 

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 from grail.bitcoin.network import Chain
 from grail.errors import InvalidInput
 from grail.node.node import Node
-from grail.node.own_node import LOGIN, NodeChain, examine, keep_login
+from grail.node.own_node import LOGIN, NodeChain, check_node_requirements, move_login_to_file
 from grail.protocol.attestation.builds import read_build
 from grail.protocol.founding.card import Card, check_name, port_of
 from grail.protocol.requests.attesting import Image, check_images
@@ -174,11 +174,11 @@ async def _node(folder: Folder, options: InitOptions) -> tuple[NodeSettings | No
     charter, trial = folder.charter(), folder / f"{LOGIN}.new"
     expected = NodeChain(charter.policy.network.chain, charter.challenge) if charter else None
     try:
-        async with Node(*keep_login(options.node, options.cookie, trial)) as node:
-            found = await examine(node, expected)
+        async with Node(*move_login_to_file(options.node, options.cookie, trial)) as node:
+            found = await check_node_requirements(node, expected)
     finally:
         trial.unlink(missing_ok=True)
-    url, cookie = keep_login(options.node, options.cookie, folder / LOGIN)
+    url, cookie = move_login_to_file(options.node, options.cookie, folder / LOGIN)
     return NodeSettings(url, str(cookie)), found.chain
 
 

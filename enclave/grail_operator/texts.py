@@ -6,7 +6,7 @@ import codecs
 from pathlib import Path
 from typing import TypeVar
 
-from grail.commands.input_files import named, read_file
+from grail.commands.input_files import prefix_errors_with_path, read_file
 from grail.errors import GrailError
 from grail.protocol.founding.text import MAX_TEXT, Document, kind_of
 
@@ -27,5 +27,5 @@ def read(kind: type[D], given: Path | str, text: str | None = None) -> D:
     text = text_of(given) if text is None else text
     if kind_of(str(given)) is not None:
         return kind.from_text(text)
-    with named(Path(given), GrailError):
+    with prefix_errors_with_path(Path(given), GrailError):
         return kind.from_text(text)

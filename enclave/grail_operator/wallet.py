@@ -13,7 +13,7 @@ from grail.connection.invites import CHARTER_FILE, CONFIGURATION_FILE
 from grail.display import user_input
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.node.node import Node
-from grail.node.own_node import CHAINS, examine
+from grail.node.own_node import CHAINS, check_node_requirements
 from grail.protocol.charms import spell
 from grail.storage.network_file import FILE as FILE_NAME
 from grail.storage.private_files import private_folder
@@ -111,7 +111,7 @@ async def withdraw(
     charter = folder.charter()
     kept = None if charter is None or abandon else charter.policy.network.grail_outpoint
     async with folder.node() as node:
-        chain = (await examine(node, calls=("scantxoutset",))).chain
+        chain = (await check_node_requirements(node, calls=("scantxoutset",))).chain
         return await pay_all(node, account_of(folder, chain), to, kept, fee_rate)
 
 
@@ -119,7 +119,7 @@ async def pay_all(
     node: Node, account: Account, to: str, kept: OutPoint | None, fee_rate: int | None = None
 ) -> Paid:
     """Pay all plain coins but `kept` to an address. Raises `InvalidInput`, `InsufficientFunds`."""
-    if user_input.link_sats(to) is not None:
+    if user_input.parse_bip21_amount(to) is not None:
         raise InvalidInput("got a link with an amount", hint="give the address: it gets all sats")
     script = addresses.from_address(user_input.address(to), account.chain.hrp)
     found = await _plain_coins(node, account)
@@ -135,7 +135,7 @@ async def pay_all(
     def signed(sats: int) -> Tx:
         return account.sign_all(Tx(2, inputs, (TxOut(Sats(sats), script),)), held)
 
-    rate = await fee_rates.rate_at(node, fee_rate)
+    rate = await fee_rates.resolve_fee_rate(node, fee_rate)
     fee = rate * signed(total).vsize if coins else 0
     if total - fee < dust_limit(script):
         raise InsufficientFunds(

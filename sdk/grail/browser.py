@@ -22,55 +22,57 @@ from typing import Any, NoReturn
 
 from grail.errors import Unavailable
 
-HERE = sys.platform == "emscripten"
+IN_BROWSER = sys.platform == "emscripten"
 """Whether this Python runs in a browser."""
 
-PREPARED = Path(__file__).with_name("prepared")
+PREBUILT_CACHE = Path(__file__).with_name("prepared")
 """Circuits and keys that the site's build has computed. Only the browser's wheel has them."""
 
 DRIVE = "/drive"
 """The folder whose files JupyterLite keeps in the browser's storage."""
 
 
-def refuse(what: str, instead: str) -> None:
+def reject_in_browser(feature: str, alternative: str) -> None:
     """In a browser, raise `Unavailable` for a feature that cannot work there."""
-    if HERE:
-        raise _unavailable(what, instead)
+    if IN_BROWSER:
+        raise _make_unavailable_error(feature, alternative)
 
 
-def _unavailable(what: str, instead: str) -> Unavailable:
+def _make_unavailable_error(feature: str, alternative: str) -> Unavailable:
     return Unavailable(
-        f"{what} cannot work in a browser",
-        hint=f"{instead}; or install Grail Pro on your computer",
+        f"{feature} cannot work in a browser",
+        hint=f"{alternative}; or install Grail Pro on your computer",
     )
 
 
-def start(work: Callable[[], object], name: str) -> None:
+def start_background_task(work: Callable[[], object], name: str) -> None:
     """Start the work in a daemon thread. A browser has no threads, and does the work at once."""
-    if HERE:
+    if IN_BROWSER:
         work()
     else:
         Thread(target=work, name=name, daemon=True).start()
 
 
-def heap() -> int:
+def get_heap_size() -> int:
     """The bytes of Pyodide's memory, which never shrinks."""
     return int(import_module("pyodide_js")._module.HEAP8.length)  # noqa: SLF001
 
 
-def forgets(path: Path) -> bool:
+def is_lost_on_reload(path: Path) -> bool:
     """Whether a reload deletes this file. JupyterLite's drive needs HTTPS or localhost."""
-    return HERE and not path.resolve().is_relative_to(DRIVE)
+    return IN_BROWSER and not path.resolve().is_relative_to(DRIVE)
 
 
-def load(package: str, needed_by: str) -> None:
+def load_package(package: str, needed_by: str) -> None:
     """In a browser, fetch the package of this name from the site. Raises `Unavailable`."""
-    if not HERE or find_spec(package):
+    if not IN_BROWSER or find_spec(package):
         return
     pyodide, ffi = import_module("pyodide_js"), import_module("pyodide.ffi")
     entries = pyodide.lockfile.packages.to_py()
-    found = next((name for name, entry in entries.items() if package in entry["imports"]), None)
-    if found is None:
+    distribution = next(
+        (name for name, entry in entries.items() if package in entry["imports"]), None
+    )
+    if distribution is None:
         raise Unavailable(
             f"{needed_by} needs the package {package}, and this site was built without it",
             hint="show the result itself; or install Grail Pro on your computer",
@@ -80,35 +82,35 @@ def load(package: str, needed_by: str) -> None:
             f"{needed_by} needs the package {package}, which is not loaded yet",
             hint=f"add the line `import {package}` to the cell, and run it again",
         )
-    ffi.run_sync(pyodide.loadPackage(found, messageCallback=lambda _: None))
+    ffi.run_sync(pyodide.loadPackage(distribution, messageCallback=lambda _: None))
 
 
 def adapt() -> None:
-    """Give Pyodide what the SDK expects of a Python."""
+    """Patch Pyodide with the functions and modules that the SDK expects."""
     import hashlib  # `grail --help` imports this module, and must start quickly
 
     vars(hashlib).setdefault("pbkdf2_hmac", pbkdf2_hmac)
     vars(os).setdefault("geteuid", lambda: Path.home().stat().st_uid)
-    vars(os).setdefault("link", _no_lasting_file)
+    vars(os).setdefault("link", _reject_hard_link)
     if not hasattr(sys.modules.get("fcntl"), "flock"):  # JupyterLite's empty module hides Pyodide's
         sys.modules.pop("fcntl", None)
     if not find_spec("cryptography"):
-        sys.meta_path.append(_NoCryptography())
-    vars(import_module("anyio.to_thread"))["run_sync"] = run_in_place
+        sys.meta_path.append(_CryptographyStubImporter())
+    vars(import_module("anyio.to_thread"))["run_sync"] = run_sync_inline
     shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
     if hasattr(shell, "kernel") and not hasattr(shell, "get_parent"):
         kernel = vars(shell)["kernel"]  # its last message, if it has one, names the running cell
         vars(shell)["get_parent"] = lambda: getattr(kernel, "_parent_header", {})
-    if PREPARED.is_dir():
+    if PREBUILT_CACHE.is_dir():
         cache = import_module("grail.storage.private_files").cache_root()
         if not cache.exists():
             cache.parent.mkdir(parents=True, exist_ok=True)
-            shutil.move(PREPARED, cache)
+            shutil.move(PREBUILT_CACHE, cache)
             for folder, _, _ in os.walk(cache):
                 Path(folder).chmod(0o700)
 
 
-async def run_in_place(function: Callable[..., Any], *args: Any, **_options: object) -> Any:
+async def run_sync_inline(function: Callable[..., Any], *args: Any, **_options: object) -> Any:
     """Replaces anyio's `to_thread.run_sync`. Other tasks get a turn first."""
     await import_module("anyio.lowlevel").checkpoint()
     return copy_context().run(function, *args)
@@ -125,31 +127,33 @@ def pbkdf2_hmac(name: str, password: bytes, salt: bytes, iterations: int) -> byt
     return total.to_bytes(len(block))
 
 
-def _no_lasting_file(*_: object) -> NoReturn:
-    """The SDK links a file to store a new key, which the next reload would delete."""
-    raise _unavailable("a wallet on disk", "use net.wallet(name) on grail.local()")
+def _reject_hard_link(*_: object) -> NoReturn:
+    """Replaces `os.link`, which the SDK uses to store a new key that a reload would delete."""
+    raise _make_unavailable_error("a wallet on disk", "use net.wallet(name) on grail.local()")
 
 
-class _Missing(type):
+class _CryptographyStub(type):
     """Any name of the package `cryptography`. Importing it works, and calling it raises."""
 
-    def __getattr__(cls, name: str) -> _Missing:
-        return _missing(name)
+    def __getattr__(cls, name: str) -> _CryptographyStub:
+        return _make_cryptography_stub(name)
 
     def __call__(cls, *_: object, **__: object) -> NoReturn:
-        raise _unavailable(
+        raise _make_unavailable_error(
             "the package cryptography, which attestations, passkeys and keystores need,",
             "use grail.local() without them",
         )
 
 
-def _missing(name: str) -> _Missing:
+def _make_cryptography_stub(name: str) -> _CryptographyStub:
     if name.startswith("_"):
         raise AttributeError(name)
-    return _Missing(name, (Exception,), {})  # an exception, because `except` names some of them
+    return _CryptographyStub(
+        name, (Exception,), {}
+    )  # an exception, because `except` names some of them
 
 
-class _NoCryptography:
+class _CryptographyStubImporter:
     """Lets the SDK's modules import `cryptography`, whose makers have no wheel for Pyodide.
 
     So these modules, which the enclave shares, need no special case.
@@ -164,4 +168,4 @@ class _NoCryptography:
         """Ask for an ordinary module."""
 
     def exec_module(self, module: ModuleType) -> None:
-        vars(module)["__getattr__"] = _missing
+        vars(module)["__getattr__"] = _make_cryptography_stub

@@ -25,7 +25,7 @@ IDLE_SECONDS: Final = 5.0
 MAX_IDLE: Final = 32
 """Maximum number of idle connections to one server."""
 
-LAST_PORT: Final = 65_535
+MAX_PORT: Final = 65_535
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,21 +47,21 @@ class HttpClient:
     def __init__(
         self, urls: Iterable[str], transport: httpx.AsyncBaseTransport | None = None
     ) -> None:
-        self._given = transport
-        self._tls = trusted_by(urls)
+        self._custom_transport = transport
+        self._tls = select_ssl_context(urls)
         self._idle: defaultdict[object, list[httpx.AsyncBaseTransport]] = defaultdict(list)
 
     async def aclose(self) -> None:
         """Close the idle connections."""
-        if self._given is not None:
-            await self._given.aclose()
+        if self._custom_transport is not None:
+            await self._custom_transport.aclose()
         for idle in list(self._idle.values()):
             while idle:
                 await idle.pop().aclose()
 
     async def post(
         self,
-        who: str,
+        server_name: str,
         url: str,
         body: bytes,
         *,
@@ -73,10 +73,10 @@ class HttpClient:
     ) -> Response:
         """Post a body to a server, and return the answer, whatever its status is.
 
-        - `who`: the server's name in error messages, such as "node URL"
+        - `server_name`: the server's name in error messages, such as "node URL"
         - `seconds`: the timeout for the whole answer
         - `max_bytes`: the maximum size of the answer's body
-        - `tls`: `pinned(...)` or `unchecked()`, in place of the public certificate authorities
+        - `tls`: `get_pinned_ssl_context(...)` or `get_unverified_ssl_context()`, in place of the public certificate authorities
 
         Raises `Unavailable` or `TooLarge`, or `DecodeError` for a compressed body, which could
         expand without limit.
@@ -86,23 +86,25 @@ class HttpClient:
             headers["Authorization"] = authorization
         try:
             with anyio.fail_after(seconds):
-                return await self._send(_request(url, headers, body), who, max_bytes, tls)
+                return await self._send_on_exclusive_transport(
+                    _build_post_request(url, headers, body), server_name, max_bytes, tls
+                )
         except _OtherCertificateError as exc:
             raise Unavailable(
-                f"{who}: wrong certificate: {exc}",
-                hint=f"another server answers at this address, or the {who.partition(' ')[0]} has "
+                f"{server_name}: wrong certificate: {exc}",
+                hint=f"another server answers at this address, or the {server_name.partition(' ')[0]} has "
                 "a new certificate: ask its operator",
             ) from exc
         except (TimeoutError, httpx.TimeoutException) as exc:
-            raise Unavailable(f"{who}: no answer in time") from exc
+            raise Unavailable(f"{server_name}: no answer in time") from exc
         except (httpx.HTTPError, httpx.InvalidURL, OSError, UnicodeError) as exc:
             raise Unavailable(
-                f"{who}: {type(exc).__name__} {one_line(str(exc)[:200])}".rstrip(),
-                hint=f"is the {who.partition(' ')[0]} up?",
+                f"{server_name}: {type(exc).__name__} {one_line(str(exc)[:200])}".rstrip(),
+                hint=f"is the {server_name.partition(' ')[0]} up?",
             ) from exc
 
-    async def _send(
-        self, request: httpx.Request, who: str, max_bytes: int, tls: ssl.SSLContext | None
+    async def _send_on_exclusive_transport(
+        self, request: httpx.Request, server_name: str, max_bytes: int, tls: ssl.SSLContext | None
     ) -> Response:
         """Send a request by a transport that carries no other request meanwhile.
 
@@ -110,13 +112,15 @@ class HttpClient:
         request that is cancelled right after it connects, and would examine all its connections
         for each request.
         """
-        if self._given is not None:
-            return await _exchange(self._given, request, who, max_bytes)
+        if self._custom_transport is not None:
+            return await _send_and_read_response(
+                self._custom_transport, request, server_name, max_bytes
+            )
         idle = self._idle[request.url.scheme, request.url.netloc, tls]
-        transport = idle.pop() if idle else _transport(tls or self._tls)
+        transport = idle.pop() if idle else _create_transport(tls or self._tls)
         is_reusable = False
         try:
-            response = await _exchange(transport, request, who, max_bytes)
+            response = await _send_and_read_response(transport, request, server_name, max_bytes)
             is_reusable = len(idle) < MAX_IDLE
         finally:
             if is_reusable:
@@ -127,11 +131,11 @@ class HttpClient:
         return response
 
 
-def _transport(tls: ssl.SSLContext) -> httpx.AsyncHTTPTransport:
+def _create_transport(tls: ssl.SSLContext) -> httpx.AsyncHTTPTransport:
     return httpx.AsyncHTTPTransport(tls, limits=httpx.Limits(keepalive_expiry=IDLE_SECONDS))
 
 
-def _request(url: str, headers: dict[str, str], body: bytes) -> httpx.Request:
+def _build_post_request(url: str, headers: dict[str, str], body: bytes) -> httpx.Request:
     """A POST request. Raises an error of httpx, which does not show the value of a header."""
     for name, value in headers.items():
         if not (value.isascii() and value.isprintable() and value == value.strip()):
@@ -142,27 +146,31 @@ def _request(url: str, headers: dict[str, str], body: bytes) -> httpx.Request:
     request = httpx.Request("POST", url, headers=headers, content=body)
     if request.url.scheme not in ("http", "https"):  # a mistyped "https" must not send a token
         raise httpx.InvalidURL(f"got {request.url.scheme!r}, expected http or https")
-    if not 0 <= (request.url.port or 0) <= LAST_PORT:
-        raise httpx.InvalidURL(f"got port {request.url.port}, expected at most {LAST_PORT}")
+    if not 0 <= (request.url.port or 0) <= MAX_PORT:
+        raise httpx.InvalidURL(f"got port {request.url.port}, expected at most {MAX_PORT}")
     return request
 
 
-async def _exchange(
-    transport: httpx.AsyncBaseTransport, request: httpx.Request, who: str, max_bytes: int
+async def _send_and_read_response(
+    transport: httpx.AsyncBaseTransport, request: httpx.Request, server_name: str, max_bytes: int
 ) -> Response:
     response = await transport.handle_async_request(request)
     assert isinstance(response.stream, httpx.AsyncByteStream)
     try:
         if response.headers.get("content-encoding", "identity") != "identity":
-            raise DecodeError(f"{who}: got a compressed answer, expected a plain one")
-        body, pieces = bytearray(), 0
-        async for piece in response.stream:
-            body += piece
-            pieces += 1
-            if pieces > 1_000 + len(body) // 256:  # parsing tiny chunks would block the event loop
-                raise TooLarge(f"{who}: the answer has {pieces} pieces for {len(body)} bytes")
+            raise DecodeError(f"{server_name}: got a compressed answer, expected a plain one")
+        body, chunk_count = bytearray(), 0
+        async for chunk in response.stream:
+            body += chunk
+            chunk_count += 1
+            if (
+                chunk_count > 1_000 + len(body) // 256
+            ):  # parsing tiny chunks would block the event loop
+                raise TooLarge(
+                    f"{server_name}: the answer has {chunk_count} pieces for {len(body)} bytes"
+                )
             if len(body) > max_bytes:
-                raise TooLarge(f"{who}: the answer is longer than {max_bytes} bytes")
+                raise TooLarge(f"{server_name}: the answer is longer than {max_bytes} bytes")
     finally:
         await response.aclose()
     return Response(response.status_code, dict(response.headers.items()), bytes(body))
@@ -173,55 +181,61 @@ class _OtherCertificateError(Exception):
 
 
 @functools.lru_cache(maxsize=64)
-def pinned(certificate: bytes) -> ssl.SSLContext:
+def get_pinned_ssl_context(certificate: bytes) -> ssl.SSLContext:
     """TLS settings that accept only this certificate (DER). Its names and dates do not matter.
 
     The handshake proves that the server has the certificate's key. The certificate is compared as
     the handshake's last step, so a wrong server gets no byte of a request.
     """
 
-    class Pinned(ssl.SSLObject):
+    class PinnedSSLObject(ssl.SSLObject):
         def do_handshake(self) -> None:
             super().do_handshake()
-            shown = self.getpeercert(binary_form=True) or b""
-            if shown != certificate:
-                got, expected = (hashlib.sha256(c).hexdigest()[:16] for c in (shown, certificate))
+            peer_certificate = self.getpeercert(binary_form=True) or b""
+            if peer_certificate != certificate:
+                got, expected = (
+                    hashlib.sha256(c).hexdigest()[:16] for c in (peer_certificate, certificate)
+                )
                 raise _OtherCertificateError(f"got SHA-256 {got}..., expected {expected}...")
 
-    context = _without_authorities()
-    context.sslobject_class = Pinned
+    context = _create_unverified_context()
+    context.sslobject_class = PinnedSSLObject
     return context
 
 
 @functools.cache
-def unchecked() -> ssl.SSLContext:
+def get_unverified_ssl_context() -> ssl.SSLContext:
     """TLS settings that accept any certificate: for content with a known hash or a signature."""
-    return _without_authorities()
+    return _create_unverified_context()
 
 
-def _without_authorities() -> ssl.SSLContext:
+def _create_unverified_context() -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     return context
 
 
-def trusted_by(urls: Iterable[str]) -> ssl.SSLContext:
+def select_ssl_context(urls: Iterable[str]) -> ssl.SSLContext:
     """The TLS settings of a client for these URLs.
 
     If none of the URLs uses HTTPS, no root certificates are loaded, and the client refuses all
     certificates.
     """
-    return _roots() if any(url.lower().startswith("https:") for url in urls) else _no_roots()
+    return (
+        _get_certifi_context()
+        if any(url.lower().startswith("https:") for url in urls)
+        else _get_empty_trust_context()
+    )
 
 
 @functools.cache
-def _no_roots() -> ssl.SSLContext:
+def _get_empty_trust_context() -> ssl.SSLContext:
     """TLS settings that trust nobody. They are cached because making them takes 0.4 MB."""
     return ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
 
 @functools.cache
-def _roots() -> ssl.SSLContext:
+def _get_certifi_context() -> ssl.SSLContext:
     """The root certificates of `certifi`. Those that environment variables name are ignored."""
     return httpx.create_ssl_context(trust_env=False)

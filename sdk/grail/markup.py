@@ -152,15 +152,15 @@ def tag(name: str, /, *inside: str, **attributes: str | float) -> Html:
     A trailing underscore in an attribute's name is removed, and other underscores become hyphens:
     `class_`, `stroke_width`.
     """
-    said = "".join(
-        f' {key.rstrip("_").replace("_", "-")}="{_escaped(str(value))}"'
+    attribute_text = "".join(
+        f' {key.rstrip("_").replace("_", "-")}="{_escape_html(str(value))}"'
         for key, value in attributes.items()
     )
-    end = "" if name in VOID else f"</{name}>"
-    return Html(f"<{name}{said}>{''.join(map(markup, inside))}{end}")
+    end_tag = "" if name in VOID else f"</{name}>"
+    return Html(f"<{name}{attribute_text}>{''.join(map(markup, inside))}{end_tag}")
 
 
-def _escaped(text: str) -> str:
+def _escape_html(text: str) -> str:
     # imported here, since this module loads a large table, and few programs show HTML
     from html import escape
 
@@ -169,13 +169,15 @@ def _escaped(text: str) -> str:
 
 
 def markup(text: str) -> Html:
-    """Convert a text to HTML. An `Id` may be shown shortened, but a click selects all of it."""
+    """Convert a string to HTML. An `Id` may be shown shortened, but a click selects all of it."""
     if isinstance(text, Html):
         return text
     if not isinstance(text, Id):
-        return Html(_escaped(text))
-    long, colon, index = str(text).partition(":")  # the index of an outpoint is never shortened
-    return tag("code", tag("span", long, style=CUT), colon + index, title=text)
+        return Html(_escape_html(text))
+    identifier, colon, index = str(text).partition(
+        ":"
+    )  # the index of an outpoint is never shortened
+    return tag("code", tag("span", identifier, style=CUT), colon + index, title=text)
 
 
 def page(*parts: Html) -> str:
@@ -186,8 +188,8 @@ def page(*parts: Html) -> str:
     return tag("div", STYLE, *parts, class_="grail mathjax_ignore tex2jax_ignore")
 
 
-def is_member(value: object) -> TypeGuard[Enum]:
-    """Whether a value is a member of an enum. An owner's name only passes for one."""
+def is_enum_member(value: object) -> TypeGuard[Enum]:
+    """Whether a value is a real member of an enum, and not an owner's name that imitates one."""
     return isinstance(value, Enum) and bool(type(value).__members__)
 
 
@@ -195,7 +197,7 @@ def text_of(cell: Cell | Enum) -> str:
     """The text of a cell. Integers have thousands separators, and None is empty."""
     if cell is None:
         return ""
-    if is_member(cell):
+    if is_enum_member(cell):
         return cell.name or str(cell.value)
     if isinstance(cell, int) and not isinstance(cell, bool):
         return f"{cell:,}"
@@ -209,26 +211,29 @@ def is_numeric(rows: Sequence[Sequence[Cell]], column: int) -> bool:
 
 def html_table(head: Sequence[str], rows: Sequence[Sequence[Cell]], **attributes: str) -> Html:
     """Format a table as HTML."""
-    right = [bool(rows) and is_numeric(rows, i) for i in range(len(head))]
+    numeric_columns = [bool(rows) and is_numeric(rows, i) for i in range(len(head))]
 
-    def line(kind: str, cells: Sequence[Cell]) -> Html:
+    def render_row(tag_name: str, cells: Sequence[Cell]) -> Html:
         texts = map(text_of, cells)
-        return tag("tr", *(_cell(kind, *each) for each in zip(texts, right, strict=True)))
+        return tag(
+            "tr",
+            *(_render_cell(tag_name, *cell) for cell in zip(texts, numeric_columns, strict=True)),
+        )
 
     return tag(
         "table",
-        *([tag("thead", line("th", head))] if any(head) else []),
-        tag("tbody", *(line("td", row) for row in rows)),
+        *([tag("thead", render_row("th", head))] if any(head) else []),
+        tag("tbody", *(render_row("td", row) for row in rows)),
         **attributes,
     )
 
 
-def _cell(kind: str, text: str, number: bool) -> Html:
+def _render_cell(tag_name: str, text: str, is_number: bool) -> Html:
     """A cell of an HTML table. Text with very long words may be wrapped at any character."""
-    if number:
-        return tag(kind, text, class_="number")
+    if is_number:
+        return tag(tag_name, text, class_="number")
     if isinstance(text, Id | Html) or len(text) <= SHORT:
-        return tag(kind, text)
+        return tag(tag_name, text)
     if any(len(word) > LONGEST // 2 for word in text.split()):
-        return tag(kind, text, class_="long")
-    return tag(kind, text, class_="text") if " " in text else tag(kind, text)
+        return tag(tag_name, text, class_="long")
+    return tag(tag_name, text, class_="text") if " " in text else tag(tag_name, text)

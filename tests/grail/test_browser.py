@@ -15,13 +15,13 @@ import grail_devnet
 from grail import browser
 from grail.connection.connection import Connection
 from grail.contract import source
-from grail.display.frames import library
+from grail.display.frames import import_optional
 from grail.errors import Unavailable
 
 
 @pytest.fixture
 def _in_browser(monkeypatch):
-    monkeypatch.setattr(browser, "HERE", True)
+    monkeypatch.setattr(browser, "IN_BROWSER", True)
 
 
 @pytest.mark.usefixtures("_in_browser")
@@ -57,7 +57,7 @@ def test_a_package_that_cannot_be_fetched_says_what_to_do(monkeypatch, listed, c
     monkeypatch.setitem(sys.modules, "pyodide_js", pyodide)
     monkeypatch.setitem(sys.modules, "pyodide.ffi", SimpleNamespace(can_run_sync=lambda: can_wait))
     with pytest.raises(Unavailable) as refusal:
-        library("plots", "a plot")
+        import_optional("plots", "a plot")
     assert hint in refusal.value.hint
 
 

@@ -16,8 +16,14 @@ import typer
 from command_line import all_commands, all_verbs, help_of
 
 import grail
-from grail.cli import TASKS, build, main, only, parts
-from grail.commands.terminal import emit, errors_in_one_line, exit_code, inert, one_line
+from grail.cli import HELP_SECTIONS, build, discover_command_groups, main, prune_unused_commands
+from grail.commands.terminal import (
+    emit,
+    errors_in_one_line,
+    escape_control_chars,
+    format_error_line,
+    get_exit_code,
+)
 from grail.errors import (
     GrailError,
     InsufficientFunds,
@@ -56,7 +62,7 @@ def run(*arguments: str, **environment: str) -> subprocess.CompletedProcess[str]
     ],
 )
 def test_exit_codes_tell_kinds_of_errors_apart(error, code) -> None:
-    assert exit_code(error) == code
+    assert get_exit_code(error) == code
 
 
 def test_an_error_is_one_line_and_a_hint(capsys) -> None:
@@ -68,8 +74,8 @@ def test_an_error_is_one_line_and_a_hint(capsys) -> None:
 
 def test_got_and_expected_are_said_once() -> None:
     told = Refused("R", "5 is too little", got="5", expected="7")
-    assert one_line(told) == "R: 5 is too little; expected 7"
-    assert one_line(GrailError("x")) == "x"
+    assert format_error_line(told) == "R: 5 is too little; expected 7"
+    assert format_error_line(GrailError("x")) == "x"
 
 
 def test_an_error_that_is_not_ours_is_not_hidden() -> None:
@@ -119,7 +125,7 @@ def test_a_warning_is_one_line_without_code(capsys) -> None:
 
 
 def test_D21_escapes_in_text_are_made_visible(capsys) -> None:
-    assert inert("a\x1b[31mb\rc\u202ed\n") == "a\\x1b[31mb\\rc\\u202ed\n"
+    assert escape_control_chars("a\x1b[31mb\rc\u202ed\n") == "a\\x1b[31mb\\rc\\u202ed\n"
     emit({"a": "\x1b[2J"}, as_json=True, text="")
     assert "\x1b" not in capsys.readouterr().out
     emit({}, as_json=False, text="\x1b[2J")
@@ -143,7 +149,9 @@ def test_help_ends_with_an_example_that_is_taken(name: str) -> None:
     verb.make_context(name, words)  # raises for what does not parse; runs nothing
 
 
-@pytest.mark.parametrize(("group", "tasks"), [("grail", TASKS), ("grail devnet", DEVNET_TASKS)])
+@pytest.mark.parametrize(
+    ("group", "tasks"), [("grail", HELP_SECTIONS), ("grail devnet", DEVNET_TASKS)]
+)
 def test_each_verb_is_listed_under_one_task(group, tasks) -> None:
     placed = " ".join(tasks.values()).split()
     assert sorted(placed) == sorted(all_commands()[group].commands), "give it a place in TASKS"
@@ -282,7 +290,7 @@ def test_every_verb_takes_json() -> None:
 
 
 def test_only_the_verb_that_is_asked_for_reads_its_options() -> None:
-    group = typer.main.get_command(only(build(), ["zk", "prove", "--zkey"]))
+    group = typer.main.get_command(prune_unused_commands(build(), ["zk", "prove", "--zkey"]))
     whole = all_commands()
     assert {*group.commands} == {*whole["grail"].commands}
     verbs = group.commands["zk"].commands
@@ -294,7 +302,7 @@ def test_only_the_verb_that_is_asked_for_reads_its_options() -> None:
 
 
 def test_every_group_has_a_name_of_its_own() -> None:
-    names = [verbs.info.name for verbs in parts() if verbs.info.name]
+    names = [verbs.info.name for verbs in discover_command_groups() if verbs.info.name]
     assert len(names) == len(set(names))
     assert "devnet" in names
 

@@ -16,7 +16,7 @@ from grail.storage.store import MemoryStore
 from grail.types import OutPoint, Txid, TxOut
 from grail.wallet import class_names
 from grail.wallet.account import Account
-from grail.wallet.class_names import ClassNames, wallet_claim
+from grail.wallet.class_names import ClassNames, hash_wallet_claim
 from grail.wallet.names import Labels
 from grail.wallet.payee import script_of
 from grail_devnet.class_register import MOST_NAMES, Register, Report, TokenClaim, WalletClaim
@@ -34,7 +34,7 @@ def register():
 
 
 def claim(student_id, account, name="alice"):
-    signature = account.prove(wallet_claim(student_id, name))
+    signature = account.prove(hash_wallet_claim(student_id, name))
     return WalletClaim(name, bytes(account.internal_key), signature)
 
 

@@ -14,7 +14,7 @@ from lite_site import Notebook, in_firefox, serving
 from tabs import PATIENCE, expect
 
 from grail import course
-from grail.storage.file_locks import lock
+from grail.storage.file_locks import lock_file
 
 pytestmark = pytest.mark.nightly
 
@@ -33,7 +33,7 @@ def site(tmp_path_factory):
         run = tmp_path_factory.getbasetemp()
         run = run.parent if "PYTEST_XDIST_WORKER" in os.environ else run
         with (run / "lite").open("a") as built:  # the workers share one build
-            lock(built.fileno())
+            lock_file(built.fileno())
             if not os.fstat(built.fileno()).st_size:
                 site_build.build()
                 manual = "--manual=/manual", "--with-manual"  # as in `make lite`

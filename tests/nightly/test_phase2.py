@@ -49,7 +49,7 @@ def test_above_2_to_the_14_rows_the_circuits_hash_is_still_that_of_snarkjs(node,
     circuit = R1cs(4, 1, (({2: 1}, {3: 1}, {1: 1}),) * (1 << 14)).serialize()
     ptau = ptau_file.cut(ptau_file.quick(16), power)
     node.run("first", node.path("large.r1cs", circuit), node.path("quick.ptau", ptau), "0.zkey")
-    equal = phase2.Powers(ptau, 15).first_key(circuit) == Path("0.zkey").read_bytes()
+    equal = phase2.PowersOfTau(ptau, 15).create_initial_key(circuit) == Path("0.zkey").read_bytes()
     assert equal
 
 

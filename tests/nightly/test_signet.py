@@ -15,7 +15,7 @@ from waiting import until
 from grail.bitcoin.network import SIGNET, Network
 from grail.bitcoin.spv import Header, HeaderChain, PinnedHeader, bits_from_target, target_from_bits
 from grail.errors import Incorrect, NodeUnfit
-from grail.node.own_node import NodeChain, examine, pinned_header
+from grail.node.own_node import NodeChain, check_node_requirements, find_pinned_header
 from grail.protocol.charms.app import Contract
 from grail.wallet.account import Account
 from grail.wallet.ledger import Ledger
@@ -39,17 +39,17 @@ def signet(tmp_path_factory):
 
 def test_a_node_names_its_challenge(signet) -> None:
     call, node = signet.node.portal.call, signet.node.inner
-    assert call(examine, node) == NodeChain(SIGNET, CHALLENGE)
+    assert call(check_node_requirements, node) == NodeChain(SIGNET, CHALLENGE)
     assert signet.node.getblockhash(0) == SIGNET.genesis_hash
     with pytest.raises(NodeUnfit, match=CHALLENGE.hex()):
-        call(examine, node, NodeChain(SIGNET, b"\x51"))
+        call(check_node_requirements, node, NodeChain(SIGNET, b"\x51"))
 
 
 def test_headers_prove_work_but_not_the_signets_signature(signet) -> None:
     """The limit that docs/own-node.md states."""
     node = signet.miner.node
     coin = signet.miner.pay([(ACCOUNT.address, 100_000)]).outpoint(0)
-    headers = HeaderChain(SIGNET, node.portal.call(pinned_header, node.inner, SIGNET, coin))
+    headers = HeaderChain(SIGNET, node.portal.call(find_pinned_header, node.inner, SIGNET, coin))
     tip = headers.extend_raw(node.headers(1, node.getblockcount()), time.time() + 7_200)
     assert tip.hash == node.getbestblockhash()
     forged = signet.miner.block(EcdsaKey(1))
@@ -81,7 +81,7 @@ def test_a_wallet_keeps_its_own_payments_only(signet) -> None:
     signet.synced()
     zkbtc = Contract(bytes(32), bytes(32))
     ledger = Ledger(node.inner, Network(SIGNET, ours.outpoint(0)), zkbtc, selective=True)
-    ledger.watch([alice.script])
+    ledger.watch_scripts([alice.script])
     node.portal.call(ledger.follow)
     assert [coin.sats for coin in ledger.coins(alice.script)] == [50_000]
     assert ledger.absent(theirs) == theirs

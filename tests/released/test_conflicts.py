@@ -21,7 +21,7 @@ from grail.comparison.prices import read_prices
 from grail.contract import pooled_compiler
 from grail.contract.language import edition
 from grail.contract.language.edition import Edition
-from grail.display.frames import frame_of_columns
+from grail.display.frames import columns_to_frame
 
 SEATS = {
     "0.4.0": "763997c652fa60a831e444dfae2064424980b006bfddc4bf5c7adf6d98093374",
@@ -58,7 +58,7 @@ def net():
 
 
 def test_a_loop_over_a_difference_meets_the_gap_of_0_5_0() -> None:
-    steps = frame_of_columns({"total": [10, 110, 390, 460]}).total.diff()
+    steps = columns_to_frame({"total": [10, 110, 390, 460]}).total.diff()
     assert [step for step in steps if step is not pd.NA] == [100, 280, 70]  # 0.5.0
     with pytest.raises(TypeError):  # 0.4.0 had NaN, which is not `pd.NA`, and can be compared
         [step > 90 for step in steps].count(True)
@@ -66,7 +66,7 @@ def test_a_loop_over_a_difference_meets_the_gap_of_0_5_0() -> None:
 
 
 def test_a_quotient_keeps_its_item_and_so_is_no_float_for_statistics() -> None:
-    total = frame_of_columns({"total": [3, 6]}).total
+    total = columns_to_frame({"total": [3, 6]}).total
     half = total[0] / 2
     assert (half.item(), msgspec.json.encode(half)) == (1.5, b"1.5")  # 0.6.0
     with pytest.raises(TypeError):  # 0.5.0: only `float` and `np.float64` mix with `np.float64`
@@ -75,7 +75,7 @@ def test_a_quotient_keeps_its_item_and_so_is_no_float_for_statistics() -> None:
 
 
 def test_running_sums_stay_exact_and_so_are_no_array() -> None:
-    total = frame_of_columns({"total": [10**9, 10**9]}).total
+    total = columns_to_frame({"total": [10**9, 10**9]}).total
     sums = np.cumsum(total.values)
     assert (sums * 10**10)[1] == 2 * 10**19  # 0.6.0
     assert not isinstance(sums, np.ndarray)  # 0.5.0 had `int64`, in which that product wraps
@@ -83,7 +83,7 @@ def test_running_sums_stay_exact_and_so_are_no_array() -> None:
 
 
 def test_the_values_of_several_columns_stay_exact_and_so_are_objects() -> None:
-    bids = frame_of_columns({"serial": [1, 2], "amount": [10**10, 2 * 10**10]})
+    bids = columns_to_frame({"serial": [1, 2], "amount": [10**10, 2 * 10**10]})
     assert (bids.to_numpy() ** 2)[0, 1] == 10**20  # 0.5.0
     with pytest.raises(AttributeError):  # 0.4.0 had `int64`, in which that square wraps
         np.corrcoef(bids.to_numpy().T)

@@ -12,7 +12,7 @@ from grail.draft.draft import CARRIER, Draft, Payment, Purse
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms import spell
 from grail.protocol.charms.case import SpellCase, derive_facts
-from grail.thefts.attempt import _ask
+from grail.thefts.attempt import _submit_theft_to_operators
 
 
 @dataclass(frozen=True)
@@ -145,5 +145,7 @@ class Thief:
     def answer(self, built):
         """The rule by which the operator refuses a transaction, or "" if he signs it."""
         account = self.wallet.inner.account
-        [rule] = self.wallet.portal.call(_ask, self.session, account, "", built).answers.values()
+        [rule] = self.wallet.portal.call(
+            _submit_theft_to_operators, self.session, account, "", built
+        ).answers.values()
         return rule

@@ -30,7 +30,9 @@ class Till(grail.PooledApp):
 
 def held(apps, into: Path, *names: str) -> Path:
     """The folder of a ceremony for these compiled apps. Its records stay in `into`."""
-    power = max(phase2.power_for(each.r1cs) for app in apps for each in app.circuits.values())
+    power = max(
+        phase2.compute_min_ptau_power(each.r1cs) for app in apps for each in app.circuits.values()
+    )
     (into / "quick.ptau").write_bytes(ptau_file.quick(power))
     with patch.dict("os.environ", XDG_STATE_HOME=str(into / "state")):
         folder.create_ceremony(into / "keys", into / "quick.ptau", apps)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from grail.zk.circuit import Circuit, Field
-from grail.zk.program import OPERATION, _apply, evaluate
+from grail.zk.program import OPERATION, _evaluate_operation, evaluate
 from grail.zk.r1cs import MODULUS, R1cs, value_of
 from grail.zk.soundness import solutions
 
@@ -92,7 +92,7 @@ def forged(circuit: Circuit, inputs: Sequence[int], changed: Mapping[int, int]) 
     constants = range(12, at, 32)
     registers = [*inputs, *(int.from_bytes(program[i : i + 32], "little") for i in constants)]
     for op, a, b, c in OPERATION.iter_unpack(program[at + 4 : end]):
-        honest = _apply(op, registers, a, b, c)
+        honest = _evaluate_operation(op, registers, a, b, c)
         registers.append(forced.get(len(registers), honest))
     return [forced.get(register, registers[register]) for register in registers_of]
 

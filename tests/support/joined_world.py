@@ -94,7 +94,7 @@ class World:
 
         for module in (invites, session):
             monkeypatch.setattr(module, "Node", lambda *_: self.inner.node)
-        monkeypatch.setattr(invites, "examine", examine)
+        monkeypatch.setattr(invites, "check_node_requirements", examine)
         monkeypatch.setattr(
             members, "GRACE_SECONDS", 60
         )  # a dead host fails at once, so nobody waits

@@ -647,7 +647,7 @@ LABELS = st.dictionaries(
     st.from_regex(names.NAME, fullmatch=True).filter(lambda name: name != "zkBTC"),
     st.builds(App, st.sampled_from("tn"), HASHES, HASHES).filter(lambda app: app != ZKBTC),
     max_size=4,
-).map(lambda given: read_names(b"{}").plus(given))
+).map(lambda given: read_names(b"{}").copy_with_names(given))
 
 
 def read_names(raw: bytes) -> names._Names:

@@ -11,7 +11,7 @@ from grail import SATS, U64, Hash, Map, Owner, PooledApp, Set, action
 from grail.client.async_app import ActionCall
 from grail.errors import Unsatisfied
 from grail.storage.store import MemoryStore
-from grail.thefts.attempt import _ask
+from grail.thefts.attempt import _submit_theft_to_operators
 
 SIZE = private_pool.SIZE
 
@@ -90,7 +90,11 @@ def planned(wallet, call):
 
 def operators_say(net, wallet, built):
     """The operators' answers to a transaction. It is published if they agree."""
-    return set(net.portal.call(_ask, net.session, wallet.inner.account, "", built).answers.values())
+    return set(
+        net.portal.call(
+            _submit_theft_to_operators, net.session, wallet.inner.account, "", built
+        ).answers.values()
+    )
 
 
 def three_stories(net, connect_elsewhere):

@@ -38,16 +38,16 @@ def small_app(name: str, **actions: bytes) -> Any:
 
 
 @cache
-def powers() -> phase2.Powers:
-    return phase2.Powers(ptau_file.quick(5), 5)
+def powers() -> phase2.PowersOfTau:
+    return phase2.PowersOfTau(ptau_file.quick(5), 5)
 
 
 @cache
 def chain() -> tuple[bytes, ...]:
     """The sample circuit's first key, and the keys after ann, ben and cat."""
-    keys = [powers().first_key(R1CS)]
+    keys = [powers().create_initial_key(R1CS)]
     for name in ("ann", "ben", "cat"):
-        keys.append(phase2.contribute(keys[-1], name))
+        keys.append(phase2.add_contribution(keys[-1], name))
     return tuple(keys)
 
 

@@ -18,9 +18,9 @@ from grail import (
     action,
 )
 from grail.client.lists.entries import read_list_field
-from grail.commands.app_arguments import read as from_shell
+from grail.commands.app_arguments import parse_method_arguments as from_shell
 from grail.contract.call import DEPLOY
-from grail.page.api.arguments import read as from_api
+from grail.page.api.arguments import parse_json_arguments as from_api
 
 TYPES = {
     "u64": U64,

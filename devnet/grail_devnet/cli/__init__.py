@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import typer
 
-from grail.commands.verb_groups import grouped
+from grail.commands.verb_groups import make_help_group_class
 from grail_devnet.backend.systems import require_linux
 from grail_devnet.cli.chain import verbs as chain
 from grail_devnet.cli.faults import verbs as faults
@@ -27,7 +27,7 @@ TASKS = {
 
 devnet = typer.Typer(
     name="devnet",
-    cls=grouped(TASKS),
+    cls=make_help_group_class(TASKS),
     help="A network on this machine: a Bitcoin node and the operators.",
     no_args_is_help=True,
     callback=require_linux,

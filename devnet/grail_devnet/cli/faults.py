@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from grail.commands.shared_options import example
-from grail.commands.terminal import ASKING, READING, Json, emit
+from grail.commands.shared_options import format_epilog
+from grail.commands.terminal import READ_EXITS, SIGNING_EXITS, Json, emit
 from grail_devnet.cli.running import Name, Node, attach
 
 if TYPE_CHECKING:
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 verbs = typer.Typer()
 
 
-@verbs.command(epilog=example("devnet kill operator-16", READING))
+@verbs.command(epilog=format_epilog("devnet kill operator-16", READ_EXITS))
 def kill(node: Node, *, name: Name = None, as_json: Json = False) -> None:
     """End an operator without warning. `restart` starts it again."""
     with attach(name) as running:
@@ -24,7 +24,7 @@ def kill(node: Node, *, name: Name = None, as_json: Json = False) -> None:
     emit({"killed": node}, as_json=as_json, text=f"killed {node}")
 
 
-@verbs.command(epilog=example("devnet kill-zone zone-a", READING))
+@verbs.command(epilog=format_epilog("devnet kill-zone zone-a", READ_EXITS))
 def kill_zone(
     zone: Annotated[str, typer.Argument(metavar="ZONE", help="A zone in `grail devnet status`.")],
     *,
@@ -41,7 +41,7 @@ def kill_zone(
     emit({"killed": zone}, as_json=as_json, text=f"killed {zone}")
 
 
-@verbs.command(epilog=example("devnet restart bitcoind", READING))
+@verbs.command(epilog=format_epilog("devnet restart bitcoind", READ_EXITS))
 def restart(node: Node, *, name: Name = None, as_json: Json = False) -> None:
     """Start a killed operator, zone, bitcoind or nsm (security modules) again, with its data."""
     with attach(name) as running:
@@ -49,7 +49,7 @@ def restart(node: Node, *, name: Name = None, as_json: Json = False) -> None:
     emit({"restarted": node}, as_json=as_json, text=f"restarted {node}")
 
 
-@verbs.command(epilog=example("devnet pause operator-05", READING))
+@verbs.command(epilog=format_epilog("devnet pause operator-05", READ_EXITS))
 def pause(node: Node, *, name: Name = None, as_json: Json = False) -> None:
     """Pause an operator. `resume` lets it continue."""
     with attach(name) as running:
@@ -57,7 +57,7 @@ def pause(node: Node, *, name: Name = None, as_json: Json = False) -> None:
     emit({"paused": node}, as_json=as_json, text=f"paused {node}")
 
 
-@verbs.command(epilog=example("devnet resume operator-05", READING))
+@verbs.command(epilog=format_epilog("devnet resume operator-05", READ_EXITS))
 def resume(node: Node, *, name: Name = None, as_json: Json = False) -> None:
     """Let an operator continue after `pause` or `cut`."""
     with attach(name) as running:
@@ -65,7 +65,7 @@ def resume(node: Node, *, name: Name = None, as_json: Json = False) -> None:
     emit({"resumed": node}, as_json=as_json, text=f"resumed {node}")
 
 
-@verbs.command(epilog=example("devnet cut operator-05", READING))
+@verbs.command(epilog=format_epilog("devnet cut operator-05", READ_EXITS))
 def cut(node: Node, *, name: Name = None, as_json: Json = False) -> None:
     """Disconnect an operator from the network, while its enclave keeps running."""
     with attach(name) as running:
@@ -73,7 +73,7 @@ def cut(node: Node, *, name: Name = None, as_json: Json = False) -> None:
     emit({"cut": node}, as_json=as_json, text=f"cut {node}")
 
 
-@verbs.command(epilog=example("devnet partition operator-01,operator-02", READING))
+@verbs.command(epilog=format_epilog("devnet partition operator-01,operator-02", READ_EXITS))
 def partition(
     groups: Annotated[
         list[str],
@@ -95,7 +95,7 @@ def partition(
     emit({"groups": parted}, as_json=as_json, text=f"split into groups: {'; '.join(groups)}")
 
 
-@verbs.command(epilog=example("devnet heal", READING))
+@verbs.command(epilog=format_epilog("devnet heal", READ_EXITS))
 def heal(*, name: Name = None, as_json: Json = False) -> None:
     """End a partition."""
     with attach(name) as running:
@@ -103,7 +103,7 @@ def heal(*, name: Name = None, as_json: Json = False) -> None:
     emit({"healed": True}, as_json=as_json, text="healed: all hosts reach each other")
 
 
-@verbs.command(epilog=example("devnet impostor --operator operator-03", READING))
+@verbs.command(epilog=format_epilog("devnet impostor --operator operator-03", READ_EXITS))
 def impostor(
     *,
     operator: Annotated[
@@ -118,7 +118,7 @@ def impostor(
     emit(found.as_dict(), as_json=as_json, text=str(found))
 
 
-@verbs.command(epilog=example("devnet equivocate operator-04", ASKING))
+@verbs.command(epilog=format_epilog("devnet equivocate operator-04", SIGNING_EXITS))
 def equivocate(
     operator: Annotated[
         str, typer.Argument(metavar="OPERATOR", help="The operator that `up --rogue` named.")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from grail.commands.terminal import note
+from grail.commands.terminal import print_note
 
 if TYPE_CHECKING:
     from grail_devnet.devnet import Devnet
@@ -53,4 +53,4 @@ def say(step: str) -> None:
     what = re.split(r" of |\d", step)[0]
     if time.monotonic() >= _SAID.get(what, -math.inf) + MINUTE:
         _SAID[what] = time.monotonic()
-        note(f"devnet: {step}")
+        print_note(f"devnet: {step}")

@@ -64,13 +64,13 @@ class RequestTrace(Trace):
         checks = Renderable.__str__(self) if self.steps else ""
         return "\n\n".join(filter(None, [super().__str__(), checks]))
 
-    def _parts(self) -> list[Html]:
-        checks = Renderable._parts(self) if self.steps else []  # noqa: SLF001 -- its base class
+    def _render_parts(self) -> list[Html]:
+        checks = Renderable._render_parts(self) if self.steps else []  # noqa: SLF001 -- its base class
         if self.calls and checks:
             checks = [
                 render_collapsible("the operators' checks", *checks, is_open=bool(self.refusals))
             ]
-        return [*super()._parts(), *checks]
+        return [*super()._render_parts(), *checks]
 
 
 def _shown(step: Checked | None) -> str:

@@ -535,7 +535,7 @@ class RosterChange:
         images: Collection[Image] | None,
     ) -> RosterChanged:
         ruling, payer = session.context().roster, self._payer(session)
-        session.ledger.watch([payer.script])
+        session.ledger.watch_scripts([payer.script])
         joined = [o for o in self.file.operators if o.name not in names]
         stay = [
             o for o in self.file.operators if o.key in ruling.keys and o.name not in set(remove)

@@ -22,9 +22,9 @@ from grail.node.own_node import (
     MARKER,
     NO_MINING,
     NodeChain,
-    examine,
+    check_node_requirements,
     is_on_own_node,
-    keep_login,
+    move_login_to_file,
 )
 from grail.protocol.requests.configuration import Configuration
 from grail.storage.network_file import NetworkFile
@@ -85,14 +85,14 @@ class UsersNode:
         write_private(folder / MARKER, b"")
         if self.wallet is not None:
             write_private(folder / NO_MINING, b"")
-        return keep_login(self.url or "", self.cookie, folder / LOGIN)
+        return move_login_to_file(self.url or "", self.cookie, folder / LOGIN)
 
     async def check(self, node: Node, *, has_keys: bool) -> Chain:
         """Return the node's chain, if a new devnet can use the node, and can get coins there.
 
         Raises `NodeUnfit`, `Unavailable`, and `InvalidInput` if the wallet cannot pay.
         """
-        chain = (await examine(node, calls=_calls(mines=self.wallet is None))).chain
+        chain = (await check_node_requirements(node, calls=_calls(mines=self.wallet is None))).chain
         given = {"--keys": has_keys, "--wallet": self.wallet is not None}
         if chain != REGTEST and (lacking := [option for option in given if not given[option]]):
             raise NodeUnfit(
@@ -166,7 +166,7 @@ async def check_again(file: NetworkFile, node: Node) -> None:
     """Raise `NodeUnfit` or `Unavailable` unless the node is still fit, and has the same chain."""
     network = Configuration.from_file(file.configuration).network
     calls = _calls(mines=not (file.folder / NO_MINING).exists())
-    await examine(node, NodeChain(network.chain), calls=calls)
+    await check_node_requirements(node, NodeChain(network.chain), calls=calls)
     # The pinned header would not tell: all signets have the same first block.
     with contextlib.suppress(NodeError):
         if (await node.transaction_status(network.grail_outpoint.txid)).confirmations > 0:

@@ -95,7 +95,7 @@ class Prechecks:
 
     async def cluster(self, body: bytes) -> bytes:
         """Show a caller the rival that `check` has named, with its unconfirmed relatives."""
-        return await clusters.answer(self._node, body)
+        return await clusters.serve_cluster_request(self._node, body)
 
     def spent(self, request: bytes) -> tuple[OutPoint, ...]:
         """The outpoints that a checked request spends. Empty if the request could not be read."""

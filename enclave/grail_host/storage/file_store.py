@@ -39,8 +39,8 @@ class FileStore:
 
     def piece(self, digest: bytes, offset: int) -> Piece | None:
         """Return the piece of a file at this offset, or None if the host does not have the file."""
-        for store, read in ((self.own, self.own.piece), (self.keys, self.keys.read)):
-            size, data = store.size(digest), read(digest, offset, PIECE)
+        for store, read in ((self.own, self.own.read_range), (self.keys, self.keys.read)):
+            size, data = store.get_size(digest), read(digest, offset, PIECE)
             if size is not None and data is not None:
                 return Piece(size, data)
         return None
@@ -72,7 +72,7 @@ class FileStore:
         digests = {*get_zkey_hashes(self.apps.admitted(upload.vk)).values()}
         if upload.digest not in digests:
             raise Refused("FileUnnamed", f"the app's bundle names no file {upload.digest.hex()}")
-        others = (self.keys.size(digest) or 0 for digest in digests - {upload.digest})
+        others = (self.keys.get_size(digest) or 0 for digest in digests - {upload.digest})
         if (size := upload.size + sum(others)) > (most := self.keys.share):
             raise Refused(
                 "KeysTooLarge",

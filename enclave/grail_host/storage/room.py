@@ -128,13 +128,13 @@ class Room:
         yield from self._waiting
 
     def __contains__(self, name: bytes) -> bool:
-        return self.size(name) is not None
+        return self.get_size(name) is not None
 
     def is_kept(self, name: bytes) -> bool:
         """Whether the room has this file, and will not evict it."""
         return self._kept.size(name) is not None
 
-    def size(self, name: bytes) -> int | None:
+    def get_size(self, name: bytes) -> int | None:
         """Return a file's number of bytes, or None if it is missing."""
         return self._waiting.size(name) or self._kept.size(name)
 

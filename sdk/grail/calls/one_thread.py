@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from grail.browser import run_in_place
+from grail.browser import run_sync_inline
 
 IDLE_SECONDS = 0.05
 """Maximum number of seconds that the loop sleeps at a time."""
@@ -65,7 +65,7 @@ class InPlaceLoop(asyncio.BaseEventLoop):
 
     def run_in_executor(self, _executor: Any, func: Any, *args: Any) -> Any:  # type: ignore[override]
         """Run the function as a task of the loop."""
-        return self.create_task(run_in_place(func, *args))
+        return self.create_task(run_sync_inline(func, *args))
 
     def _run_once(self) -> None:
         if self._is_done():

@@ -16,7 +16,7 @@ from grail.zk.gadgets import sha256
 _COMPILER_MESSAGES = (
     WRONG_PATH_MESSAGE,
     "is not the Poseidon hash of its inputs",
-    sha256.WRONG,
+    sha256.WRONG_HASH_MESSAGE,
     NO_TEXT,
 )
 """Messages of the compiler that look like those of the app."""

@@ -31,7 +31,7 @@ from grail.draft.app_call import NO_COIN, AppOnChain, Planned
 from grail.draft.draft import CARRIER
 from grail.draft.escrow import OpenEscrow
 from grail.errors import InvalidInput, escaped
-from grail.markup import is_member
+from grail.markup import is_enum_member
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, App, script_fe
 from grail.protocol.charms.fact_list import Fact, Name
@@ -49,7 +49,7 @@ class Holds(Gets):
 
     def __call__(self, token: object) -> int:
         """Return the units of a token, or the sats. Raises `InvalidInput` for an unknown name."""
-        if token not in self and self._labels is not None and self._key(token) != "sats":
+        if token not in self and self._labels is not None and self._resolve_key(token) != "sats":
             self._labels.token(cast(Any, token))
         return int(self.get(token, 0))
 
@@ -352,7 +352,7 @@ def serial_of(coin: CoinView) -> tuple[int, int]:
 def _to_table_cell(value: int | bool | str | list[int] | None) -> Cell:
     if isinstance(value, MapView | SetView):
         return told(value)
-    if is_member(value) or (isinstance(value, list) and any(map(is_member, value))):
+    if is_enum_member(value) or (isinstance(value, list) and any(map(is_enum_member, value))):
         return str(plain(value))
     return escaped(str(value)) if isinstance(value, bool | list | str | bytes) else value
 

@@ -37,7 +37,7 @@ from grail.display import Cell, Renderable
 from grail.draft.app_call import NO_COIN, compute_carrier_sats
 from grail.draft.draft import CARRIER
 from grail.errors import escaped
-from grail.markup import is_member
+from grail.markup import is_enum_member
 from grail.payments.block_state import charms_at
 from grail.payments.flow import Flow, Part
 from grail.payments.receipt import Receipt
@@ -292,7 +292,7 @@ def _encode_return_value(value: Answer) -> object:
         return {"record": {name: _encode_return_value(part) for name, part in vars(value).items()}}
     if isinstance(value, tuple):
         return [*map(_encode_return_value, value)]
-    if is_member(value):
+    if is_enum_member(value):
         choice = get_enum_class(type(value))
         return {"type": choice.__name__, "number": choice.number_of(value)}
     if isinstance(value, HexBytes):

@@ -21,7 +21,7 @@ from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.node.node import Node
-from grail.node.own_node import pinned_header
+from grail.node.own_node import find_pinned_header
 from grail.protocol.requests.attesting import Attesting
 from grail.protocol.requests.configuration import Configuration
 from grail.runtime.old_names import old_names
@@ -62,7 +62,7 @@ async def build_configuration(
     check_provable(operators, quorum)
     return Configuration(
         Network(chain, coin) if k is None else Network(chain, coin, k=k),
-        await pinned_header(node, chain, coin),
+        await find_pinned_header(node, chain, coin),
         zkbtc_vk,
         operators=operators,
         quorum=quorum,
@@ -117,11 +117,11 @@ async def publish_deploy(
             ) from None
 
     try:
-        draft = draft_at_rate(await fee_rates.rate_at(node, fee_rate))
+        draft = draft_at_rate(await fee_rates.resolve_fee_rate(node, fee_rate))
     except InsufficientFunds:
         if fee_rate is not None:
             raise
-        draft = draft_at_rate(fee_rates.lowest((await node.getmempoolinfo()).least))
+        draft = draft_at_rate(fee_rates.round_up_to_sat_per_vb((await node.getmempoolinfo()).least))
     # This runs in a thread, because proving would block the event loop.
     proven = await anyio.to_thread.run_sync(draft.prove)
     proven.check()

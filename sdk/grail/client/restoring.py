@@ -16,7 +16,7 @@ from grail.protocol.keystore.authenticator import Authenticator
 from grail.storage.store import WALLETS, Store
 from grail.wallet.account import Account
 from grail.wallet.ledger import Ledger
-from grail.wallet.seed_words import CHANGE, RECEIVE, secrets_of
+from grail.wallet.seed_words import CHANGE, RECEIVE, derive_secrets
 
 GAP_LIMIT = 100
 """The search in a branch of addresses ends after this many unused addresses in a row (BIP 44)."""
@@ -59,7 +59,7 @@ async def restore_from_passkey(
 async def scan_seed_addresses(session: Session, mnemonic: str, passphrase: str = "") -> None:
     """Refresh the session, so that its ledger has the payments to all addresses of a seed."""
     ledger = session.ledger
-    while ledger.selective and ledger.watch(
+    while ledger.selective and ledger.watch_scripts(
         _derive_scripts_to_gap_limit(ledger, mnemonic, passphrase)
     ):
         await session.refresh()
@@ -117,7 +117,7 @@ def _derive_scripts_to_gap_limit(
         next_index, end_index = 0, GAP_LIMIT
         while next_index < end_index:
             count = max(end_index, 2 * next_index)  # doubling keeps the time linear
-            secrets = secrets_of(mnemonic, ledger.network.chain, branch, count, passphrase)
+            secrets = derive_secrets(mnemonic, ledger.network.chain, branch, count, passphrase)
             for index in range(next_index, count):
                 script = taproot.output(KeyPair(secrets[index]).public).script_pubkey
                 is_used[script] = script in paid_scripts or bool(

@@ -27,7 +27,7 @@ from grail.draft.app_call import Called, Planned
 from grail.draft.escrow import OpenEscrow
 from grail.draft.other_apps import follow_route
 from grail.errors import LimitMissed, Refused
-from grail.markup import is_member
+from grail.markup import is_enum_member
 from grail.payments.block_state import charms_at
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, script_fe
@@ -332,7 +332,11 @@ class Quoted:
 
 def _is_quantity(value: Value) -> TypeGuard[int]:
     """Return whether a value may move within a limit. A hash or an `IntEnum` may not."""
-    return isinstance(value, int) and not isinstance(value, bool | Digest) and not is_member(value)
+    return (
+        isinstance(value, int)
+        and not isinstance(value, bool | Digest)
+        and not is_enum_member(value)
+    )
 
 
 def quote_app_changes(

@@ -8,23 +8,23 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from grail.commands.app_arguments import WithNegatives, read
-from grail.commands.class_file import loaded, prints_apart
-from grail.commands.map_arguments import read_with_notes, with_files
+from grail.commands.app_arguments import WithNegatives, parse_method_arguments
+from grail.commands.class_file import load_app_class, redirect_prints_to_stderr
+from grail.commands.map_arguments import parse_arguments_with_notes, resolve_file_arguments
 from grail.commands.shared_options import (
+    CommandResult,
     FeeRate,
     Network,
     Once,
-    Result,
     WalletName,
-    amounts,
-    example,
-    opened,
-    show,
+    format_epilog,
+    open_network,
+    parse_token_amount,
+    print_result,
 )
-from grail.commands.terminal import READING, Json, emit
-from grail.commands.together import add_steps, read_limits
-from grail.commands.wallet import FeeLimit, Patience
+from grail.commands.terminal import READ_EXITS, Json, emit
+from grail.commands.together import add_steps, parse_token_limits
+from grail.commands.wallet import FeeLimit, MaxWait
 from grail.display.user_input import SLIPPAGE, outpoint
 from grail.errors import InvalidInput
 from grail.types import OutPoint
@@ -35,13 +35,13 @@ if TYPE_CHECKING:
 AppName = Annotated[
     str, typer.Argument(metavar="APP", help="The app's name on this machine, or identity/vk.")
 ]
-Source = Annotated[
+ClassSpec = Annotated[
     str,
     typer.Argument(
         metavar="FILE:CLASS", help="The app's class, such as jar.py:Jar; MODULE:CLASS works too."
     ),
 ]
-Given = Annotated[
+AppArguments = Annotated[
     list[str] | None,
     typer.Argument(
         metavar="[VALUE|NAME=VALUE]...",
@@ -60,7 +60,7 @@ PreviewFirst = Annotated[
     ),
 ]
 
-Keys = Annotated[
+KeysFolder = Annotated[
     Path | None,
     typer.Option(metavar="FOLDER", help="The app's keys from a ceremony, made by `grail keys`."),
 ]
@@ -70,11 +70,11 @@ verbs = typer.Typer(name="app", help="Apps that are written as one class.", no_a
 
 @verbs.command(
     cls=WithNegatives,
-    epilog=example("app deploy jar.py:Jar receiver=bob goal=9000 until=900 -w bob"),
+    epilog=format_epilog("app deploy jar.py:Jar receiver=bob goal=9000 until=900 -w bob"),
 )
 def deploy(
-    which: Source,
-    given: Given = None,
+    which: ClassSpec,
+    given: AppArguments = None,
     *,
     wallet: WalletName,
     name: Annotated[
@@ -83,7 +83,7 @@ def deploy(
             metavar="NAME", help="A name for the app, and for its token, on this machine."
         ),
     ] = None,
-    keys: Keys = None,
+    keys: KeysFolder = None,
     fee_rate: FeeRate = None,
     fee_limit: FeeLimit = None,
     once: Once = None,
@@ -94,31 +94,34 @@ def deploy(
     from grail.contract.call import DEPLOY
     from grail.contract.pooled_compiler import describe
 
-    found = loaded(which)
-    with opened(network) as net, prints_apart():
-        values, named = read(describe(found).method(DEPLOY), given or ())
+    app_class = load_app_class(which)
+    with open_network(network) as net, redirect_prints_to_stderr():
+        values, keywords = parse_method_arguments(describe(app_class).method(DEPLOY), given or ())
         if values:
             raise InvalidInput(f"got {values[0]!r:.60}, expected NAME=VALUE for each parameter")
-        named = with_files(describe(found), named)
-        if fee_rate and "fee_rate" in describe(found).method(DEPLOY).parameters.keys() - named:
+        keywords = resolve_file_arguments(describe(app_class), keywords)
+        if (
+            fee_rate
+            and "fee_rate" in describe(app_class).method(DEPLOY).parameters.keys() - keywords
+        ):
             raise InvalidInput(
                 "the app's parameter fee_rate is missing: --fee-rate is for the miners",
                 hint="add fee_rate=VALUE",
             )
-        app: Any = found
+        app: Any = app_class
         options = {} if keys is None else {"keys": keys}
-        deployed = net.existing(wallet).deploy(
-            app(**named), name=name, fee_rate=fee_rate, fee_limit=fee_limit, once=once, **options
+        deployed_app = net.existing(wallet).deploy(
+            app(**keywords), name=name, fee_rate=fee_rate, fee_limit=fee_limit, once=once, **options
         )
-        said = {"app": deployed.name, "contract": str(deployed.contract)}
-    emit(said, as_json=as_json, text=f"{said['app']}: {said['contract']}")
+        summary = {"app": deployed_app.name, "contract": str(deployed_app.contract)}
+    emit(summary, as_json=as_json, text=f"{summary['app']}: {summary['contract']}")
 
 
-@verbs.command(cls=WithNegatives, epilog=example("app use JAR give 5000 --wallet alice"))
+@verbs.command(cls=WithNegatives, epilog=format_epilog("app use JAR give 5000 --wallet alice"))
 def use(
     which: AppName,
     action: Annotated[str, typer.Argument(metavar="ACTION", help="One of the app's actions.")],
-    given: Given = None,
+    given: AppArguments = None,
     *,
     wallet: WalletName,
     preview: PreviewFirst = False,
@@ -139,25 +142,25 @@ def use(
     as_json: Json = False,
 ) -> None:
     """Carry out an action of an app."""
-    with opened(network) as net:
-        found, user = net.app(which), net.existing(wallet)
-        asked = found.action(action)
-        values, named = read_with_notes(net, found, asked.method, given or ())
-        call = asked(*values, **named)
-        wanted: Any = call
+    with open_network(network) as net:
+        app, user = net.app(which), net.existing(wallet)
+        bound_action = app.action(action)
+        values, keywords = parse_arguments_with_notes(net, app, bound_action.method, given or ())
+        call = bound_action(*values, **keywords)
+        request: Any = call
         if preview:
-            wanted = seen = found.preview(user, call, fee_rate=fee_rate)
-            if not _confirmed(seen, as_json=as_json):
+            request = call_preview = app.preview(user, call, fee_rate=fee_rate)
+            if not _confirm_preview(call_preview, as_json=as_json):
                 return
         receipt = user.use(
-            wanted, fee_rate=fee_rate, fee_limit=fee_limit, slippage=slippage, once=once
+            request, fee_rate=fee_rate, fee_limit=fee_limit, slippage=slippage, once=once
         )
-    show(receipt, as_json=as_json)
+    print_result(receipt, as_json=as_json)
 
 
-def _confirmed(preview: Result, *, as_json: bool) -> bool:
+def _confirm_preview(preview: CommandResult, *, as_json: bool) -> bool:
     """Show a preview, and ask whether to send it."""
-    show(preview, as_json=as_json)
+    print_result(preview, as_json=as_json)
     # A script cannot confirm. It reads the preview, and then runs without --preview.
     if not as_json and sys.stdin.isatty() and typer.confirm("Send it?", err=True):
         return True
@@ -166,7 +169,7 @@ def _confirmed(preview: Result, *, as_json: bool) -> bool:
     return False
 
 
-@verbs.command(epilog=example('app together "AB swap 900 yes" "BC swap step1.B yes" -w bob'))
+@verbs.command(epilog=format_epilog('app together "AB swap 900 yes" "BC swap step1.B yes" -w bob'))
 def together(
     steps: Annotated[
         list[str],
@@ -197,7 +200,7 @@ def together(
             f"percent; by default {SLIPPAGE}, for the tokens without --at-least.",
         ),
     ] = None,
-    patience: Patience = 0,
+    patience: MaxWait = 0,
     fee_rate: FeeRate = None,
     fee_limit: FeeLimit = None,
     once: Once = None,
@@ -205,24 +208,26 @@ def together(
     as_json: Json = False,
 ) -> None:
     """Use several apps in one transaction: all steps happen, or none."""
-    least = read_limits(at_least or ())
-    with opened(network) as net:
-        whole = net.existing(wallet).together(
-            at_least=least,
+    minimums = parse_token_limits(at_least or ())
+    with open_network(network) as net:
+        batch = net.existing(wallet).together(
+            at_least=minimums,
             slippage=slippage,
             fee_rate=fee_rate,
             fee_limit=fee_limit,
             once=once,
             patience=patience,
         )
-        add_steps(net, whole, steps)
-        if preview and not _confirmed(whole.preview(), as_json=as_json):
+        add_steps(net, batch, steps)
+        if preview and not _confirm_preview(batch.preview(), as_json=as_json):
             return
-        receipt = whole.send()
-    show(receipt, as_json=as_json)
+        receipt = batch.send()
+    print_result(receipt, as_json=as_json)
 
 
-@verbs.command(epilog=example("app place MARKET USD:10000 sats:1500 least=9500 -w bob", READING))
+@verbs.command(
+    epilog=format_epilog("app place MARKET USD:10000 sats:1500 least=9500 -w bob", READ_EXITS)
+)
 def place(
     which: AppName,
     given: Annotated[
@@ -255,12 +260,12 @@ def place(
     from grail.contract.held import SATS
     from grail.draft.escrow import DEFAULT_RECOVERY_DELAY
 
-    units, fields = _order(given)
+    units, fields = _parse_order_arguments(given)
     if options := sorted(PLACE_PARAMETERS & fields.keys()):
         raise InvalidInput(
             f"{options[0]} is no field of an order", hint="see grail app place --help"
         )
-    with opened(network) as net:
+    with open_network(network) as net:
         user, app = net.existing(wallet), net.app(which)
         holding: dict[Any, int] = {
             SATS if name.lower() == "sats" else net.token(name): n for name, n in units
@@ -280,11 +285,14 @@ def place(
     emit({**receipt.as_dict(), "id": id_}, as_json=as_json, text=f"{receipt}\n\nid: {id_}")
 
 
-def _order(words: list[str]) -> tuple[list[tuple[str, int]], dict[str, Any]]:
+def _parse_order_arguments(words: list[str]) -> tuple[list[tuple[str, int]], dict[str, Any]]:
     """Read an order's TOKEN:UNITS and its NAME=VALUE. Raises `InvalidInput`."""
     from grail.contract.abi.scalars import U64
 
-    units, fields = [amounts(word) for word in words if "=" not in word], dict[str, Any]()
+    units, fields = (
+        [parse_token_amount(word) for word in words if "=" not in word],
+        dict[str, Any](),
+    )
     for name, _, text in (word.partition("=") for word in words if "=" in word):
         if name in fields:
             raise InvalidInput(f"{name} is given twice", hint="give it once")
@@ -292,7 +300,7 @@ def _order(words: list[str]) -> tuple[list[tuple[str, int]], dict[str, Any]]:
     return units, fields
 
 
-@verbs.command(epilog=example("app take-back MARKET TXID:0 --wallet bob", READING))
+@verbs.command(epilog=format_epilog("app take-back MARKET TXID:0 --wallet bob", READ_EXITS))
 def take_back(
     which: AppName,
     order: Annotated[
@@ -309,26 +317,27 @@ def take_back(
     """Take back an order after its delay, without the operators."""
     from grail.payments.hints import RECOVERY
 
-    at = outpoint(order)
-    with opened(network) as net:
+    order_id = outpoint(order)
+    with open_network(network) as net:
         user, app = net.existing(wallet), net.app(which)
-        found = [each for each in app.positions if each.handle == at]
-        if found:
+        matches = [position for position in app.positions if position.handle == order_id]
+        if matches:
             receipt = user.take_back(
-                app, found[0], fee_rate=fee_rate, fee_limit=fee_limit, once=once
+                app, matches[0], fee_rate=fee_rate, fee_limit=fee_limit, once=once
             )
-        elif (earlier := user.earlier(RECOVERY, at, once=once)) and (
-            net.session.ledger.spender(at) == earlier[0].txid
+        elif (past_receipts := user.earlier(RECOVERY, order_id, once=once)) and (
+            net.session.ledger.spender(order_id) == past_receipts[0].txid
         ):
-            receipt = earlier[0]
+            receipt = past_receipts[0]
         else:
             raise InvalidInput(
-                f"{app.name} has no open order {at}", hint=f"list them: grail app show {which}"
+                f"{app.name} has no open order {order_id}",
+                hint=f"list them: grail app show {which}",
             )
-    show(receipt, as_json=as_json)
+    print_result(receipt, as_json=as_json)
 
 
-@verbs.command(epilog=example("app public-key CHANNELS --wallet alice"))
+@verbs.command(epilog=format_epilog("app public-key CHANNELS --wallet alice"))
 def public_key(
     which: Annotated[
         str, typer.Argument(metavar="APP", help="The app; before it is deployed, FILE:CLASS.")
@@ -339,12 +348,16 @@ def public_key(
     as_json: Json = False,
 ) -> None:
     """The key with which a wallet signs messages for an app."""
-    with opened(network) as net:
-        key = net.existing(wallet).public_key(loaded(which) if ":" in which else net.app(which))
+    with open_network(network) as net:
+        key = net.existing(wallet).public_key(
+            load_app_class(which) if ":" in which else net.app(which)
+        )
     emit({"key": key}, as_json=as_json, text=key)
 
 
-@verbs.command(epilog=example("app sign CHANNELS Voucher channel=1 total=900 -w alice", READING))
+@verbs.command(
+    epilog=format_epilog("app sign CHANNELS Voucher channel=1 total=900 -w alice", READ_EXITS)
+)
 def sign(
     which: AppName,
     message: Annotated[str, typer.Argument(metavar="MESSAGE", help="The name of its type.")],
@@ -358,57 +371,59 @@ def sign(
     from grail.client.apps.messages import find_message_shape
     from grail.contract.description import Method
 
-    with opened(network) as net:
+    with open_network(network) as net:
         app, names = net.app(which), dict.fromkeys(word.partition("=")[0] for word in given)
         shape = find_message_shape(app.inner.description, message, names)
-        values, fields = read(Method(message, False, "", dict(shape.fields), {}, ()), given)
+        values, fields = parse_method_arguments(
+            Method(message, False, "", dict(shape.fields), {}, ()), given
+        )
         if values:
             raise InvalidInput(f"got {values[0]!r:.60}, expected NAME=VALUE for each field")
         text = str(net.existing(wallet).sign(app, message, **fields))
     emit({"message": text}, as_json=as_json, text=text)
 
 
-@verbs.command("show", epilog=example("app show JAR", READING))
+@verbs.command("show", epilog=format_epilog("app show JAR", READ_EXITS))
 def show_app(which: AppName, *, network: Network = None, as_json: Json = False) -> None:
     """An app's state, its coins, and what it can do."""
     from grail.client.app_coins import coin_told
 
-    with opened(network) as net:
-        found = net.app(which)
-        state, positions, about = found.state, found.positions, found.actions
-    said = {
+    with open_network(network) as net:
+        app = net.app(which)
+        state, positions, actions = app.state, app.positions, app.actions
+    summary = {
         "state": state.as_dict(),
-        "positions": [_position(each) for each in positions],
-        "actions": about,
+        "positions": [_position_to_dict(position) for position in positions],
+        "actions": actions,
     }
-    maps = [str(state.fields[shape.name]) for shape in found.inner.description.maps]
+    maps = [str(state.fields[shape.name]) for shape in app.inner.description.maps]
     orders = [
-        f"{each.handle}  {each.what}: {coin_told(each)}"
-        for each in positions
-        if isinstance(each.handle, OutPoint)
+        f"{position.handle}  {position.what}: {coin_told(position)}"
+        for position in positions
+        if isinstance(position.handle, OutPoint)
     ]
     ids = "\n".join(
         ["ids, for `grail app use` and `grail app take-back`", *orders] if orders else []
     )
-    parts = [str(state), *maps, str(positions) if positions else "", ids, "\n".join(about)]
-    emit(said, as_json=as_json, text="\n\n".join(filter(None, parts)))
+    parts = [str(state), *maps, str(positions) if positions else "", ids, "\n".join(actions)]
+    emit(summary, as_json=as_json, text="\n\n".join(filter(None, parts)))
 
 
-def _position(coin: CoinView) -> dict[str, Any]:
+def _position_to_dict(coin: CoinView) -> dict[str, Any]:
     """A coin for JSON. An escrow also has its id, under `id` unless a field has that name."""
     if not isinstance(coin.handle, OutPoint):
         return coin.as_dict()
     return {"escrow id" if "id" in coin.fields else "id": str(coin.handle), **coin.as_dict()}
 
 
-@verbs.command("keys", epilog=example("app keys JAR", READING))
+@verbs.command("keys", epilog=format_epilog("app keys JAR", READ_EXITS))
 def show_keys(
     which: AppName,
     *,
     send: Annotated[
         bool, typer.Option("--send", help="Give the keys to the operators' hosts that lack them.")
     ] = False,
-    keys: Keys = None,
+    keys: KeysFolder = None,
     network: Network = None,
     as_json: Json = False,
 ) -> None:
@@ -417,13 +432,13 @@ def show_keys(
 
     if keys is not None and not send:
         raise InvalidInput("--keys names the files for --send", hint="add --send")
-    with opened(network) as net:
+    with open_network(network) as net:
         app, call = net.app(which).inner, net.portal.call
-        found = call(send_keys, app, keys) if send else call(inspect_proving_keys, app)
-    emit(found.as_dict(), as_json=as_json, text=str(found))
+        key_report = call(send_keys, app, keys) if send else call(inspect_proving_keys, app)
+    emit(key_report.as_dict(), as_json=as_json, text=str(key_report))
 
 
-@verbs.command("verify", epilog=example("app verify jar.py:Jar", READING))
+@verbs.command("verify", epilog=format_epilog("app verify jar.py:Jar", READ_EXITS))
 def verify(
     which: Annotated[
         str, typer.Argument(metavar="APP", help="A class as FILE:CLASS, or a deployed app.")
@@ -457,16 +472,16 @@ def verify(
 
         if keys:
             raise InvalidInput("--keys needs a deployed app", hint="name it before the class")
-        with prints_apart():
-            report = proofs.verify(loaded(which), depth=depth, effort=effort)
+        with redirect_prints_to_stderr():
+            report = proofs.verify(load_app_class(which), depth=depth, effort=effort)
         emit(report.as_dict(), as_json=as_json, text=str(report))
-        is_broken = any(each.story for each in report.promises.values())
+        is_broken = any(verdict.story for verdict in report.promises.values())
         if is_broken or not (report.proved or allow_undecided):
             raise typer.Exit(1)
         return
     if (depth, effort, allow_undecided) != (4, 1, False):
         raise InvalidInput("the options of proofs need only a class", hint=f"leave out {which}")
-    app = loaded(written_as)
-    with opened(network) as net, prints_apart():
-        verified = net.verify_app(which, app, keys or None)
-    emit(verified.as_dict(), as_json=as_json, text=str(verified))
+    app = load_app_class(written_as)
+    with open_network(network) as net, redirect_prints_to_stderr():
+        verification = net.verify_app(which, app, keys or None)
+    emit(verification.as_dict(), as_json=as_json, text=str(verification))

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 from typer.core import TyperCommand
 
-from grail.commands.input_files import named, read_file
-from grail.display.user_input import saved_json
+from grail.commands.input_files import prefix_errors_with_path, read_file
+from grail.display.user_input import decode_json_file
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -22,87 +22,89 @@ MAX_FILE = 1_000_000
 
 
 class WithNegatives(TyperCommand):
-    """A verb whose parameter `given` takes words such as `-60`, which are no options."""
+    """A subcommand that reads words such as `-60` as arguments, and not as options."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Hide each minus sign from the parser behind a NUL, which no shell can pass."""
-        options = (each for each in self.params if not getattr(each, "is_flag", True))
-        with_value = {name for each in options for name in each.opts}
-        hidden = [
-            f"\0{word}" if re.match(r"-\.?\d", word) and before not in with_value else word
-            for before, word in zip(["", *args], args, strict=False)
+        options = (option for option in self.params if not getattr(option, "is_flag", True))
+        value_options = {name for option in options for name in option.opts}
+        escaped_args = [
+            f"\0{word}" if re.match(r"-\.?\d", word) and previous not in value_options else word
+            for previous, word in zip(["", *args], args, strict=False)
         ]
-        rest = super().parse_args(ctx, hidden)
-        for name, given in ctx.params.items():
-            if isinstance(given, str):
-                ctx.params[name] = given.removeprefix("\0")
-            elif isinstance(given, tuple | list):
-                ctx.params[name] = tuple(word.removeprefix("\0") for word in given)
+        rest = super().parse_args(ctx, escaped_args)
+        for name, argument in ctx.params.items():
+            if isinstance(argument, str):
+                ctx.params[name] = argument.removeprefix("\0")
+            elif isinstance(argument, tuple | list):
+                ctx.params[name] = tuple(word.removeprefix("\0") for word in argument)
         return rest
 
 
-def read(
-    method: Method, words: Sequence[str], kept: re.Pattern[str] | None = None
+def parse_method_arguments(
+    method: Method, words: Sequence[str], passthrough: re.Pattern[str] | None = None
 ) -> tuple[list[object], dict[str, object]]:
     """Return the positional values, and the named ones (`NAME=VALUE`). Raises `InvalidInput`.
 
-    A number that matches `kept` stays a text, for the caller to replace.
+    A number that matches `passthrough` stays a text, for the caller to replace.
     """
     from grail.contract.abi.types import prefix_errors  # not needed for `--help`
 
     values: list[object] = []
     keywords: dict[str, object] = {}
-    places = iter(method.parameters)
+    positional_names = iter(method.parameters)
     for word in words:
         name, equals, text = word.partition("=")
         is_named = bool(equals) and name.isidentifier()
         if not is_named:
-            name, text = next(places, ""), word
+            name, text = next(positional_names, ""), word
         elif name in keywords:
             raise InvalidInput(f"{method.name}: {name} is given twice", hint="give it once")
         type_ = method.types.get(name)  # the app's own reader reports an unknown parameter
         with prefix_errors(method.name, name):
-            is_kept = type_ and type_.kind == "number" and kept and kept.fullmatch(text)
-            found = text if type_ is None or is_kept else value(type_, text)
+            is_passthrough = (
+                type_ and type_.kind == "number" and passthrough and passthrough.fullmatch(text)
+            )
+            argument = text if type_ is None or is_passthrough else parse_argument(type_, text)
         if is_named:
-            keywords[name] = found
+            keywords[name] = argument
         else:
-            values.append(found)
+            values.append(argument)
     return values, keywords
 
 
-def value(type_: AbiType, text: str) -> object:
+def parse_argument(type_: AbiType, text: str) -> object:
     """Convert a word, or the file that `@FILE` names, to a value. Raises `InvalidInput`."""
     match type_.file if text.startswith("@") else "":
-        case "table" if is_file(text):
-            return file_of(text)
+        case "table" if is_file_reference(text):
+            return parse_file_reference(text)
         case "text":
-            return _text(file_of(text))
+            return _read_text_file(parse_file_reference(text))
         case "json":
-            return _object(file_of(text))
+            return _read_json_object(parse_file_reference(text))
     return type_.from_text(text)
 
 
-def file_of(text: str) -> Path:
+def parse_file_reference(text: str) -> Path:
     """Return the path that `@FILE` names."""
     return Path(text[1:]).expanduser() if text.startswith("@~/") else Path(text[1:])
 
 
-def is_file(text: str) -> bool:
-    """Return whether a list is given as `@FILE`. Texts such as `@ann,@ben` are its items."""
-    return text.startswith("@") and ("," not in text or file_of(text).exists())
+def is_file_reference(text: str) -> bool:
+    """Return whether a list is given as `@FILE`. Strings such as `@ann,@ben` are its items."""
+    return text.startswith("@") and ("," not in text or parse_file_reference(text).exists())
 
 
-def _text(path: Path) -> str:
+def _read_text_file(path: Path) -> str:
     raw = read_file(path, MAX_FILE, "give the path of a file with a signed message after the @")
-    is_wide = raw.startswith((b"\xff\xfe", b"\xfe\xff"))  # as PowerShell's `>` writes
-    return raw.decode("utf-16" if is_wide else "utf-8-sig", errors="replace")
+    is_utf16 = raw.startswith((b"\xff\xfe", b"\xfe\xff"))  # as PowerShell's `>` writes
+    return raw.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
 
 
-def _object(path: Path) -> object:
+def _read_json_object(path: Path) -> object:
     raw = read_file(path, MAX_FILE, "give the path of a JSON file after the @")
-    with named(path):
-        found = saved_json(raw)
-        if not isinstance(found, dict):
+    with prefix_errors_with_path(path):
+        content = decode_json_file(raw)
+        if not isinstance(content, dict):
             raise InvalidInput("expected a JSON object")
-    return found
+    return content

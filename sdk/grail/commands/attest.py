@@ -8,19 +8,19 @@ from typing import Annotated
 
 import typer
 
-from grail.commands.input_files import named, read_file
-from grail.commands.shared_options import example
-from grail.commands.terminal import LOCAL, Json, emit
+from grail.commands.input_files import prefix_errors_with_path, read_file
+from grail.commands.shared_options import format_epilog
+from grail.commands.terminal import LOCAL_EXITS, Json, emit
 from grail.display.user_input import joined, saved_base64, saved_hex, saved_text
 from grail.errors import InvalidInput
 
 MAX_PEM = 16_384
 """Maximum number of bytes in a file with one certificate."""
 
-BEGINNINGS = (b"\x84", b"\xd2\x84")
+COSE_PREFIXES = (b"\x84", b"\xd2\x84")
 """The first bytes of an attestation document: a COSE array of four, with or without a tag."""
 
-HEX = re.compile("(0x)?(d2)?84", re.IGNORECASE)
+HEX_COSE_PREFIX = re.compile("(0x)?(d2)?84", re.IGNORECASE)
 """The same first bytes in hexadecimal."""
 
 verbs = typer.Typer(
@@ -28,7 +28,9 @@ verbs = typer.Typer(
 )
 
 
-@verbs.command(epilog=example("attest verify document.cbor --root root.pem --json", LOCAL))
+@verbs.command(
+    epilog=format_epilog("attest verify document.cbor --root root.pem --json", LOCAL_EXITS)
+)
 def verify(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="An attestation document.")],
     *,
@@ -66,19 +68,19 @@ def verify(
     from grail.protocol.attestation.verifier import Policy
 
     pem = read_file(root, MAX_PEM)
-    with named(root):
-        trusted = Root.from_pem(saved_text(pem).encode())
+    with prefix_errors_with_path(root):
+        trusted_root = Root.from_pem(saved_text(pem).encode())
     document = read_file(file, 3 * MAX_DOCUMENT)
-    with named(file):
-        document = _document(document)
-    builds = tuple(read_build(each) for each in build or ())
-    found = attested(document, trusted, allow_debug=allow_debug)
+    with prefix_errors_with_path(file):
+        document = _decode_attestation_file(document)
+    builds = tuple(read_build(path) for path in build or ())
+    attestation = attested(document, trusted_root, allow_debug=allow_debug)
     if builds:
-        Policy(trusted, builds).check(found.pcrs)
-    emit(found.as_dict(), as_json=as_json, text=lambda: str(found))
+        Policy(trusted_root, builds).check(attestation.pcrs)
+    emit(attestation.as_dict(), as_json=as_json, text=lambda: str(attestation))
 
 
-@verbs.command(epilog=example("attest measure dist/grail-enclave.eif", LOCAL))
+@verbs.command(epilog=format_epilog("attest measure dist/grail-enclave.eif", LOCAL_EXITS))
 def measure(
     file: Annotated[Path, typer.Argument(metavar="FILE", help="An image file, or its PCRs.")],
     *,
@@ -91,24 +93,24 @@ def measure(
     """
     from grail.protocol.attestation.builds import read_build
 
-    found = {f"PCR{index}": pcr.hex() for index, pcr in sorted(read_build(file).pcrs.items())}
-    emit(found, as_json=as_json, text="\n".join(f"{name:6}{pcr}" for name, pcr in found.items()))
+    pcrs = {f"PCR{index}": pcr.hex() for index, pcr in sorted(read_build(file).pcrs.items())}
+    emit(pcrs, as_json=as_json, text="\n".join(f"{name:6}{pcr}" for name, pcr in pcrs.items()))
 
 
-def _document(raw: bytes) -> bytes:
+def _decode_attestation_file(raw: bytes) -> bytes:
     """The bytes of an attestation document.
 
     The file may also contain them as hexadecimal or base64. Any other content raises
     `InvalidInput`: the user gave the wrong file, which is not the same as an invalid document.
     """
-    if not raw.startswith(BEGINNINGS):
+    if not raw.startswith(COSE_PREFIXES):
         try:
             text = joined(saved_text(raw))
-            is_hex = HEX.match(text) is not None
+            is_hex = HEX_COSE_PREFIX.match(text) is not None
             raw = saved_hex(text.encode()) if is_hex else saved_base64(text)
         except InvalidInput:
             raw = b""
-    if not raw.startswith(BEGINNINGS):
+    if not raw.startswith(COSE_PREFIXES):
         raise InvalidInput(
             "this is not an attestation document",
             hint="give the security module's answer as it is, or in base64 or hexadecimal",

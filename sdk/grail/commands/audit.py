@@ -1,4 +1,4 @@
-"""`grail app audit`: searches for transactions that break the promises of an app."""
+"""`grail app audit`: searches for transactions that break the invariants of an app."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from typing import Annotated
 
 import typer
 
-from grail.commands.app import Source
+from grail.commands.app import ClassSpec
 from grail.commands.app import verbs as app
-from grail.commands.class_file import loaded, prints_apart
-from grail.commands.shared_options import example, show
-from grail.commands.terminal import LOCAL, Json
+from grail.commands.class_file import load_app_class, redirect_prints_to_stderr
+from grail.commands.shared_options import format_epilog, print_result
+from grail.commands.terminal import LOCAL_EXITS, Json
 
 Seed = Annotated[int, typer.Option("--seed", min=0, help="Another seed tries other transactions.")]
 
@@ -20,8 +20,8 @@ Effort = Annotated[
 ]
 
 
-@app.command(epilog=example("app audit jar.py:Jar", LOCAL))
-def audit(source: Source, *, seed: Seed = 1, effort: Effort = 1, as_json: Json = False) -> None:
+@app.command(epilog=format_epilog("app audit jar.py:Jar", LOCAL_EXITS))
+def audit(source: ClassSpec, *, seed: Seed = 1, effort: Effort = 1, as_json: Json = False) -> None:
     """Search for broken promises of an app.
 
     The audit searches for transactions that break a promise: first with all rules, then with one
@@ -29,8 +29,8 @@ def audit(source: Source, *, seed: Seed = 1, effort: Effort = 1, as_json: Json =
     apply to every app. No network is needed. Exit code 1: a promise is broken, or a rule can be
     removed without breaking a promise.
     """
-    with prints_apart():
-        found = loaded(source).audit(seed=seed, effort=effort)
-    show(found, as_json=as_json)
-    if not found.passed:
+    with redirect_prints_to_stderr():
+        report = load_app_class(source).audit(seed=seed, effort=effort)
+    print_result(report, as_json=as_json)
+    if not report.passed:
         raise typer.Exit(1)

@@ -19,48 +19,52 @@ if TYPE_CHECKING:
     from grail.contract.guarded import PooledApp
 
 
-def prints_apart() -> AbstractContextManager[TextIO]:
+def redirect_prints_to_stderr() -> AbstractContextManager[TextIO]:
     """Print the output of the app's own code to stderr. Stdout is for the command's result."""
     return redirect_stdout(sys.stderr)
 
 
-def loaded(which: str) -> type[PooledApp]:
+def load_app_class(spec: str) -> type[PooledApp]:
     """The class that FILE:CLASS or MODULE:CLASS names. Raises `InvalidInput`."""
     from grail.contract.guarded import PooledApp
 
-    where, colon, name = which.rpartition(":")
-    if not colon or not where:
+    location, colon, name = spec.rpartition(":")
+    if not colon or not location:
         raise InvalidInput(
-            f"got {which[:80]!r}, expected FILE:CLASS",
+            f"got {spec[:80]!r}, expected FILE:CLASS",
             hint="give a file and a class, such as jar.py:Jar",
         )
-    module = imported(where)
-    found = getattr(module, name, None)
-    if not (isinstance(found, type) and issubclass(found, PooledApp)):
-        listed = [
+    module = import_user_module(location)
+    app_class = getattr(module, name, None)
+    if not (isinstance(app_class, type) and issubclass(app_class, PooledApp)):
+        app_names = [
             n for n, v in vars(module).items()
             if isinstance(v, type) and issubclass(v, PooledApp) and v is not PooledApp
         ]  # fmt: skip
         raise InvalidInput(
-            f"{where} has no app {name[:60]!r}", hint=f"it has: {', '.join(listed) or 'none'}"
+            f"{location} has no app {name[:60]!r}", hint=f"it has: {', '.join(app_names) or 'none'}"
         )
-    return found
+    return app_class
 
 
-def imported(where: str) -> ModuleType:
+def import_user_module(location: str) -> ModuleType:
     """The module that FILE or MODULE names. Raises `InvalidInput`."""
     try:
-        with prints_apart():
-            return _of_file(Path(where)) if where.lower().endswith(".py") else _of_name(where)
+        with redirect_prints_to_stderr():
+            return (
+                _import_from_file(Path(location))
+                if location.lower().endswith(".py")
+                else _import_by_name(location)
+            )
     except GrailError:
         raise
     except Exception as exc:
         if isinstance(exc.__cause__, KeyboardInterrupt):
             raise  # Python 3.11 turns Ctrl-C into a RuntimeError while it creates a class
-        raise InvalidInput(f"{where}: {_told(exc)}") from exc
+        raise InvalidInput(f"{location}: {_format_import_error(exc)}") from exc
 
 
-def _of_file(path: Path) -> ModuleType:
+def _import_from_file(path: Path) -> ModuleType:
     if not path.is_file():
         raise InvalidInput(f"{path}: no such file", hint="give the path of a Python file")
     with path.open("rb") as file:
@@ -69,9 +73,9 @@ def _of_file(path: Path) -> ModuleType:
                 f"{path}: the file is saved as UTF-16, which Python does not read",
                 hint="save it as UTF-8",
             )
-    _find_beside(path.resolve().parent)
-    taken = path.stem in sys.modules or path.stem in sys.stdlib_module_names
-    name = f"_app_{path.stem}" if taken else path.stem  # types.py must not hide `types`
+    _add_to_sys_path(path.resolve().parent)
+    is_name_taken = path.stem in sys.modules or path.stem in sys.stdlib_module_names
+    name = f"_app_{path.stem}" if is_name_taken else path.stem  # types.py must not hide `types`
     spec = importlib.util.spec_from_file_location(
         name,
         path,
@@ -85,26 +89,32 @@ def _of_file(path: Path) -> ModuleType:
     return module
 
 
-def _of_name(name: str) -> ModuleType:
-    _find_beside(Path.cwd())
+def _import_by_name(name: str) -> ModuleType:
+    _add_to_sys_path(Path.cwd())
     return importlib.import_module(name)
 
 
-def _find_beside(folder: Path) -> None:
+def _add_to_sys_path(folder: Path) -> None:
     """Let Python find the modules in a folder before installed packages.
 
     The standard library still comes first. The SDK imports some standard modules later, and a file
     of the same name in the folder must not hide them.
     """
     if str(folder) not in sys.path:
-        ends = (at for at, place in enumerate(sys.path) if place.endswith("-packages"))
-        sys.path.insert(next(ends, len(sys.path)), str(folder))
+        site_indices = (
+            index for index, entry in enumerate(sys.path) if entry.endswith("-packages")
+        )
+        sys.path.insert(next(site_indices, len(sys.path)), str(folder))
 
 
-def _told(error: Exception) -> str:
+def _format_import_error(error: Exception) -> str:
     if isinstance(error, SyntaxError):
         return str(error)
     frames = traceback.extract_tb(error.__traceback__)
-    own = [each for each in frames if not each.filename.startswith("<frozen")]
-    at = f"{Path(own[-1].filename).name}, line {own[-1].lineno}: " if own else ""
-    return f"{at}{type(error).__name__}: {error}"
+    user_frames = [frame for frame in frames if not frame.filename.startswith("<frozen")]
+    location = (
+        f"{Path(user_frames[-1].filename).name}, line {user_frames[-1].lineno}: "
+        if user_frames
+        else ""
+    )
+    return f"{location}{type(error).__name__}: {error}"

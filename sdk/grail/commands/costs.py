@@ -11,13 +11,13 @@ from typing import Annotated
 
 import typer
 
-from grail.commands.app import Source
+from grail.commands.app import ClassSpec
 from grail.commands.app import verbs as app
-from grail.commands.class_file import loaded, prints_apart
-from grail.commands.input_files import named, read_file
-from grail.commands.output_files import write_all
-from grail.commands.shared_options import example, show
-from grail.commands.terminal import LOCAL, Json, emit
+from grail.commands.class_file import load_app_class, redirect_prints_to_stderr
+from grail.commands.input_files import prefix_errors_with_path, read_file
+from grail.commands.output_files import write_files_atomically
+from grail.commands.shared_options import format_epilog, print_result
+from grail.commands.terminal import LOCAL_EXITS, Json, emit
 from grail.errors import InvalidInput
 
 MAX_FILE = 10_000_000
@@ -33,9 +33,9 @@ Tolerance = Annotated[
 ]
 
 
-@app.command(epilog=example("app costs jar.py:Jar --check", LOCAL))
+@app.command(epilog=format_epilog("app costs jar.py:Jar --check", LOCAL_EXITS))
 def costs(
-    source: Source,
+    source: ClassSpec,
     *,
     save: Save = False,
     check: Check = False,
@@ -61,54 +61,56 @@ def costs(
     saved: saved_costs.SavedCosts = {}
     if check or (save and file.is_file()):
         raw = read_file(file, MAX_FILE, hint="write it with --save, and commit it")
-        with named(file):
+        with prefix_errors_with_path(file):
             saved = saved_costs.parse_costs_file(raw)
-    with prints_apart():
-        app = loaded(source)
-        found = measure(app, timed=not (save or check))
+    with redirect_prints_to_stderr():
+        app = load_app_class(source)
+        report = measure(app, timed=not (save or check))
     folder = file.resolve().parent
-    place = _place(source, folder)
-    key = saved_costs.find_app_key(saved, found.app, place, partial(_exists, folder))
+    class_spec = _make_relative_class_spec(source, folder)
+    key = saved_costs.find_app_key(saved, report.app, class_spec, partial(_has_source_file, folder))
     if save:
-        write_all({file: saved_costs.format_updated_file(saved, found, key, place)})
-        emit(found.as_dict(), as_json=as_json, text=f"{found}\n\nsaved in {file}")
+        write_files_atomically(
+            {file: saved_costs.format_updated_file(saved, report, key, class_spec)}
+        )
+        emit(report.as_dict(), as_json=as_json, text=f"{report}\n\nsaved in {file}")
     elif check:
-        changes = saved_costs.describe_cost_changes(saved, found, key, tolerance)
-        said = [f"{file}: all costs are within {tolerance:g} %"]
+        changes = saved_costs.describe_cost_changes(saved, report, key, tolerance)
+        lines = [f"{file}: all costs are within {tolerance:g} %"]
         if changes and saved_costs.is_saved_by_0_4(saved, key):
-            with prints_apart():
-                as_then = measure_costs(app, timed=False, one_token_output=True)
-            if not saved_costs.describe_cost_changes(saved, as_then, key, tolerance):
+            with redirect_prints_to_stderr():
+                legacy_report = measure_costs(app, timed=False, one_token_output=True)
+            if not saved_costs.describe_cost_changes(saved, legacy_report, key, tolerance):
                 changes = []
-                said.append("it is from 0.4.0, which counted fewer vbytes: --save renews it")
-        if changes and saved_costs.lacks_children(saved, found, key):
-            with prints_apart():
-                as_then = measure_costs(app, timed=False, include_children=False)
-            if not saved_costs.describe_cost_changes(saved, as_then, key, tolerance):
+                lines.append("it is from 0.4.0, which counted fewer vbytes: --save renews it")
+        if changes and saved_costs.lacks_children(saved, report, key):
+            with redirect_prints_to_stderr():
+                legacy_report = measure_costs(app, timed=False, include_children=False)
+            if not saved_costs.describe_cost_changes(saved, legacy_report, key, tolerance):
                 changes = []
-                said.append("it is from 0.6.0, which did not count children: --save renews it")
+                lines.append("it is from 0.6.0, which did not count children: --save renews it")
         if changes:
-            said = [f"{file} differs by more than {tolerance:g} %:", *(f"  {c}" for c in changes)]
-            said.append("if you meant this, run the command with --save, and commit the file")
-        text = "\n".join([str(found), "", *said])
-        emit({**found.as_dict(), "changes": changes}, as_json=as_json, text=text)
+            lines = [f"{file} differs by more than {tolerance:g} %:", *(f"  {c}" for c in changes)]
+            lines.append("if you meant this, run the command with --save, and commit the file")
+        text = "\n".join([str(report), "", *lines])
+        emit({**report.as_dict(), "changes": changes}, as_json=as_json, text=text)
         if changes:
             raise typer.Exit(1)
     else:
-        show(found, as_json=as_json)
+        print_result(report, as_json=as_json)
 
 
-def _place(source: str, folder: Path) -> str:
+def _make_relative_class_spec(source: str, folder: Path) -> str:
     """`FILE:CLASS` as seen from a folder. An installed module keeps its name on every machine."""
-    where, _, name = source.rpartition(":")
-    is_file = where.lower().endswith(".py")
-    path = Path(where if is_file else sys.modules[where].__file__ or "").resolve()
+    location, _, name = source.rpartition(":")
+    is_file = location.lower().endswith(".py")
+    path = Path(location if is_file else sys.modules[location].__file__ or "").resolve()
     is_own = path.is_relative_to(folder) and not any(p.endswith("-packages") for p in path.parts)
     if is_file or is_own:
-        where = Path(os.path.relpath(path, folder)).as_posix()
-    return f"{where}:{name}"
+        location = Path(os.path.relpath(path, folder)).as_posix()
+    return f"{location}:{name}"
 
 
-def _exists(folder: Path, place: str) -> bool:
-    where = place.rpartition(":")[0]
-    return not where.lower().endswith(".py") or os.path.isfile(folder / where)  # noqa: PTH113 -- it never raises
+def _has_source_file(folder: Path, class_spec: str) -> bool:
+    location = class_spec.rpartition(":")[0]
+    return not location.lower().endswith(".py") or os.path.isfile(folder / location)  # noqa: PTH113 -- it never raises

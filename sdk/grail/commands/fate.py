@@ -6,11 +6,11 @@ from typing import Annotated
 
 import typer
 
-from grail.commands.shared_options import Network, example, opened, show
-from grail.commands.terminal import READING, Json, emit
+from grail.commands.shared_options import Network, format_epilog, open_network, print_result
+from grail.commands.terminal import READ_EXITS, Json, emit
 from grail.errors import InvalidInput
 
-Which = Annotated[
+TxidArgument = Annotated[
     str, typer.Argument(metavar="TXID", help="A transaction that was sent from this machine.")
 ]
 
@@ -18,8 +18,8 @@ Which = Annotated[
 verbs = typer.Typer()
 
 
-@verbs.command(epilog=example("fate TXID --json", READING))
-def fate(txid: Which, *, network: Network = None, as_json: Json = False) -> None:
+@verbs.command(epilog=format_epilog("fate TXID --json", READ_EXITS))
+def fate(txid: TxidArgument, *, network: Network = None, as_json: Json = False) -> None:
     """Show the state of a transaction that this machine sent.
 
     Besides confirmed and waiting, there are four states. Dropped: the node no longer has it, and it
@@ -28,18 +28,18 @@ def fate(txid: Which, *, network: Network = None, as_json: Json = False) -> None
     repeated. A lost transaction shows "never" only when its rival is final. The exit code is 0 for
     each state.
     """
-    with opened(network) as net:
+    with open_network(network) as net:
         try:
-            found = net.fate(txid)
+            status = net.fate(txid)
         except InvalidInput as exc:
             exc.hint = (
                 exc.hint or "give the whole txid of a transaction that was sent from this machine"
             )
             raise
-    show(found, as_json=as_json)
+    print_result(status, as_json=as_json)
 
 
-@verbs.command(epilog=example("lost --json", READING))
+@verbs.command(epilog=format_epilog("lost --json", READ_EXITS))
 def lost(*, network: Network = None, as_json: Json = False) -> None:
     """List transactions whose coins a block has spent otherwise.
 
@@ -47,7 +47,7 @@ def lost(*, network: Network = None, as_json: Json = False) -> None:
     a call without a key only if it shows "never": until then, a reorganisation can bring it back,
     and you would pay twice.
     """
-    with opened(network) as net:
-        found = net.lost()
-    text = "\n".join(str(each) for each in found) or "nothing is lost"
-    emit([each.as_dict() for each in found], as_json=as_json, text=text)
+    with open_network(network) as net:
+        statuses = net.lost()
+    text = "\n".join(str(status) for status in statuses) or "nothing is lost"
+    emit([status.as_dict() for status in statuses], as_json=as_json, text=text)

@@ -1,4 +1,4 @@
-"""`grail join` joins the network of others, and `grail page` shows any network in a browser."""
+"""`grail join` joins the network of others, and `grail page` opens any network's web UI."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from typing import Annotated
 
 import typer
 
-from grail.commands.shared_options import Network, example, opened, show
-from grail.commands.terminal import READING, Json, emit, note
+from grail.commands.shared_options import Network, format_epilog, open_network, print_result
+from grail.commands.terminal import READ_EXITS, Json, emit, print_note
 
 verbs = typer.Typer()
 
 
-@verbs.command(epilog=example("join INVITE --node http://localhost:38332 --cookie FILE"))
+@verbs.command(epilog=format_epilog("join INVITE --node http://localhost:38332 --cookie FILE"))
 def join(
     invite: Annotated[
         list[str],
@@ -48,17 +48,17 @@ def join(
     line = " ".join(invite)  # a mail program may have broken the line
     if joining.is_class(line, node, cookie):
         with joining.join(line, name=name) as net:
-            called, text = joining.CLASS, str(net)
-        emit({"network": called}, as_json=as_json, text=text)
+            network_name, text = joining.CLASS, str(net)
+        emit({"network": network_name}, as_json=as_json, text=text)
     else:
-        found = joining.by_invite(line, node, cookie, name)
-        called = found.file.name
-        show(found, as_json=as_json)
+        network = joining.by_invite(line, node, cookie, name)
+        network_name = network.file.name
+        print_result(network, as_json=as_json)
     if not as_json:
-        note(f"next: grail address --wallet alice --network {called}")
+        print_note(f"next: grail address --wallet alice --network {network_name}")
 
 
-@verbs.command(epilog=example("page", READING))
+@verbs.command(epilog=format_epilog("page", READ_EXITS))
 def page(
     *,
     port: Annotated[
@@ -82,10 +82,16 @@ def page(
     from grail.page.views import ACTIONS, VIEWS
     from grail.web.server import Page
 
-    with opened(network) as net:
-        shown = Page(lambda: net, VIEWS, ACTIONS, port=port, allow_origins=allow_origin or ())
-        with contextlib.closing(shown), contextlib.suppress(KeyboardInterrupt):
-            how = "opened in your browser" if browser and shown.browse() else "open it in a browser"
-            emit({"url": shown.url}, as_json=as_json, text=f"{shown.url}\n{how}\nCtrl-C ends it")
+    with open_network(network) as net:
+        server = Page(lambda: net, VIEWS, ACTIONS, port=port, allow_origins=allow_origin or ())
+        with contextlib.closing(server), contextlib.suppress(KeyboardInterrupt):
+            browser_hint = (
+                "opened in your browser" if browser and server.browse() else "open it in a browser"
+            )
+            emit(
+                {"url": server.url},
+                as_json=as_json,
+                text=f"{server.url}\n{browser_hint}\nCtrl-C ends it",
+            )
             sys.stdout.flush()
             threading.Event().wait()

@@ -11,9 +11,16 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from grail.commands.class_file import loaded, prints_apart
-from grail.commands.shared_options import example, show
-from grail.commands.terminal import LOCAL, READING, STOPPED, Json, emit, note
+from grail.commands.class_file import load_app_class, redirect_prints_to_stderr
+from grail.commands.shared_options import format_epilog, print_result
+from grail.commands.terminal import (
+    EXIT_INTERRUPTED,
+    LOCAL_EXITS,
+    READ_EXITS,
+    Json,
+    emit,
+    print_note,
+)
 
 if TYPE_CHECKING:
     from grail.contract.compiler import CompiledApp
@@ -39,32 +46,34 @@ Name = Annotated[
 ]
 
 
-def _compiled(classes: Sequence[str] | None) -> Sequence[CompiledApp]:
+def _compile_ceremony_apps(classes: Sequence[str] | None) -> Sequence[CompiledApp]:
     from grail.apps.shipped import network_apps
     from grail.client.keys.verifying import compile_ceremony_apps
 
     if not classes:
         return network_apps()
-    with prints_apart():
-        return compile_ceremony_apps([loaded(which) for which in classes])
+    with redirect_prints_to_stderr():
+        return compile_ceremony_apps([load_app_class(spec) for spec in classes])
 
 
 @contextmanager
-def _stoppable() -> Iterator[None]:
+def _handle_keyboard_interrupt() -> Iterator[None]:
     """Say what Ctrl-C means here. The command's usual hint is about payments."""
     try:
         yield
     except KeyboardInterrupt:
-        note("grail: stopped\n  hint: no key is half written; run the same command again")
-        sys.exit(STOPPED)
+        print_note("grail: stopped\n  hint: no key is half written; run the same command again")
+        sys.exit(EXIT_INTERRUPTED)
 
 
-def _command(verb: str, folder: Path, classes: Sequence[str] | None) -> str:
-    apps = [word for which in classes or () for word in ("--app", which)]
-    return shlex.join(["grail", "keys", verb, str(folder), *apps])
+def _format_keys_command(command: str, folder: Path, classes: Sequence[str] | None) -> str:
+    apps = [word for spec in classes or () for word in ("--app", spec)]
+    return shlex.join(["grail", "keys", command, str(folder), *apps])
 
 
-@verbs.command(epilog=example("keys new --ptau powersOfTau28_hez_final_14.ptau keys", READING))
+@verbs.command(
+    epilog=format_epilog("keys new --ptau powersOfTau28_hez_final_14.ptau keys", READ_EXITS)
+)
 def new(folder: Folder, *, ptau: Ptau, classes: Classes = None, as_json: Json = False) -> None:
     """Make a folder with the first key of each action.
 
@@ -72,13 +81,15 @@ def new(folder: Folder, *, ptau: Ptau, classes: Classes = None, as_json: Json = 
     """
     from grail.contract.ceremony import folder as ceremony
 
-    with _stoppable():
-        found = ceremony.create_ceremony(folder, ptau, _compiled(classes), progress=True)
-    then = f"Each party in turn runs: {_command('contribute', folder, classes)} --name NAME"
-    emit(found.as_dict(), as_json=as_json, text=f"{found}\n{then}")
+    with _handle_keyboard_interrupt():
+        report = ceremony.create_ceremony(
+            folder, ptau, _compile_ceremony_apps(classes), progress=True
+        )
+    next_step = f"Each party in turn runs: {_format_keys_command('contribute', folder, classes)} --name NAME"
+    emit(report.as_dict(), as_json=as_json, text=f"{report}\n{next_step}")
 
 
-@verbs.command(epilog=example("keys contribute keys --name ann", READING))
+@verbs.command(epilog=format_epilog("keys contribute keys --name ann", READ_EXITS))
 def contribute(
     folder: Folder, *, name: Name, classes: Classes = None, as_json: Json = False
 ) -> None:
@@ -89,17 +100,17 @@ def contribute(
     """
     from grail.contract.ceremony import folder as ceremony
 
-    with _stoppable():
-        found = ceremony.contribute(folder, _compiled(classes), name, progress=True)
-    own = found.contributors[-1].hash.hex()
-    then = (
-        f"Your hash: {own}\nPublish it, and pass the folder on. "
-        f"At the end, run: {_command('verify', folder, classes)}"
+    with _handle_keyboard_interrupt():
+        report = ceremony.contribute(folder, _compile_ceremony_apps(classes), name, progress=True)
+    own_hash = report.contributors[-1].hash.hex()
+    next_step = (
+        f"Your hash: {own_hash}\nPublish it, and pass the folder on. "
+        f"At the end, run: {_format_keys_command('verify', folder, classes)}"
     )
-    emit({**found.as_dict(), "hash": own}, as_json=as_json, text=f"{found}\n\n{then}")
+    emit({**report.as_dict(), "hash": own_hash}, as_json=as_json, text=f"{report}\n\n{next_step}")
 
 
-@verbs.command(epilog=example("keys verify keys", LOCAL))
+@verbs.command(epilog=format_epilog("keys verify keys", LOCAL_EXITS))
 def verify(folder: Folder, *, classes: Classes = None, as_json: Json = False) -> None:
     """Verify every contribution, and show the contributors.
 
@@ -107,6 +118,6 @@ def verify(folder: Folder, *, classes: Classes = None, as_json: Json = False) ->
     """
     from grail.contract.ceremony import folder as ceremony
 
-    with _stoppable():
-        found = ceremony.verify(folder, _compiled(classes), progress=True)
-    show(found, as_json=as_json)
+    with _handle_keyboard_interrupt():
+        report = ceremony.verify(folder, _compile_ceremony_apps(classes), progress=True)
+    print_result(report, as_json=as_json)

@@ -11,28 +11,28 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from grail.commands.init import write_files
-from grail.commands.shared_options import example
-from grail.commands.terminal import LOCAL, Json, emit
+from grail.commands.shared_options import format_epilog
+from grail.commands.terminal import LOCAL_EXITS, Json, emit
 
 if TYPE_CHECKING:
     from importlib.resources.abc import Traversable
 
 Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="The new folder for the notebooks.")]
 
-CLONE = Path(__file__).parents[3]
+REPOSITORY_ROOT = Path(__file__).parents[3]
 """The repository, if the package runs from there. Only a wheel has a copy of the notebooks."""
 
-NEEDED = ("jupyterlab", "matplotlib", "pandas")
+REQUIRED_PACKAGES = ("jupyterlab", "matplotlib", "pandas")
 """The packages that the notebooks need, and that a plain install lacks."""
 
-LINK = re.compile(r"\[([^]\n]*)\]\(\.\./[^)\n]*\)")
+REPOSITORY_LINK = re.compile(r"\[([^]\n]*)\]\(\.\./[^)\n]*\)")
 """A link to another file of the repository. Such a link would be broken in a copied notebook."""
 
 
 verbs = typer.Typer()
 
 
-@verbs.command(epilog=example("notebooks", LOCAL))
+@verbs.command(epilog=format_epilog("notebooks", LOCAL_EXITS))
 def notebooks(folder: Folder = Path("notebooks"), *, as_json: Json = False) -> None:
     """Write the teaching notebooks into a new folder.
 
@@ -42,17 +42,19 @@ def notebooks(folder: Folder = Path("notebooks"), *, as_json: Json = False) -> N
     from importlib.resources import files
 
     packaged = files("grail").joinpath("notebooks")
-    pages = dict(_pages(packaged if packaged.is_dir() else CLONE / "notebooks"))
-    written = write_files(folder, dict(sorted(pages.items())))
-    missing = [name for name in NEEDED if find_spec(name) is None]
+    contents = dict(
+        _iter_notebook_files(packaged if packaged.is_dir() else REPOSITORY_ROOT / "notebooks")
+    )
+    paths = write_files(folder, dict(sorted(contents.items())))
+    missing = [name for name in REQUIRED_PACKAGES if find_spec(name) is None]
     install = f"pip install {' '.join(missing)}, then " if missing else ""
-    text = f"{folder}: {', '.join(written)}\nnext: {install}jupyter lab {folder / written[0]}"
-    emit({"folder": str(folder), "files": written}, as_json=as_json, text=text)
+    text = f"{folder}: {', '.join(paths)}\nnext: {install}jupyter lab {folder / paths[0]}"
+    emit({"folder": str(folder), "files": paths}, as_json=as_json, text=text)
 
 
-def _pages(folder: Traversable, below: str = "") -> Iterator[tuple[str, str]]:
+def _iter_notebook_files(folder: Traversable, prefix: str = "") -> Iterator[tuple[str, str]]:
     for file in folder.iterdir():
         if file.is_dir():
-            yield from _pages(file, f"{below}{file.name}/")
+            yield from _iter_notebook_files(file, f"{prefix}{file.name}/")
         elif file.name.endswith(".ipynb"):
-            yield f"{below}{file.name}", LINK.sub(r"\1", file.read_text("utf-8"))
+            yield f"{prefix}{file.name}", REPOSITORY_LINK.sub(r"\1", file.read_text("utf-8"))

@@ -11,11 +11,11 @@ from pathlib import Path
 from grail.errors import InvalidInput, Unavailable
 
 
-def check_apart(inputs: Sequence[Path], outputs: Sequence[Path]) -> None:
+def check_distinct_files(inputs: Sequence[Path], outputs: Sequence[Path]) -> None:
     """Raise `InvalidInput` if an output is the same file as another path, even through a link."""
-    taken = {_place(path): path for path in inputs if _is_kept(path)}
-    for path in filter(_is_kept, outputs):
-        other = taken.setdefault(_place(path), path)
+    paths_by_id = {_get_file_id(path): path for path in inputs if _is_regular_file(path)}
+    for path in filter(_is_regular_file, outputs):
+        other = paths_by_id.setdefault(_get_file_id(path), path)
         if other is not path:
             raise InvalidInput(
                 f"got {path} for two files, so one would overwrite the other",
@@ -23,46 +23,46 @@ def check_apart(inputs: Sequence[Path], outputs: Sequence[Path]) -> None:
             )
 
 
-def write_all(texts: Mapping[Path, str]) -> None:
+def write_files_atomically(texts: Mapping[Path, str]) -> None:
     """Write each text to its file. If this raises `InvalidInput`, no file has changed.
 
     A file in a read-only folder cannot be replaced, so it is overwritten once the other files are
     ready. It gets its old content back after a failure. Devices and pipes cannot be restored.
     """
     with ExitStack() as cleanup:
-        ready: dict[Path, Path] = {}
+        replacements: dict[Path, Path] = {}
         streams, in_place = list[Path](), list[Path]()
         for path, text in texts.items():
-            with _writing(path):
-                if not _is_kept(path):
+            with _translate_write_errors(path):
+                if not _is_regular_file(path):
                     streams.append(path)
                 elif not os.access(path.resolve().parent, os.W_OK):
                     in_place.append(path)
                 else:
                     target = path.resolve()
-                    beside = target.with_name(f".{target.name}.{os.getpid()}")
-                    cleanup.callback(beside.unlink, missing_ok=True)
-                    beside.write_text(text)
+                    temp_path = target.with_name(f".{target.name}.{os.getpid()}")
+                    cleanup.callback(temp_path.unlink, missing_ok=True)
+                    temp_path.write_text(text)
                     if target.exists():
                         target.open("a").close()  # raises if the file is read-only
-                        shutil.copymode(target, beside)
-                    ready[beside] = target
+                        shutil.copymode(target, temp_path)
+                    replacements[temp_path] = target
         with ExitStack() as undo:
             for path in in_place:
-                with _writing(path):
+                with _translate_write_errors(path):
                     path.open("a").close()  # raises if the file is read-only or cannot be created
-                    undo.callback(_restore, path, path.read_bytes())
+                    undo.callback(_restore_file, path, path.read_bytes())
                     path.write_text(texts[path])
             for path in streams:
-                with _writing(path):
+                with _translate_write_errors(path):
                     path.write_text(texts[path])
             undo.pop_all()
-        for beside, target in ready.items():
-            beside.replace(target)
+        for temp_path, target in replacements.items():
+            temp_path.replace(target)
 
 
 @contextmanager
-def _writing(path: Path) -> Iterator[None]:
+def _translate_write_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except OSError as exc:
@@ -71,24 +71,24 @@ def _writing(path: Path) -> Iterator[None]:
         ) from exc
 
 
-def _restore(path: Path, old: bytes) -> None:
+def _restore_file(path: Path, old_content: bytes) -> None:
     try:
-        path.write_bytes(old)
+        path.write_bytes(old_content)
     except OSError as exc:
         raise Unavailable(f"{path}: its old content is lost: {exc.strerror}") from exc
 
 
-def _is_kept(path: Path) -> bool:
+def _is_regular_file(path: Path) -> bool:
     """Whether a path is an ordinary file, and not a terminal, a pipe or /dev/null."""
     if str(path).startswith(("/dev/std", "/dev/fd", "/proc/")):  # may belong to another program
         return False
     return path.is_file() or not path.exists()
 
 
-def _place(path: Path) -> tuple[int, int] | Path:
+def _get_file_id(path: Path) -> tuple[int, int] | Path:
     """An identifier of a file that is the same for all its names and links."""
     try:
-        found = path.stat()
+        stat = path.stat()
     except OSError:
         return path.resolve()
-    return found.st_dev, found.st_ino
+    return stat.st_dev, stat.st_ino

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import typer
 
-from grail.commands.shared_options import Network, example, opened, show
-from grail.commands.terminal import READING, Json
+from grail.commands.shared_options import Network, format_epilog, open_network, print_result
+from grail.commands.terminal import READ_EXITS, Json
 
 verbs = typer.Typer()
 
 
-@verbs.command(epilog=example("roster --json", READING))
+@verbs.command(epilog=format_epilog("roster --json", READ_EXITS))
 def roster(*, network: Network = None, as_json: Json = False) -> None:
     """Show the operators, and whether they agree with each other.
 
@@ -19,6 +19,6 @@ def roster(*, network: Network = None, as_json: Json = False) -> None:
     shown if several operators share one. Times are the median of the others' reports. An operator
     that is down is listed too.
     """
-    with opened(network) as net:
-        found = net.roster
-    show(found, as_json=as_json)
+    with open_network(network) as net:
+        view = net.roster
+    print_result(view, as_json=as_json)

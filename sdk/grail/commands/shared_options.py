@@ -1,4 +1,4 @@
-"""Options and functions for many verbs (subcommands): the network, the wallet, the output."""
+"""Options and functions that many subcommands share: the network, the wallet, the output."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Protocol
 
 import typer
 
-from grail.commands.terminal import ASKING, emit, exits
+from grail.commands.terminal import SIGNING_EXITS, emit, format_exit_codes
 from grail.display.user_input import APART, advice
 from grail.errors import GrailError, InvalidInput
 
@@ -45,15 +45,15 @@ PoolName = Annotated[
 ]
 
 
-class Result(Protocol):
-    """The result of a verb."""
+class CommandResult(Protocol):
+    """The result of a subcommand."""
 
     def as_dict(self) -> dict[str, Any]:
         """The result as plain values for JSON."""
 
 
 @contextmanager
-def opened(network: str | None) -> Iterator[Connection]:
+def open_network(network: str | None) -> Iterator[Connection]:
     """Connect to the running network, and close the connection at the end of the `with` block.
 
     In error messages, the ids of tokens are replaced by the names that they have on this machine.
@@ -71,22 +71,25 @@ def opened(network: str | None) -> Iterator[Connection]:
             raise
 
 
-def show(result: Result, *, as_json: bool) -> None:
+def print_result(result: CommandResult, *, as_json: bool) -> None:
     """Print a result as text or JSON."""
     emit(result.as_dict(), as_json=as_json, text=lambda: str(result))
 
 
-def example(line: str, codes: Sequence[int] = ASKING) -> str:
-    """The last lines of a verb's help: an example, and the exit codes."""
-    return f"Example: grail {line}\n\n{exits(codes)}"
+def format_epilog(line: str, codes: Sequence[int] = SIGNING_EXITS) -> str:
+    """Return the last lines of a subcommand's help: an example, and the exit codes."""
+    return f"Example: grail {line}\n\n{format_exit_codes(codes)}"
 
 
-def amounts(text: str) -> tuple[str, int]:
+def parse_token_amount(text: str) -> tuple[str, int]:
     """Read TOKEN:UNITS. Raises `InvalidInput`."""
     token, colon, units = text.rpartition(":")
     if not colon or not units.isdecimal():
-        meant = f"{token}:{advice(units).removeprefix('write ')}" if APART.fullmatch(units) else ""
+        suggestion = (
+            f"{token}:{advice(units).removeprefix('write ')}" if APART.fullmatch(units) else ""
+        )
         raise InvalidInput(
-            f"got {text[:60]!r}, expected TOKEN:UNITS", hint=f"write it as {meant or 'zkBTC:50000'}"
+            f"got {text[:60]!r}, expected TOKEN:UNITS",
+            hint=f"write it as {suggestion or 'zkBTC:50000'}",
         )
     return token, int(units)

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from grail.commands.input_files import read_file
-from grail.commands.shared_options import Network, example, opened, show
-from grail.commands.terminal import READING, Json, emit
-from grail.display.user_input import as_given, is_txid, saved_hex, saved_json, saved_text
+from grail.commands.shared_options import Network, format_epilog, open_network, print_result
+from grail.commands.terminal import READ_EXITS, Json, emit
+from grail.display.user_input import as_given, decode_json_file, is_txid, saved_hex, saved_text
 from grail.errors import InvalidInput, SpellIncorrect
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 MAX_FILE = 8_000_000
 """Maximum number of bytes in a file. The largest possible transaction fits in hexadecimal."""
 
-WANTED = "give a txid of 64 hexadecimal digits, or a file with a whole transaction in hex"
+TX_INPUT_HINT = "give a txid of 64 hexadecimal digits, or a file with a whole transaction in hex"
 
 verbs = typer.Typer(name="spell", help="What transactions do to charms.", no_args_is_help=True)
 
@@ -49,7 +49,7 @@ Height = Annotated[
 ]
 
 
-@verbs.command("show", epilog=example("spell show transaction.hex --json", READING))
+@verbs.command("show", epilog=format_epilog("spell show transaction.hex --json", READ_EXITS))
 def show_spell(
     which: Annotated[
         str,
@@ -68,19 +68,22 @@ def show_spell(
     the version of Charms. Refused: that version is too old for the transaction's block.
     """
     if is_txid(which):
-        with opened(network) as net:
-            show(net.spell(which), as_json=as_json)
+        with open_network(network) as net:
+            print_result(net.spell(which), as_json=as_json)
         return
     from grail.views.charms_view import charms_view, is_of_charms
     from grail.views.views import read_spell
 
-    txs, is_list = _transactions(which)
-    views = [charms_view(tx, _keys(keys)) if is_of_charms(tx) else read_spell(tx) for tx in txs]
+    txs, is_list = _read_transactions(which)
+    views = [
+        charms_view(tx, _load_verifying_keys(keys)) if is_of_charms(tx) else read_spell(tx)
+        for tx in txs
+    ]
     values = [view.as_dict() for view in views]
     emit(values if is_list else values[0], as_json=as_json, text="\n\n".join(map(str, views)))
 
 
-@verbs.command(epilog=example("spell verify transaction.hex --height 948000", READING))
+@verbs.command(epilog=format_epilog("spell verify transaction.hex --height 948000", READ_EXITS))
 def verify(
     file: Annotated[str, typer.Argument(metavar="FILE", help="A file with a transaction in hex.")],
     *,
@@ -97,13 +100,15 @@ def verify(
     from grail.views.charms_view import is_of_charms
     from grail.views.views import read_spell
 
-    txs, is_list = _transactions(file)
+    txs, is_list = _read_transactions(file)
     spells = [tx for tx in txs if is_of_charms(tx) or read_spell(tx).spell is not None]
-    values, texts = zip(*(_verified(tx, file, height, keys) for tx in spells or txs), strict=True)
+    values, texts = zip(
+        *(_verify_charms_spell(tx, file, height, keys) for tx in spells or txs), strict=True
+    )
     emit(list(values) if is_list else values[0], as_json=as_json, text="\n".join(texts))
 
 
-def _verified(
+def _verify_charms_spell(
     tx: Tx, file: str, height: int | None, keys: Path | None
 ) -> tuple[dict[str, object], str]:
     """Verify one spell. Returns the result for JSON, and as text."""
@@ -116,49 +121,52 @@ def _verified(
             f"{file}: its spell belongs to a Grail network, not to the Charms project",
             hint="such a spell is checked against the chain; run: grail spell show TXID",
         )
-    found = proof.read(tx)
-    if found is None:
+    proven_spell = proof.read(tx)
+    if proven_spell is None:
         raise SpellIncorrect("SpellAbsent", "the transaction carries no spell")
-    proof.verify(found, _keys(keys))
-    number = found.spell.version
+    proof.verify(proven_spell, _load_verifying_keys(keys))
+    version = proven_spell.spell.version
     if height is not None:
-        versions.check_age(number, height)
-    last = versions.version(number).last_height
-    age = "" if last is None else f" (retired above height {last:,})"
+        versions.check_age(version, height)
+    last_height = versions.version(version).last_height
+    age = "" if last_height is None else f" (retired above height {last_height:,})"
     return (
-        {"valid": True, "txid": str(tx.txid), "version": number, "last_height": last},
-        f"the proof holds for the spell of version {number}{age} in\n{tx.txid}",
+        {"valid": True, "txid": str(tx.txid), "version": version, "last_height": last_height},
+        f"the proof holds for the spell of version {version}{age} in\n{tx.txid}",
     )
 
 
-def _transactions(which: str) -> tuple[list[Tx], bool]:
+def _read_transactions(path: str) -> tuple[list[Tx], bool]:
     """Read a file with hex, or with the JSON of Charms. Also returns whether it has a list."""
     from grail.bitcoin.tx import Tx
 
-    content = read_file(Path(which), MAX_FILE, WANTED)
+    content = read_file(Path(path), MAX_FILE, TX_INPUT_HINT)
     try:
         text = saved_text(content)
-        found = saved_json(content) if text.lstrip().startswith(("{", "[")) else text
-        raws = [_raw(each) for each in (found if isinstance(found, list) and found else [found])]
+        document = decode_json_file(content) if text.lstrip().startswith(("{", "[")) else text
+        raw_txs = [
+            _decode_tx_hex(item)
+            for item in (document if isinstance(document, list) and document else [document])
+        ]
     except InvalidInput as exc:
-        raise InvalidInput(f"{which}: {exc}", hint=WANTED) from exc
+        raise InvalidInput(f"{path}: {exc}", hint=TX_INPUT_HINT) from exc
     try:
-        return [Tx.parse(raw) for raw in raws], isinstance(found, list)
+        return [Tx.parse(raw) for raw in raw_txs], isinstance(document, list)
     except InvalidInput as exc:
-        exc.hint = exc.hint or WANTED
+        exc.hint = exc.hint or TX_INPUT_HINT
         raise
 
 
-def _raw(found: object) -> bytes:
+def _decode_tx_hex(item: object) -> bytes:
     """The bytes of a transaction in hex, which Charms wraps as `{"bitcoin": HEX}`."""
-    if isinstance(found, dict) and [key.lower() for key in found] == ["bitcoin"]:
-        [found] = found.values()
-    if not isinstance(found, str):
-        raise InvalidInput(f'got {as_given(found)}, expected {{"bitcoin": HEX}} or a list of these')
-    return saved_hex(found.encode(errors="replace"))
+    if isinstance(item, dict) and [key.lower() for key in item] == ["bitcoin"]:
+        [item] = item.values()
+    if not isinstance(item, str):
+        raise InvalidInput(f'got {as_given(item)}, expected {{"bitcoin": HEX}} or a list of these')
+    return saved_hex(item.encode(errors="replace"))
 
 
-def _keys(folder: Path | None) -> Keys:
+def _load_verifying_keys(folder: Path | None) -> Keys:
     from grail.protocol.charms.upstream import keys
 
     return keys.read(keys.folders() if folder is None else [folder])

@@ -32,34 +32,34 @@ EXIT_CODES: Sequence[tuple[type[GrailError], int]] = (
 """The exit code for each class of error. The exit code for all other errors is 1."""
 
 
-STOPPED = 130
+EXIT_INTERRUPTED = 130
 
-MEANINGS: Mapping[int, str] = {
+EXIT_CODE_MEANINGS: Mapping[int, str] = {
     0: "done",
     1: "failed",
     2: "wrong input",
     3: "refused",
     4: "out of reach",
-    STOPPED: "stopped",
+    EXIT_INTERRUPTED: "stopped",
 }
 """The meaning of each exit code, for the help."""
 
-LOCAL = (0, 1, 2)
+LOCAL_EXITS = (0, 1, 2)
 """The exit codes of a verb that needs no network."""
 
-READING = (0, 1, 2, 4)
+READ_EXITS = (0, 1, 2, 4)
 """The exit codes of a verb that only reads from a network."""
 
-ASKING = (0, 1, 2, 3, 4)
+SIGNING_EXITS = (0, 1, 2, 3, 4)
 """The exit codes of a verb that asks operators to sign."""
 
 
-def exits(codes: Iterable[int]) -> str:
-    """The line about exit codes in the help of a verb."""
-    return "Exit code: " + ", ".join(f"{code} {MEANINGS[code]}" for code in codes) + "."
+def format_exit_codes(codes: Iterable[int]) -> str:
+    """Return the line about exit codes in the help of a subcommand."""
+    return "Exit code: " + ", ".join(f"{code} {EXIT_CODE_MEANINGS[code]}" for code in codes) + "."
 
 
-def exit_code(error: GrailError) -> int:
+def get_exit_code(error: GrailError) -> int:
     """The exit code for an error."""
     return next((code for kind, code in EXIT_CODES if isinstance(error, kind)), 1)
 
@@ -73,57 +73,57 @@ def emit(value: Any, *, as_json: bool, text: Callable[[], str] | str) -> None:
     if as_json:
         import json
 
-        shown = json.dumps(exact(value), indent=2, default=str)
+        output = json.dumps(stringify_large_ints(value), indent=2, default=str)
     else:
-        shown = inert(text() if callable(text) else text).rstrip("\n")
+        output = escape_control_chars(text() if callable(text) else text).rstrip("\n")
     try:
-        sys.stdout.write(f"{shown}\n")
+        sys.stdout.write(f"{output}\n")
         sys.stdout.flush()
     except OSError as exc:
-        _give_up_output()
+        _discard_stdout()
         if isinstance(exc, BrokenPipeError) and not open_payments.get_paid_txids():
             raise  # the reading program has ended, and nothing was paid
-        raise unwritten(exc) from exc
+        raise make_output_error(exc) from exc
 
 
-def unwritten(error: OSError) -> Unavailable:
+def make_output_error(error: OSError) -> Unavailable:
     """The error for output that cannot be written. It lists the payments already made."""
-    why = f"the output cannot be written: {error.strerror}"
-    paid = open_payments.get_paid_txids()
-    if not paid:
-        return Unavailable(why, hint="make room on the disk, or write it elsewhere")
-    txids = ", ".join(paid)
+    message = f"the output cannot be written: {error.strerror}"
+    paid_txids = open_payments.get_paid_txids()
+    if not paid_txids:
+        return Unavailable(message, hint="make room on the disk, or write it elsewhere")
+    txids = ", ".join(paid_txids)
     return Unavailable(
-        f"done, txid {txids}; but {why}",
-        hint=f"it is paid. {open_payments.SAFE_TO_REPEAT_HINT}. To see its state, run: grail fate {paid[-1]}",
+        f"done, txid {txids}; but {message}",
+        hint=f"it is paid. {open_payments.SAFE_TO_REPEAT_HINT}. To see its state, run: grail fate {paid_txids[-1]}",
     )
 
 
-def _give_up_output() -> None:
+def _discard_stdout() -> None:
     """Discard the rest of the output. Otherwise Python would try again to write it at exit."""
     with contextlib.suppress(OSError, ValueError):
-        nowhere = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(nowhere, sys.stdout.fileno())
-        os.close(nowhere)
+        null_fd = os.open(os.devnull, os.O_WRONLY)
+        os.dup2(null_fd, sys.stdout.fileno())
+        os.close(null_fd)
 
 
-LARGEST = 2**53 - 1
+MAX_SAFE_INTEGER = 2**53 - 1
 """The largest integer that all JSON readers read exactly. JavaScript rounds larger integers."""
 
 
-def exact(value: Any) -> Any:
-    """Prepare a value for JSON. Integers that some programs would round become text."""
+def stringify_large_ints(value: Any) -> Any:
+    """Prepare a value for JSON. Integers that some programs would round become strings."""
     if isinstance(value, dict):
-        return {key: exact(each) for key, each in value.items()}
+        return {key: stringify_large_ints(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
-        return [exact(each) for each in value]
-    return str(value) if isinstance(value, int) and abs(value) > LARGEST else value
+        return [stringify_large_ints(item) for item in value]
+    return str(value) if isinstance(value, int) and abs(value) > MAX_SAFE_INTEGER else value
 
 
-def note(text: str) -> None:
+def print_note(text: str) -> None:
     """Print a message for the user to stderr. Errors are ignored."""
     with contextlib.suppress(OSError):
-        sys.stderr.write(f"{inert(text)}\n")
+        sys.stderr.write(f"{escape_control_chars(text)}\n")
         sys.stderr.flush()
 
 
@@ -134,9 +134,9 @@ def prepare_output() -> None:
     takes its place. Otherwise the first network connection would get the free file descriptor, and
     the output would be sent over that connection.
     """
-    while (nowhere := os.open(os.devnull, os.O_RDWR)) <= 2:
+    while (null_fd := os.open(os.devnull, os.O_RDWR)) <= 2:
         pass
-    os.close(nowhere)
+    os.close(null_fd)
     sys.stdout = sys.stdout or open(1, "w", closefd=False)  # noqa: SIM115
     sys.stderr = sys.stderr or open(2, "w", closefd=False)  # noqa: SIM115
     for stream in (sys.stdout, sys.stderr):
@@ -144,36 +144,36 @@ def prepare_output() -> None:
             stream.reconfigure(errors="backslashreplace")
 
 
-def inert(text: str) -> str:
-    """Escape the control characters in a text, except line ends and tabs."""
+def escape_control_chars(text: str) -> str:
+    """Escape the control characters in a string, except line ends and tabs."""
     return "".join(c if c.isprintable() or c in "\n\t" else repr(c)[1:-1] for c in text)
 
 
-def sats(amount: int) -> str:
+def format_sats(amount: int) -> str:
     """Format an amount, such as 1,000,000 sats."""
     return f"{amount:,} sats"
 
 
-def one_line(error: GrailError) -> str:
+def format_error_line(error: GrailError) -> str:
     """The message of an error in one line, with `got` and `expected`."""
     text = " ".join(str(error).split())
-    for what in ("got", "expected"):
-        value = str(getattr(error, what, ""))
+    for attribute in ("got", "expected"):
+        value = str(getattr(error, attribute, ""))
         if value and value not in text:
-            text += f"; {what} {value}"
+            text += f"; {attribute} {value}"
     return text
 
 
 @contextmanager
-def _output_errors() -> Iterator[None]:
+def _translate_output_errors() -> Iterator[None]:
     """Raise `Unavailable` if the output cannot be written. Other errors stay unchanged."""
     try:
         yield
     except OSError as exc:
         if exc.filename is not None or exc.errno not in (errno.ENOSPC, errno.EDQUOT, errno.EIO):
             raise
-        _give_up_output()
-        raise unwritten(exc) from exc
+        _discard_stdout()
+        raise make_output_error(exc) from exc
 
 
 @contextmanager
@@ -181,31 +181,33 @@ def errors_in_one_line() -> Iterator[None]:
     """Print errors and warnings to stderr, and exit with the code for the error."""
     try:
         with warnings.catch_warnings():
-            warnings.showwarning = lambda said, *_, **__: note(f"grail: warning: {said}")
-            with _output_errors():
+            warnings.showwarning = lambda message, *_, **__: print_note(
+                f"grail: warning: {message}"
+            )
+            with _translate_output_errors():
                 yield
     except GrailError as exc:
-        note(f"grail: {one_line(exc)}")
+        print_note(f"grail: {format_error_line(exc)}")
         if exc.hint:
-            note(f"  hint: {exc.hint}")
-        sys.exit(exit_code(exc))
+            print_note(f"  hint: {exc.hint}")
+        sys.exit(get_exit_code(exc))
     except (KeyboardInterrupt, RuntimeError) as exc:
         # If Ctrl-C comes while Python 3.11 creates a class, it becomes a RuntimeError.
         if not isinstance(exc, KeyboardInterrupt) and not isinstance(
             exc.__cause__, KeyboardInterrupt
         ):
             raise
-        note("grail: stopped")
-        if said := open_payments.get_interrupt_message():
-            note(f"  hint: {said}")
+        print_note("grail: stopped")
+        if hint := open_payments.get_interrupt_message():
+            print_note(f"  hint: {hint}")
         else:
-            note(
+            print_note(
                 "  hint: if the command was to pay something, the same command again pays it "
                 "once, not twice. This holds for 144 blocks (a day), or for ever with --once KEY. "
                 "To make sure that nothing is paid, run `grail give-up`"
             )
-        sys.exit(STOPPED)
+        sys.exit(EXIT_INTERRUPTED)
     except BrokenPipeError:
         # The program that reads the output, such as `head`, has ended.
-        _give_up_output()
+        _discard_stdout()
         sys.exit(0)

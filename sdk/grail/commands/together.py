@@ -7,8 +7,8 @@ import shlex
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from grail.commands.map_arguments import read_with_notes
-from grail.commands.shared_options import amounts
+from grail.commands.map_arguments import parse_arguments_with_notes
+from grail.commands.shared_options import parse_token_amount
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -17,10 +17,10 @@ if TYPE_CHECKING:
     from grail.connection.connection import Connection
     from grail.contract.description import Method
 
-LINK = re.compile(r"step(?P<step>\d{1,3})\.(?P<token>[^+]+)(?:\+(?P<plus>\d{1,40}))?")
+STEP_REFERENCE = re.compile(r"step(?P<step>\d{1,3})\.(?P<token>[^+]+)(?:\+(?P<plus>\d{1,40}))?")
 """An amount that follows an earlier step, such as `step1.GOLD` or `step1.GOLD+500`."""
 
-HOW = 'put each step in quotes: "POOL swap 1000 yes"'
+QUOTING_HINT = 'put each step in quotes: "POOL swap 1000 yes"'
 
 
 def add_steps(net: Connection, together: Together, steps: Sequence[str]) -> None:
@@ -28,46 +28,58 @@ def add_steps(net: Connection, together: Together, steps: Sequence[str]) -> None
     previews: list[Preview] = []
     for step in steps:
         try:
-            app, name, *words = shlex.split(step)
+            app_name, name, *words = shlex.split(step)
         except ValueError:
             raise InvalidInput(
-                f"got {step[:60]!r}, expected APP ACTION, then the action's arguments", hint=HOW
+                f"got {step[:60]!r}, expected APP ACTION, then the action's arguments",
+                hint=QUOTING_HINT,
             ) from None
-        found = net.app(app)
-        action = found.action(name)
+        deployed_app = net.app(app_name)
+        action = deployed_app.action(name)
         method = action.method
-        values, named = read_with_notes(net, found, method, words, LINK)
-        for at, (parameter, value) in enumerate(zip(method.parameters, values, strict=False)):
-            values[at] = _linked(method, parameter, value, previews)
-        named = {key: _linked(method, key, value, previews) for key, value in named.items()}
-        previews.append(together.use(action(*values, **named)))
+        values, keywords = parse_arguments_with_notes(
+            net, deployed_app, method, words, STEP_REFERENCE
+        )
+        for index, (parameter, value) in enumerate(zip(method.parameters, values, strict=False)):
+            values[index] = _resolve_step_reference(method, parameter, value, previews)
+        keywords = {
+            key: _resolve_step_reference(method, key, value, previews)
+            for key, value in keywords.items()
+        }
+        previews.append(together.use(action(*values, **keywords)))
 
 
-def _linked(method: Method, parameter: str, value: object, earlier: Sequence[Preview]) -> object:
+def _resolve_step_reference(
+    method: Method, parameter: str, value: object, previews: Sequence[Preview]
+) -> object:
     """The amount that a value such as `step1.GOLD` stands for; any other value as it is."""
-    link = LINK.fullmatch(value) if isinstance(value, str) else None
-    if link is None or parameter not in method.types or method.types[parameter].kind != "number":
+    reference = STEP_REFERENCE.fullmatch(value) if isinstance(value, str) else None
+    if (
+        reference is None
+        or parameter not in method.types
+        or method.types[parameter].kind != "number"
+    ):
         return value
-    if not 1 <= int(link["step"]) <= len(earlier):
+    if not 1 <= int(reference["step"]) <= len(previews):
         raise InvalidInput(
-            f"{value} stands in step {len(earlier) + 1}, expected a step before it",
+            f"{value} stands in step {len(previews) + 1}, expected a step before it",
             hint="steps count from 1; write a step before those that use its amounts",
         )
-    gets = earlier[int(link["step"]) - 1].gets
+    gets = previews[int(reference["step"]) - 1].gets
     try:
-        return abs(gets[link["token"]]) + int(link["plus"] or 0)
+        return abs(gets[reference["token"]]) + int(reference["plus"] or 0)
     except KeyError:
         raise InvalidInput(
-            f"{value}: that step moves no {link['token']}",
+            f"{value}: that step moves no {reference['token']}",
             hint=f"it moves {', '.join(gets) or 'no token'}",
         ) from None
 
 
-def read_limits(texts: Sequence[str]) -> dict[str, int]:
+def parse_token_limits(texts: Sequence[str]) -> dict[str, int]:
     """Read each TOKEN:UNITS, where UNITS may be negative. Raises `InvalidInput`."""
     limits: dict[str, int] = {}
     for text in texts:
-        token, units = amounts(text.replace(":-", ":", 1))
+        token, units = parse_token_amount(text.replace(":-", ":", 1))
         units = -units if ":-" in text else units
         limits[token] = max(units, limits.get(token, units))
     return limits

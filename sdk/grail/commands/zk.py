@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
 
-from grail.commands.input_files import named, read_file
-from grail.commands.output_files import check_apart, write_all
-from grail.commands.shared_options import example
-from grail.commands.terminal import LOCAL, Json, emit
+from grail.commands.input_files import prefix_errors_with_path, read_file
+from grail.commands.output_files import check_distinct_files, write_files_atomically
+from grail.commands.shared_options import format_epilog
+from grail.commands.terminal import LOCAL_EXITS, Json, emit
 from grail.errors import GrailError, InvalidInput, ProofInvalid
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ MAX_TEXT = 1 << 26
 MAX_FILE = 4 << 30
 """Maximum number of bytes in the file of a circuit, a witness or a proving key."""
 
-CHECK = "to find the constraint that fails, run: grail zk check --r1cs R --wtns W"
+CHECK_HINT = "to find the constraint that fails, run: grail zk check --r1cs R --wtns W"
 
 T = TypeVar("T")
 
@@ -34,22 +34,24 @@ verbs = typer.Typer(
 )
 
 
-def _option(name: str, help_: str) -> Any:
+def _make_file_option(name: str, help_: str) -> Any:
     return typer.Option(name, metavar="FILE", help=help_)
 
 
-Key = Annotated[Path, _option("--key", "The verifying key: verification_key.json.")]
-Proof = Annotated[Path, _option("--proof", "The proof: proof.json.")]
-Public = Annotated[Path, _option("--public", "The public inputs: public.json.")]
-ZkeyFile = Annotated[Path, _option("--zkey", "The proving key: circuit.zkey.")]
-WtnsFile = Annotated[Path, _option("--wtns", "The witness: witness.wtns.")]
-R1csFile = Annotated[Path, _option("--r1cs", "The circuit: circuit.r1cs.")]
-ProofOut = Annotated[Path, _option("--out", "Where to write the proof.")]
-PublicOut = Annotated[Path, _option("--public", "Where to write the public inputs.")]
-KeyOut = Annotated[Path, _option("--out", "Where to write the verifying key.")]
+Key = Annotated[Path, _make_file_option("--key", "The verifying key: verification_key.json.")]
+Proof = Annotated[Path, _make_file_option("--proof", "The proof: proof.json.")]
+Public = Annotated[Path, _make_file_option("--public", "The public inputs: public.json.")]
+ZkeyFile = Annotated[Path, _make_file_option("--zkey", "The proving key: circuit.zkey.")]
+WtnsFile = Annotated[Path, _make_file_option("--wtns", "The witness: witness.wtns.")]
+R1csFile = Annotated[Path, _make_file_option("--r1cs", "The circuit: circuit.r1cs.")]
+ProofOut = Annotated[Path, _make_file_option("--out", "Where to write the proof.")]
+PublicOut = Annotated[Path, _make_file_option("--public", "Where to write the public inputs.")]
+KeyOut = Annotated[Path, _make_file_option("--out", "Where to write the verifying key.")]
 
 
-@verbs.command(epilog=example("zk verify --key key.json --proof proof.json --public u.json", LOCAL))
+@verbs.command(
+    epilog=format_epilog("zk verify --key key.json --proof proof.json --public u.json", LOCAL_EXITS)
+)
 def verify(key: Key, proof: Proof, public: Public, *, as_json: Json = False) -> None:
     """Verify a proof.
 
@@ -58,20 +60,25 @@ def verify(key: Key, proof: Proof, public: Public, *, as_json: Json = False) -> 
     """
     from grail.zk import groth16, snarkjs
 
-    vk = _content(key, MAX_TEXT, _binding_key)
-    publics = _content(public, MAX_TEXT, snarkjs.public_from_json)
-    points = _content(proof, MAX_TEXT, snarkjs.proof_from_json)
-    with named(proof, ProofInvalid), named(public, InvalidInput):
+    vk = _read_and_parse_file(key, MAX_TEXT, _parse_verifying_key)
+    publics = _read_and_parse_file(public, MAX_TEXT, snarkjs.public_from_json)
+    points = _read_and_parse_file(proof, MAX_TEXT, snarkjs.proof_from_json)
+    with (
+        prefix_errors_with_path(proof, ProofInvalid),
+        prefix_errors_with_path(public, InvalidInput),
+    ):
         groth16.verify(vk, publics, points)
     emit(
         {"valid": True, "publics": [str(value) for value in publics]},
         as_json=as_json,
-        text=f"the proof holds for {_inputs(len(publics))}",
+        text=f"the proof holds for {_format_input_count(len(publics))}",
     )
 
 
 @verbs.command(
-    epilog=example("zk prove --zkey c.zkey --wtns w.wtns --out p.json --public u", LOCAL)
+    epilog=format_epilog(
+        "zk prove --zkey c.zkey --wtns w.wtns --out p.json --public u", LOCAL_EXITS
+    )
 )
 def prove(
     zkey: ZkeyFile, wtns: WtnsFile, out: ProofOut, public: PublicOut, *, as_json: Json = False
@@ -82,46 +89,50 @@ def prove(
     """
     from grail.zk import snarkjs
 
-    check_apart([zkey, wtns], [out, public])
-    key = _proving_key(zkey)
-    witness = _content(wtns, MAX_FILE, bytes)
-    begun = time.monotonic()
-    with named(wtns, GrailError):
+    check_distinct_files([zkey, wtns], [out, public])
+    key = _load_proving_key(zkey)
+    witness = _read_and_parse_file(wtns, MAX_FILE, bytes)
+    started_at = time.monotonic()
+    with prefix_errors_with_path(wtns, GrailError):
         try:
-            proved = key.prove(witness)
+            result = key.prove(witness)
         except ProofInvalid as exc:
-            exc.hint = CHECK
+            exc.hint = CHECK_HINT
             raise
-    seconds = time.monotonic() - begun
-    write_all({out: snarkjs.proof_json(proved.proof), public: snarkjs.public_json(proved.publics)})
+    seconds = time.monotonic() - started_at
+    write_files_atomically(
+        {out: snarkjs.proof_json(result.proof), public: snarkjs.public_json(result.publics)}
+    )
     emit(
         {
             "proof": str(out),
             "public": str(public),
-            "publics": [str(value) for value in proved.publics],
+            "publics": [str(value) for value in result.publics],
             "seconds": round(seconds, 3),
         },
         as_json=as_json,
-        text=f"proof in {out}, {_inputs(len(proved.publics))} in {public}, {seconds:.2f} s",
+        text=f"proof in {out}, {_format_input_count(len(result.publics))} in {public}, {seconds:.2f} s",
     )
 
 
-@verbs.command(epilog=example("zk check --r1cs circuit.r1cs --wtns witness.wtns", LOCAL))
+@verbs.command(
+    epilog=format_epilog("zk check --r1cs circuit.r1cs --wtns witness.wtns", LOCAL_EXITS)
+)
 def check(r1cs: R1csFile, wtns: WtnsFile, *, as_json: Json = False) -> None:
     """Check a witness against a circuit, and name the first constraint that fails."""
     from grail import native
     from grail.errors import Unsatisfied
 
-    circuit = _content(r1cs, MAX_FILE, bytes)
-    with named(r1cs, GrailError):
+    circuit = _read_and_parse_file(r1cs, MAX_FILE, bytes)
+    with prefix_errors_with_path(r1cs, GrailError):
         info = native.r1cs_info(circuit)
-    witness = _content(wtns, MAX_FILE, bytes)
-    with named(wtns, InvalidInput):
-        broken = native.r1cs_check(circuit, witness)
-    if broken is not None:
+    witness = _read_and_parse_file(wtns, MAX_FILE, bytes)
+    with prefix_errors_with_path(wtns, InvalidInput):
+        failed_constraint = native.r1cs_check(circuit, witness)
+    if failed_constraint is not None:
         raise Unsatisfied(
-            f"{wtns}: constraint {broken} of {r1cs} does not hold",
-            values={"constraint": broken},
+            f"{wtns}: constraint {failed_constraint} of {r1cs} does not hold",
+            values={"constraint": failed_constraint},
             hint="compute the witness again with the program that was made with this circuit",
         )
     emit(
@@ -132,23 +143,24 @@ def check(r1cs: R1csFile, wtns: WtnsFile, *, as_json: Json = False) -> None:
 
 
 @verbs.command(
-    "key", epilog=example("zk key --zkey circuit.zkey --out verification_key.json", LOCAL)
+    "key",
+    epilog=format_epilog("zk key --zkey circuit.zkey --out verification_key.json", LOCAL_EXITS),
 )
 def write_key(zkey: ZkeyFile, out: KeyOut, *, as_json: Json = False) -> None:
     """Extract the verifying key from a proving key, in the format of snarkjs."""
     from grail.zk import snarkjs
 
-    check_apart([zkey], [out])
-    found = _proving_key(zkey)
-    write_all({out: snarkjs.verification_key_json(found.vk)})
+    check_distinct_files([zkey], [out])
+    key = _load_proving_key(zkey)
+    write_files_atomically({out: snarkjs.verification_key_json(key.vk)})
     emit(
-        {"key": str(out), "publics": found.publics},
+        {"key": str(out), "publics": key.publics},
         as_json=as_json,
-        text=f"verifying key for {_inputs(found.publics)} in {out}",
+        text=f"verifying key for {_format_input_count(key.publics)} in {out}",
     )
 
 
-@verbs.command("show", epilog=example("zk show circuit.r1cs --json", LOCAL))
+@verbs.command("show", epilog=format_epilog("zk show circuit.r1cs --json", LOCAL_EXITS))
 def show_file(
     file: Annotated[
         Path,
@@ -164,12 +176,12 @@ def show_file(
     FILE is a whole .r1cs, .wtns, .zkey or .ptau file. The values of a witness are not shown. For
     powers of tau, the command checks that all points come from the same secret.
     """
-    shown = _content(file, MAX_FILE, _describe)
-    lines = [f"{name:16} {value}" for name, value in shown.items()]
-    emit(shown, as_json=as_json, text="\n".join(lines))
+    description = _read_and_parse_file(file, MAX_FILE, _describe_zk_file)
+    lines = [f"{name:16} {value}" for name, value in description.items()]
+    emit(description, as_json=as_json, text="\n".join(lines))
 
 
-def _binding_key(raw: bytes) -> bytes:
+def _parse_verifying_key(raw: bytes) -> bytes:
     """Read a verifying key. Keys for which everybody could forge proofs are refused."""
     from grail import native
     from grail.zk import groth16, snarkjs
@@ -179,17 +191,17 @@ def _binding_key(raw: bytes) -> bytes:
     return vk
 
 
-def _proving_key(path: Path) -> Zkey:
+def _load_proving_key(path: Path) -> Zkey:
     """Read a zkey; a regular file piece by piece, since it may have gigabytes."""
     from grail.zk.snarkjs import Zkey
 
-    with suppress(OSError), named(path, GrailError):
+    with suppress(OSError), prefix_errors_with_path(path, GrailError):
         if path.is_file() and path.stat().st_size <= MAX_FILE:
             return Zkey(path)
-    return _content(path, MAX_FILE, Zkey)  # a pipe, or an error that names the cause
+    return _read_and_parse_file(path, MAX_FILE, Zkey)  # a pipe, or an error that names the cause
 
 
-def _describe(raw: bytes) -> dict[str, Any]:
+def _describe_zk_file(raw: bytes) -> dict[str, Any]:
     from grail import native
     from grail.zk import snarkjs
 
@@ -234,11 +246,11 @@ def _describe(raw: bytes) -> dict[str, Any]:
     )
 
 
-def _inputs(count: int) -> str:
+def _format_input_count(count: int) -> str:
     return f"{count} public input{'' if count == 1 else 's'}"
 
 
-def _content(path: Path, limit: int, read: Callable[[bytes], T]) -> T:
-    raw = read_file(path, limit)
-    with named(path, GrailError):
-        return read(raw)
+def _read_and_parse_file(path: Path, max_bytes: int, parse: Callable[[bytes], T]) -> T:
+    raw = read_file(path, max_bytes)
+    with prefix_errors_with_path(path, GrailError):
+        return parse(raw)

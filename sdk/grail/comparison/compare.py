@@ -11,19 +11,25 @@ from functools import partial
 from typing import Any, overload
 
 from grail.calls.user_warnings import warn
-from grail.comparison.market import Traders, Walk, fixed_seed, random_walk
-from grail.comparison.play import Entry, Played, played, refusal_kind, samples
+from grail.comparison.market import Traders, Walk, random_walk, resolve_seed
+from grail.comparison.play import (
+    Entry,
+    Played,
+    choose_sample_steps,
+    normalize_rejection,
+    run_backtest,
+)
 from grail.comparison.prices import read_prices
 from grail.comparison.results import Comparison
-from grail.comparison.runs import Comparisons, in_parallel
-from grail.comparison.venue import without_history
+from grail.comparison.runs import Comparisons, run_in_parallel
+from grail.comparison.venue import copy_without_history
 from grail.display.progress import showing
 from grail.display.user_input import as_given, whole
 from grail.errors import InvalidInput
 from grail.simulation.apps import SimulatedApp
 from grail.simulation.exchanges import build_market, get_exchange_state
 
-SAME_PRICE = 0.01
+START_PRICE_TOLERANCE = 0.01
 """The exchanges' first prices may differ by this share."""
 
 SAMPLES = 50
@@ -98,73 +104,79 @@ def compare(
         raise InvalidInput(
             f"runs: got {runs:,}, expected 2 to {MAX_RUNS:,}", hint="for one run, leave it out"
         )
-    prices, seed = random_walk() if prices is None else prices, fixed_seed(seed)
-    maker = _maker(prices, seed)
-    found = read_prices(prices if maker is None else maker(0), column, order)
-    entries, names = _entries(_named(exchanges), token)
-    steps = len(found.path) - 1
-    sampled = samples(steps, SAMPLES if runs is None else SAMPLES_OF_RUNS)
-    game = _Game(entries, traders or Traders(per_step=0), seed, sampled)
+    prices, seed = random_walk() if prices is None else prices, resolve_seed(seed)
+    price_factory = _make_price_factory(prices, seed)
+    series = read_prices(prices if price_factory is None else price_factory(0), column, order)
+    entries, names = _build_exchange_entries(_index_exchanges_by_name(exchanges), token)
+    steps = len(series.path) - 1
+    sampled_steps = choose_sample_steps(steps, SAMPLES if runs is None else SAMPLES_OF_RUNS)
+    game = _Game(entries, traders or Traders(per_step=0), seed, sampled_steps)
     if runs is None:
-        with showing("compare", len(entries) * len(sampled), shown=progress) as advance:
-            one = game.play(found.path, 0, advance)
-        measured = {name: each.columns for name, each in one.items()}
-        return Comparison(measured, names, found.times, found.about, _reported([one]))
-    if maker is None and not game.traders.per_step:
+        with showing("compare", len(entries) * len(sampled_steps), shown=progress) as advance:
+            results = game.play_all_exchanges(series.path, 0, advance)
+        measured = {name: result.columns for name, result in results.items()}
+        return Comparison(
+            measured, names, series.times, series.about, _warn_and_count_rejections([results])
+        )
+    if price_factory is None and not game.traders.per_step:
         raise InvalidInput(
             "all runs would be the same: the prices are fixed, and there are no traders",
             hint="give prices=grail.random_walk(..), or a function that makes prices from a seed",
         )
-    path = found.path if maker is None else partial(_path, maker, column, order)
-    paths = _drawn(path, runs, progress) if callable(prices) else [path] * runs
-    many = []
+    path = series.path if price_factory is None else partial(_path, price_factory, column, order)
+    paths = _generate_price_paths(path, runs, progress) if callable(prices) else [path] * runs
+    all_results = []
     with showing("compare", runs, shown=progress) as advance:
         advance("runs")
-        for each in in_parallel(game.run, paths):
-            many.append(each)
-            if len(many) < runs:
+        for result in run_in_parallel(game.run, paths):
+            all_results.append(result)
+            if len(all_results) < runs:
                 advance("runs")
-    about = "" if maker else f"{found.about or 'as given'}; the same in all runs"
-    columns = {name: [each[name].columns for each in many] for name in entries}
-    return Comparisons(columns, sampled, names, about, _reported(many))
+    about = "" if price_factory else f"{series.about or 'as given'}; the same in all runs"
+    columns = {name: [result[name].columns for result in all_results] for name in entries}
+    return Comparisons(
+        columns, sampled_steps, names, about, _warn_and_count_rejections(all_results)
+    )
 
 
-def _seed_of(own: Any, seed: Any, run: int) -> Any:
+def _derive_run_seed(base_seed: Any, seed: Any, run: int) -> Any:
     """The seed of a run's walk or traders. The first run of the seed 0 keeps their own."""
-    return own if (f"{seed}", run) == ("0", 0) else f"{own}, seed {seed}, run {run}"
+    return base_seed if (f"{seed}", run) == ("0", 0) else f"{base_seed}, seed {seed}, run {run}"
 
 
-def _maker(prices: Any, seed: Any) -> Callable[[int], Any] | None:
+def _make_price_factory(prices: Any, seed: Any) -> Callable[[int], Any] | None:
     """The function that makes the prices of each run. None for fixed prices, or an edited walk."""
     if isinstance(prices, Walk) and prices == random_walk(**prices.given):
         return partial(_walk, prices.given, seed)
-    return partial(_made, prices, seed) if callable(prices) else None
+    return partial(_call_price_function, prices, seed) if callable(prices) else None
 
 
-def _walk(given: Mapping[str, Any], seed: Any, run: int) -> list[float]:
-    return [*random_walk(**{**given, "seed": _seed_of(given["seed"], seed, run)})]
+def _walk(arguments: Mapping[str, Any], seed: Any, run: int) -> list[float]:
+    return [*random_walk(**{**arguments, "seed": _derive_run_seed(arguments["seed"], seed, run)})]
 
 
-def _made(function: Callable[[int], Any], seed: Any, run: int) -> Any:
-    first = random.Random(f"runs {seed}").getrandbits(31)  # noqa: S311 -- no secret
-    return function(first + run)
+def _call_price_function(function: Callable[[int], Any], seed: Any, run: int) -> Any:
+    first_seed = random.Random(f"runs {seed}").getrandbits(31)  # noqa: S311 -- no secret
+    return function(first_seed + run)
 
 
-def _path(maker: Callable[[int], Any], column: Any, order: Any, run: int) -> Sequence[float]:
-    return read_prices(maker(run), column, order).path
+def _path(
+    price_factory: Callable[[int], Any], column: Any, order: Any, run: int
+) -> Sequence[float]:
+    return read_prices(price_factory(run), column, order).path
 
 
-def _drawn(path_of: Any, runs: int, progress: bool) -> list[Any]:
+def _generate_price_paths(make_path: Any, runs: int, progress: bool) -> list[Any]:
     """Call a user's function for each run here, in order. A worker would copy its generator."""
     paths = []
     with showing("compare", runs, shown=progress) as advance:
         for run in range(runs):
             advance("prices")
-            paths.append(array("d", path_of(run)))
-    if (distinct := len({hash(path.tobytes()) for path in paths})) < runs:
+            paths.append(array("d", make_path(run)))
+    if (distinct_count := len({hash(path.tobytes()) for path in paths})) < runs:
         warn(
             UserWarning(
-                f"{runs - distinct:,} of {runs:,} runs have the same prices as an earlier one, so "
+                f"{runs - distinct_count:,} of {runs:,} runs have the same prices as an earlier one, so "
                 "the intervals may be too narrow: make the prices from the seed that your "
                 "function gets"
             )
@@ -188,39 +200,41 @@ class _Game:
             raise InvalidInput(
                 f"run {run} has {len(path):,} prices, expected {self.sampled[-1] + 1:,} as run 0"
             )
-        return self.play(path, run, None)
+        return self.play_all_exchanges(path, run, None)
 
-    def play(
+    def play_all_exchanges(
         self, path: Sequence[float], run: int, advance: Callable[[str], None] | None
     ) -> dict[str, Played]:
         """Play a run on each exchange. With `advance`, all steps are kept."""
-        first, found = next(iter(self.entries.values())), {}
-        scale = first.market / path[0]
-        scaled = [first.market, *(price * scale for price in path[1:])]
-        traders = replace(self.traders, seed=_seed_of(self.traders.seed, self.seed, run))
+        first_entry, results = next(iter(self.entries.values())), {}
+        scale = first_entry.market / path[0]
+        prices = [first_entry.market, *(price * scale for price in path[1:])]
+        traders = replace(self.traders, seed=_derive_run_seed(self.traders.seed, self.seed, run))
         for name, entry in self.entries.items():
-            shown = None if advance is None else partial(advance, name)
-            found[name] = played(entry, scaled, traders.orders(), first.value, self.sampled, shown)
-        return found
+            report_progress = None if advance is None else partial(advance, name)
+            results[name] = run_backtest(
+                entry, prices, traders.orders(), first_entry.value, self.sampled, report_progress
+            )
+        return results
 
 
-def _reported(runs: Sequence[Mapping[str, Played]]) -> dict[str, dict[str, int]]:
-    """Give each warning of the runs once, and return the sums of their refusals."""
-    refused = {}
+def _warn_and_count_rejections(runs: Sequence[Mapping[str, Played]]) -> dict[str, dict[str, int]]:
+    """Issue each warning of the runs once, and return their total counts of rejections."""
+    rejections = {}
     for name in runs[0]:
-        texts, first, counts = dict[str, str](), dict[str, str](), Counter[str]()
-        for each in (run[name] for run in runs):
-            texts = each.warnings | texts
-            for reason, count in each.refused.items():
-                counts[first.setdefault(refusal_kind(reason), reason)] += count
-        for text in texts.values():
+        messages, first_reasons, counts = dict[str, str](), dict[str, str](), Counter[str]()
+        for result in (run[name] for run in runs):
+            messages = result.warnings | messages
+            for reason, count in result.refused.items():
+                counts[first_reasons.setdefault(normalize_rejection(reason), reason)] += count
+        for text in messages.values():
             warn(UserWarning(f"{name} {text}"))
         if counts:
-            refused[name] = dict(counts)
-    return refused
+            rejections[name] = dict(counts)
+    return rejections
 
 
-def _named(exchanges: Any) -> dict[str, SimulatedApp]:
+def _index_exchanges_by_name(exchanges: Any) -> dict[str, SimulatedApp]:
     is_many = isinstance(exchanges, Iterable) and not isinstance(exchanges, str)
     apps = exchanges.values() if isinstance(exchanges, Mapping) else exchanges
     apps = [*apps] if is_many else [exchanges]
@@ -232,30 +246,36 @@ def _named(exchanges: Any) -> dict[str, SimulatedApp]:
                 hint='give a list of what deploy() or sim.app("NAME") returns in grail.simulate()',
             )
     names = [*map(str, exchanges)] if isinstance(exchanges, Mapping) else [app.name for app in apps]
-    if twice := [name for name in names if names.count(name) > 1]:
+    if duplicates := [name for name in names if names.count(name) > 1]:
         raise InvalidInput(
-            f"two exchanges are called {as_given(twice[0])}",
+            f"two exchanges are called {as_given(duplicates[0])}",
             hint='name them with a dict: {"low fee": one, "high fee": other}',
         )
     return dict(zip(names, apps, strict=True))
 
 
-def _entries(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Entry], tuple[str, str]]:
+def _build_exchange_entries(
+    apps: Mapping[str, Any], token: Any
+) -> tuple[dict[str, Entry], tuple[str, str]]:
     """An entry for each exchange, and the names of the priced token and of the other one."""
     entries: dict[str, Entry] = {}
-    names, market = None, None
+    names, market_price = None, None
     sims = {name: app._simulation for name, app in apps.items()}  # noqa: SLF001 -- an app's public names are its methods
     pools = {
         n: build_market(s.world, get_exchange_state(s.world, apps[n].contract))
         for n, s in sims.items()
     }
-    common = set.intersection(*({*pool.tokens.values()} for pool in pools.values()))
+    common_tokens = set.intersection(*({*pool.tokens.values()} for pool in pools.values()))
     for name, app in apps.items():
         sim = sims[name]
-        fitting = [p for p in pools[name].each_pair() if {*p.names} <= {*(names or common)}]
+        candidates = [
+            p for p in pools[name].each_pair() if {*p.names} <= {*(names or common_tokens)}
+        ]
         if names is None and token is not None:
-            fitting = [each for each in fitting if sim.token(token) in each.pair]
-        pool = next(iter(fitting), pools[name])
+            candidates = [
+                candidate for candidate in candidates if sim.token(token) in candidate.pair
+            ]
+        pool = next(iter(candidates), pools[name])
         if pool.mints:
             raise InvalidInput(
                 f"{name} mints what it sells, so it has no reserves to compare with holding them",
@@ -283,16 +303,16 @@ def _entries(apps: Mapping[str, Any], token: Any) -> tuple[dict[str, Entry], tup
                 hint="compare the exchange that holds the reserves",
             )
         price = pool.price if pool.names == names else 1 / pool.price
-        market = market or price
-        if abs(price / market - 1) > SAME_PRICE:
+        market_price = market_price or price
+        if abs(price / market_price - 1) > START_PRICE_TOLERANCE:
             raise InvalidInput(
-                f"{name} starts at the price {price:.6g}, and {next(iter(apps))} at {market:.6g}",
+                f"{name} starts at the price {price:.6g}, and {next(iter(apps))} at {market_price:.6g}",
                 hint="choose reserves that give all exchanges the same price: sim.pool(app).price",
             )
         base = pool.names.index(names[0])
-        value = pool.reserves[base] * market + pool.reserves[1 - base]
+        value = pool.reserves[base] * market_price + pool.reserves[1 - base]
         entries[name] = Entry(
-            without_history(sim.world), app.contract, base, market, value, pool.index
+            copy_without_history(sim.world), app.contract, base, market_price, value, pool.index
         )
     assert names is not None
     return entries, names

@@ -22,28 +22,28 @@ class Estimate(NamedTuple):
         return f"{self.mean:z.4g} ({self.low:z.4g} to {self.high:z.4g})"
 
 
-def estimate(values: Sequence[float | None]) -> Estimate:
+def estimate_mean(values: Sequence[float | None]) -> Estimate:
     """Estimate the mean from at least two values. It is NaN if one of them is missing."""
-    numbers = [math.nan if each is None else each for each in values]
+    numbers = [math.nan if value is None else value for value in values]
     count = len(numbers)
     mean = math.fsum(numbers) / count
     error = math.sqrt(math.fsum((n - mean) ** 2 for n in numbers) / (count - 1) / count)
-    half = t_quantile(count - 1) * error
-    return Estimate(mean, mean - half, mean + half)
+    half_width = compute_t_quantile(count - 1) * error
+    return Estimate(mean, mean - half_width, mean + half_width)
 
 
 @cache
-def t_quantile(freedom: int) -> float:
+def compute_t_quantile(degrees_of_freedom: int) -> float:
     """The two-sided quantile of Student's t (Abramowitz and Stegun, 26.7.3 and 26.7.4)."""
-    grid, is_odd = 10**12, freedom % 2
+    grid, is_odd = 10**12, degrees_of_freedom % 2
 
-    def within(step: int) -> float:
+    def compute_central_probability(step: int) -> float:
         angle = step / grid * math.pi / 2
         total, term = 0.0, math.cos(angle) if is_odd else 1.0
-        for power in range(is_odd, freedom - 1, 2):
+        for power in range(is_odd, degrees_of_freedom - 1, 2):
             total, term = total + term, term * math.cos(angle) ** 2 * (power + 1) / (power + 2)
         total *= math.sin(angle)
         return (angle + total) * 2 / math.pi if is_odd else total
 
-    step = bisect_left(range(grid), CONFIDENCE, key=within)
-    return math.sqrt(freedom) * math.tan(step / grid * math.pi / 2)
+    step = bisect_left(range(grid), CONFIDENCE, key=compute_central_probability)
+    return math.sqrt(degrees_of_freedom) * math.tan(step / grid * math.pi / 2)

@@ -12,26 +12,26 @@ from itertools import accumulate
 from typing import Any, NamedTuple
 
 from grail.comparison import cells
-from grail.comparison.prices import MAX_MOVE
-from grail.display.plain_data import write_to_yaml_as
+from grail.comparison.prices import MAX_PRICE_RATIO
+from grail.display.plain_data import register_yaml_representer
 from grail.display.user_input import as_given, whole
 from grail.errors import InvalidInput
 
 MAX_STEPS = 1_000_000
 
 
-def _real(name: str, given: Any, least: float, most: float) -> float:
+def _validate_number_option(name: str, value: Any, minimum: float, maximum: float) -> float:
     """Check an option that is a number. Raises `InvalidInput`."""
-    found = None if isinstance(given, str) else cells.number(given, ".")
-    if found is None or not least <= found <= most:
+    number = None if isinstance(value, str) else cells.parse_number(value, ".")
+    if number is None or not minimum <= number <= maximum:
         raise InvalidInput(
-            f"{name}: got {as_given(given)}, expected a number from {least:,} to {most:,}",
-            hint="write a share as a fraction: 0.01 is 1 %" if most <= 1 else "",
+            f"{name}: got {as_given(value)}, expected a number from {minimum:,} to {maximum:,}",
+            hint="write a share as a fraction: 0.01 is 1 %" if maximum <= 1 else "",
         )
-    return found
+    return number
 
 
-def fixed_seed(seed: Any) -> Any:
+def resolve_seed(seed: Any) -> Any:
     """A seed that can be used again. As in NumPy, None is fresh, and a generator is drawn from.
 
     Raises `InvalidInput` for an object whose text is only its address.
@@ -57,7 +57,7 @@ class Walk(list[float]):
     given: dict[str, Any]
 
 
-write_to_yaml_as(Walk, list)
+register_yaml_representer(Walk, list)
 
 
 def random_walk(
@@ -69,15 +69,15 @@ def random_walk(
     expected return. The same number or text as `seed` gives the same prices. None gives fresh
     ones, and a generator of NumPy or `random` is drawn from.
     """
-    steps = int(_real("steps", whole(steps, "steps"), 1, MAX_STEPS))
-    sigma = _real("volatility", volatility, 0, 1)
-    mean = math.log1p(_real("drift", drift, -0.5, 1)) - sigma**2 / 2
-    seed = fixed_seed(seed)
-    chance = random.Random(f"prices {seed}")  # noqa: S311 -- no secret
-    logs = [*accumulate((chance.gauss(mean, sigma) for _ in range(steps)), initial=0.0)]
-    if max(logs) - min(logs) > math.log(MAX_MOVE):
+    steps = int(_validate_number_option("steps", whole(steps, "steps"), 1, MAX_STEPS))
+    sigma = _validate_number_option("volatility", volatility, 0, 1)
+    mean = math.log1p(_validate_number_option("drift", drift, -0.5, 1)) - sigma**2 / 2
+    seed = resolve_seed(seed)
+    rng = random.Random(f"prices {seed}")  # noqa: S311 -- no secret
+    logs = [*accumulate((rng.gauss(mean, sigma) for _ in range(steps)), initial=0.0)]
+    if max(logs) - min(logs) > math.log(MAX_PRICE_RATIO):
         raise InvalidInput(
-            f"the walk moves the price more than {MAX_MOVE:,}-fold",
+            f"the walk moves the price more than {MAX_PRICE_RATIO:,}-fold",
             hint="volatility and drift are those of one step: lower them, or take fewer steps",
         )
     walk = Walk(map(math.exp, logs))
@@ -86,7 +86,7 @@ def random_walk(
 
 
 class Order(NamedTuple):
-    """A trader's wish. `size` is a share of the first exchange's starting value."""
+    """A trader's order. `size` is a share of the first exchange's starting value."""
 
     sells: bool
     size: float
@@ -95,7 +95,7 @@ class Order(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class Traders:
-    """Traders who buy or sell at random, and stay away if an exchange is too dear.
+    """Traders who buy or sell at random, and stay away if an exchange is too expensive.
 
     - `per_step`: the mean number of orders in a step. They arrive as a Poisson process.
     - `size`: the median order, as a share of the first exchange's starting value. It is log-normal.
@@ -110,19 +110,21 @@ class Traders:
     seed: Any = 0
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "seed", fixed_seed(self.seed))
-        for name, most in (("per_step", 10_000), ("size", 1), ("tolerance", 1)):
-            object.__setattr__(self, name, _real(name, getattr(self, name), 0, most))
+        object.__setattr__(self, "seed", resolve_seed(self.seed))
+        for name, maximum in (("per_step", 10_000), ("size", 1), ("tolerance", 1)):
+            object.__setattr__(
+                self, name, _validate_number_option(name, getattr(self, name), 0, maximum)
+            )
 
     def orders(self) -> Iterator[list[Order]]:
         """The orders of each step, without end."""
-        chance = random.Random(f"traders {self.seed}")  # noqa: S311 -- no secret
-        wait = chance.expovariate(1) if self.per_step else math.inf
+        rng = random.Random(f"traders {self.seed}")  # noqa: S311 -- no secret
+        wait = rng.expovariate(1) if self.per_step else math.inf
         while True:
             step, wait = [], wait - self.per_step
             while wait < 0:
-                size = self.size * chance.lognormvariate(0, 1)
-                tolerance = self.tolerance * chance.expovariate(1)
-                step.append(Order(chance.random() < 0.5, size, tolerance))
-                wait += chance.expovariate(1)
+                size = self.size * rng.lognormvariate(0, 1)
+                tolerance = self.tolerance * rng.expovariate(1)
+                step.append(Order(rng.random() < 0.5, size, tolerance))
+                wait += rng.expovariate(1)
             yield step

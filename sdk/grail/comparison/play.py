@@ -12,15 +12,15 @@ from typing import NamedTuple
 
 from grail.client.exchanges.market import Fill
 from grail.comparison import fees
-from grail.comparison.arbitrage import tight
+from grail.comparison.arbitrage import minimize_payment
 from grail.comparison.arbitrageur import MAX_TRADES, Arbitrageur
 from grail.comparison.market import Order
-from grail.comparison.venue import Venue, without_history
+from grail.comparison.venue import Venue, copy_without_history
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 from grail.simulation.world import World
 
-DEPTH = 0.02
+DEPTH_RANGE = 0.02
 """Depth is what an exchange trades within this share of the market's price."""
 
 MEASURES = (
@@ -28,7 +28,7 @@ MEASURES = (
     *("fees", "impermanent loss", "result", "LVR", "depth"),
 )
 
-PARTS = ("fees", "impermanent loss", "LVR")
+FEE_MEASURES = ("fees", "impermanent loss", "LVR")
 """The measures that need each trade's fee."""
 
 Columns = dict[str, list[float | None]]
@@ -51,171 +51,201 @@ class Entry:
 
 
 class Played(NamedTuple):
-    """An exchange's measures, how often it gave each refusal, and what its user must know."""
+    """The result of one exchange's backtest: its measures, counts of rejections, and warnings."""
 
     columns: Columns
     refused: dict[str, int]
     warnings: dict[str, str]
 
 
-class Play:
+class Backtest:
     """An exchange in a market. Prices and values are in units of the token that is not `base`."""
 
     def __init__(self, entry: Entry) -> None:
-        self.venue = venue = Venue(without_history(entry.world), entry.contract, entry.index)
-        self.base, self.market, self.first = entry.base, entry.market, venue.market.reserves
-        self.arbitrageur = Arbitrageur(venue, self._turned(self.market))
+        self.venue = venue = Venue(copy_without_history(entry.world), entry.contract, entry.index)
+        self.base, self.market_price, self.initial_reserves = (
+            entry.base,
+            entry.market,
+            venue.market.reserves,
+        )
+        self.arbitrageur = Arbitrageur(venue, self._orient_price(self.market_price))
         self.growth = 1.0  # the factor by which fees have grown the reserves
         self.rebalancing_loss = self.volume = self.arbitrage = 0.0
         self.rounding = self.turnover = 0.0  # both as shares of the value
         self.refused: Counter[str] = Counter()
         self.warnings: dict[str, str] = {}
-        self._largest = 0.0, 0, 0  # the value, the side and the units of the largest trade
+        self._largest_trade = 0.0, 0, 0  # the value, the side and the units of the largest trade
         self._reasons: dict[str, str] = {}
-        sizes = self.arbitrageur.size(0), self.arbitrageur.size(1)
+        sizes = (
+            self.arbitrageur.compute_reserves_value(0),
+            self.arbitrageur.compute_reserves_value(1),
+        )
         self.fee: fees.StatedFee | fees.MeasuredFee
-        if trades := fees.statement(venue.state.app.plain.kinds[0].plain):
+        if trades := fees.find_fee_declaration(venue.state.app.plain.kinds[0].plain):
             self.fee = fees.StatedFee(venue, trades)
         else:
             self.fee = fees.MeasuredFee(venue, sizes)
 
-    def check_fee(self) -> None:
-        """Hold a stated fee against trial trades in the present state."""
+    def check_stated_fee(self) -> None:
+        """Compare a stated fee with trial trades in the present state."""
         if isinstance(self.fee, fees.StatedFee) and "stated" not in self.warnings:  # noqa: SIM102
-            if doubt := next(filter(None, self._doubts(self.fee)), ""):
-                self.warnings["stated"] = f"{doubt}: check fee= in its Trades(..)"
+            if mismatch := next(filter(None, self._iter_fee_mismatches(self.fee)), ""):
+                self.warnings["stated"] = f"{mismatch}: check fee= in its Trades(..)"
 
-    def _doubts(self, fee: fees.StatedFee) -> Iterator[str]:
-        for part in (1_000, 10_000):
-            yield fees.doubt_about(fee, self.venue, 0, int(self.arbitrageur.size(0) / part))
+    def _iter_fee_mismatches(self, fee: fees.StatedFee) -> Iterator[str]:
+        for divisor in (1_000, 10_000):
+            yield fees.describe_round_trip_mismatch(
+                fee, self.venue, 0, int(self.arbitrageur.compute_reserves_value(0) / divisor)
+            )
         with suppress(InvalidInput):  # a class need not state the fee of a trade that is never made
-            _, side, units = self._largest
+            _, side, units = self._largest_trade
             if units:
-                yield fees.doubt_about(fee, self.venue, side, units)
+                yield fees.describe_round_trip_mismatch(fee, self.venue, side, units)
             else:
-                yield fees.doubt_about_product(fee, self.venue)
+                yield fees.describe_product_fee_mismatch(fee, self.venue)
 
-    def _turned(self, price: float) -> float:
+    def _orient_price(self, price: float) -> float:
         """Convert between the price of `base`, and that of the exchange's first token."""
         return 1 / price if self.base else price
 
-    def worth(self, side: int, units: float, price: float | None = None) -> float:
+    def value_amount(self, side: int, units: float, price: float | None = None) -> float:
         """The value of an amount, by default at the market's price."""
-        return units * (price or self.market) if side == self.base else units
+        return units * (price or self.market_price) if side == self.base else units
 
-    def value(self, reserves: Sequence[float], price: float | None = None) -> float:
+    def value_reserves(self, reserves: Sequence[float], price: float | None = None) -> float:
         """The value of an amount of each token."""
-        return reserves[self.base] * (price or self.market) + reserves[1 - self.base]
+        return reserves[self.base] * (price or self.market_price) + reserves[1 - self.base]
 
-    def price(self) -> float | None:
+    def measure_price(self) -> float | None:
         """The exchange's own price, without its fee. None if it cannot be measured."""
-        price = self.arbitrageur.own_price()
-        return price and self._turned(price)
+        price = self.arbitrageur.measure_mid_price()
+        return price and self._orient_price(price)
 
-    def step(self, market: float, orders: Sequence[Order], unit: float) -> None:
+    def run_step(self, market_price: float, orders: Sequence[Order], start_value: float) -> None:
         """Move the market. The arbitrageur trades first, and again after each trader."""
         venue = self.venue
-        had = self.value(venue.market.reserves)
+        value_before = self.value_reserves(venue.market.reserves)
         venue.mine()
-        self.market, self.arbitrageur.price = market, self._turned(market)
-        untraded, growth = self.value(venue.market.reserves), self.growth
+        self.market_price, self.arbitrageur.price = market_price, self._orient_price(market_price)
+        untraded_value, growth = self.value_reserves(venue.market.reserves), self.growth
         self.take_arbitrage()
         for order in orders:
             side = self.base if order.sells else 1 - self.base
-            units = int(order.size * unit / self.worth(side, 1))
+            units = int(order.size * start_value / self.value_amount(side, 1))
             if (fill := venue.market.tried(side, units)) is None:
-                self._note_refusal(side, units)
+                self._record_rejection(side, units)
                 continue
-            fill = tight(venue.market, side, fill)
-            least = self.worth(side, fill.paid) * (1 - order.tolerance)
-            if self.worth(1 - side, fill.taken) >= least:
-                self.volume += self.trade(side, fill)
+            fill = minimize_payment(venue.market, side, fill)
+            min_value_out = self.value_amount(side, fill.paid) * (1 - order.tolerance)
+            if self.value_amount(1 - side, fill.taken) >= min_value_out:
+                self.volume += self.execute_trade(side, fill)
                 self.take_arbitrage()
         # A rebalancing portfolio makes the same trades at the market's price, and so loses nothing.
-        without_fees = self.value(venue.market.reserves) * growth / self.growth
-        self.rebalancing_loss += (untraded - without_fees) / had
+        without_fees = self.value_reserves(venue.market.reserves) * growth / self.growth
+        self.rebalancing_loss += (untraded_value - without_fees) / value_before
 
     def take_arbitrage(self) -> None:
         """Trade for as long as the exchange's price, with its fee, beats the market's."""
         arbitrageur = self.arbitrageur
         for side in (0, 1):
-            if not arbitrageur.take(side, arbitrageur.price, self._arbitrage):
+            if not arbitrageur.trade_to_price(
+                side, arbitrageur.price, self._execute_arbitrage_trade
+            ):
                 self.warnings["limit"] = (
                     f"limits its trades, and {MAX_TRADES} in a row did not bring it to the "
                     "market's price: its losses are too low. Use smaller steps of the price"
                 )
         for side in (0, 1):
-            if not arbitrageur.rate(side).units and self.venue.market.reserves[1 - side]:
-                reason = self._note_refusal(side, int(arbitrageur.size(side) / 1_000))
-                if reason and not arbitrageur.rate(1 - side).units:
+            if not arbitrageur.get_rate(side).units and self.venue.market.reserves[1 - side]:
+                reason = self._record_rejection(
+                    side, int(arbitrageur.compute_reserves_value(side) / 1_000)
+                )
+                if reason and not arbitrageur.get_rate(1 - side).units:
                     self.warnings["stuck"] = f"has refused all trades in a step: {reason}"
 
-    def _arbitrage(self, side: int, fill: Fill) -> None:
-        self.arbitrage += self.trade(side, fill)
+    def _execute_arbitrage_trade(self, side: int, fill: Fill) -> None:
+        self.arbitrage += self.execute_trade(side, fill)
 
-    def _note_refusal(self, side: int, units: int) -> str:
-        """Count a refusal. Those that differ only in their numbers count as the first of them."""
-        if reason := units > 0 and self.venue.refusal(side, units):
-            self.refused[self._reasons.setdefault(refusal_kind(reason), reason)] += 1
+    def _record_rejection(self, side: int, units: int) -> str:
+        """Count a rejection. Those that differ only in numbers count as the first of them."""
+        if reason := units > 0 and self.venue.get_rejection_reason(side, units):
+            self.refused[self._reasons.setdefault(normalize_rejection(reason), reason)] += 1
         return reason or ""
 
-    def trade(self, side: int, fill: Fill) -> float:
+    def execute_trade(self, side: int, fill: Fill) -> float:
         """Make a trade, and return its value.
 
         Its fee buys a share of the reserves, at the exchange's price after the trade.
         """
         venue = self.venue
         if isinstance(self.fee, fees.StatedFee):
-            fee: fees.Units | None = self.fee.of(venue, side, fill)
-            self._largest = max(self._largest, (self.worth(side, fill.paid), side, fill.paid))
-            trade = venue.make(side, fill, shows=True)
+            fee: fees.FeeUnits | None = self.fee.compute_fee(venue, side, fill)
+            self._largest_trade = max(
+                self._largest_trade, (self.value_amount(side, fill.paid), side, fill.paid)
+            )
+            trade = venue.execute_trade(side, fill, show_prints=True)
         else:
-            rate = self.arbitrageur.rate(side).units
-            trade = venue.make(side, fill, shows=True)
-            fee = self.fee.of(venue, trade, rate)
+            rate = self.arbitrageur.get_rate(side).units
+            trade = venue.execute_trade(side, fill, show_prints=True)
+            fee = self.fee.compute_fee(venue, trade, rate)
         if fee is None:
             self.growth = math.nan
         elif trade.paid:
-            price = self.price()
-            kept = self.worth(side, fee[0], price) + self.worth(1 - side, fee[1], price)
-            kept -= self.value(trade.to_others, price)
-            if (value := self.value(venue.market.reserves, price)) > max(kept, 0):
-                self.growth *= value / (value - kept)
-                self.rounding += min(self.market, 1) / 2 / value
-                self.turnover += self.worth(side, trade.paid, price) / value
-        return self.worth(side, trade.paid)
+            price = self.measure_price()
+            fee_value = self.value_amount(side, fee[0], price) + self.value_amount(
+                1 - side, fee[1], price
+            )
+            fee_value -= self.value_reserves(trade.to_others, price)
+            if (value := self.value_reserves(venue.market.reserves, price)) > max(fee_value, 0):
+                self.growth *= value / (value - fee_value)
+                self.rounding += min(self.market_price, 1) / 2 / value
+                self.turnover += self.value_amount(side, trade.paid, price) / value
+        return self.value_amount(side, trade.paid)
 
-    def depth(self) -> float:
-        """The value that trades within `DEPTH` of the market's price: the mean of both sides."""
-        sides = (self.base, 1 - DEPTH), (1 - self.base, 1 + DEPTH)
-        paid = ((s, self.arbitrageur.depth(s, self._turned(self.market * n))) for s, n in sides)
-        return sum(self.worth(*each) for each in paid) / 2
+    def measure_depth(self) -> float:
+        """Return the value that trades within `DEPTH_RANGE` of the market: both sides' mean."""
+        sides = (self.base, 1 - DEPTH_RANGE), (1 - self.base, 1 + DEPTH_RANGE)
+        payments = (
+            (s, self.arbitrageur.measure_depth(s, self._orient_price(self.market_price * n)))
+            for s, n in sides
+        )
+        return sum(self.value_amount(*payment) for payment in payments) / 2
 
-    def measures(self) -> tuple[float | None, ...]:
+    def compute_measures(self) -> tuple[float | None, ...]:
         """`MEASURES` without the depth. Gains are shares of what the first reserves are worth."""
-        value, held = self.value(self.venue.market.reserves), self.value(self.first)
-        bare = value / self.growth
+        value, hold_value = (
+            self.value_reserves(self.venue.market.reserves),
+            self.value_reserves(self.initial_reserves),
+        )
+        value_without_fees = value / self.growth
         flows = self.volume, self.arbitrage
-        shares = (value - bare) / held, bare / held - 1, value / held - 1, self.rebalancing_loss
-        return self.market, self.price(), value, *flows, *shares
+        shares = (
+            (value - value_without_fees) / hold_value,
+            value_without_fees / hold_value - 1,
+            value / hold_value - 1,
+            self.rebalancing_loss,
+        )
+        return self.market_price, self.measure_price(), value, *flows, *shares
 
-    def ended(self, columns: Columns) -> Played:
+    def build_result(self, columns: Columns) -> Played:
         """The result. Where one fee is unknown, no part of `result` is given."""
         if math.isnan(self.growth):
             assert isinstance(self.fee, fees.MeasuredFee)
-            columns |= {key: [math.nan] * len(columns[key]) for key in PARTS}
+            columns |= {key: [math.nan] * len(columns[key]) for key in FEE_MEASURES}
             self.warnings["fee"] = (
-                f"has no figures for fees, IL and LVR, because {self.fee.trouble}: {fees.HINT}"
+                f"has no figures for fees, IL and LVR, because {self.fee.unknown_reason}: {fees.DECLARE_FEE_HINT}"
             )
         elif isinstance(self.fee, fees.MeasuredFee) and self.fee.estimate:
             share, error = self.fee.estimate
             self.warnings["estimate"] = (
                 "has too few units to show its fee exactly. Its fees, IL and LVR assume a fixed "
                 f"fee for both directions, which is then {share:z.4%} ± {error:.4%}, and no "
-                f"roundings: {fees.HINT}"
+                f"roundings: {fees.DECLARE_FEE_HINT}"
             )
         elif isinstance(self.fee, fees.MeasuredFee) and self.fee.is_assumed:
-            self.warnings["fee"] = f"is taken to have one fee for both directions: {fees.HINT}"
+            self.warnings["fee"] = (
+                f"is taken to have one fee for both directions: {fees.DECLARE_FEE_HINT}"
+            )
         if not math.isnan(self.growth) and self.rounding > max(
             abs(math.log(self.growth)) / 10, self.turnover / 10_000, 1e-5
         ):
@@ -226,21 +256,21 @@ class Play:
         return Played(columns, dict(self.refused), self.warnings)
 
 
-def refusal_kind(reason: str) -> str:
-    """A refusal's text and line, without the numbers that failed."""
+def normalize_rejection(reason: str) -> str:
+    """Return a rejection's message and line, without the numbers that failed."""
     return re.sub(r"(?<![:\w])(?<!line )-?\d[\d,]*", "", reason)
 
 
-def samples(steps: int, count: int) -> list[int]:
+def choose_sample_steps(steps: int, count: int) -> list[int]:
     """About `count` steps at even distances, with the first and the last."""
     return [*range(0, steps, math.ceil(steps / count)), steps]
 
 
-def played(  # noqa: PLR0917 -- one caller
+def run_backtest(  # noqa: PLR0917 -- one caller
     entry: Entry,
     path: Sequence[float],
     orders: Iterator[list[Order]],
-    unit: float,
+    start_value: float,
     sampled: Sequence[int],
     advance: Callable[[], object] | None,
 ) -> Played:
@@ -248,22 +278,24 @@ def played(  # noqa: PLR0917 -- one caller
 
     Without `advance`, only these steps are kept.
     """
-    play, is_sampled, is_checked = Play(entry), {*sampled}, {*sampled[::5]}
+    backtest, sample_steps, check_steps = Backtest(entry), {*sampled}, {*sampled[::5]}
     columns: Columns = {key: [] for key in MEASURES}
     for step, price in enumerate(path):
         if step:
-            play.step(price, next(orders), unit)
-        if step in is_checked:
-            play.arbitrageur.check_probes()
-        if step in is_checked or step == sampled[-1]:
-            play.check_fee()
+            backtest.run_step(price, next(orders), start_value)
+        if step in check_steps:
+            backtest.arbitrageur.check_probes()
+        if step in check_steps or step == sampled[-1]:
+            backtest.check_stated_fee()
         depth = None
-        if step in is_sampled:
-            depth = play.depth()
+        if step in sample_steps:
+            depth = backtest.measure_depth()
             if advance is not None:
                 advance()
         elif advance is None:
             continue
-        for column, number in zip(columns.values(), (*play.measures(), depth), strict=True):
+        for column, number in zip(
+            columns.values(), (*backtest.compute_measures(), depth), strict=True
+        ):
             column.append(number)
-    return play.ended(columns)
+    return backtest.build_result(columns)

@@ -11,9 +11,9 @@ from itertools import cycle
 from typing import Any
 
 from grail.comparison.estimates import Estimate
-from grail.comparison.play import DEPTH
+from grail.comparison.play import DEPTH_RANGE
 from grail.display import Html, picture
-from grail.display.frames import library
+from grail.display.frames import import_optional
 
 Measured = Mapping[str, Mapping[str, Sequence[float | None]]]
 """The columns of each exchange, by their names."""
@@ -21,10 +21,10 @@ Measured = Mapping[str, Mapping[str, Sequence[float | None]]]
 Draw = Callable[[Any], Any]
 """Draws on a figure, and returns its axes."""
 
-SIZE = (10, 8)
+FIGURE_SIZE = (10, 8)
 """The figure's width and height, in inches."""
 
-POINTS = 400
+MAX_LINE_POINTS = 400
 """A picture has about this many points in a line, so that a saved notebook stays small."""
 
 COLOURS = ("#3987cf", "#c8741f", "#2fa36b", "#a06be0", "#dd5f9d", "#21a9b3")
@@ -37,30 +37,32 @@ INK = "#010203"
 """A picture is drawn in this colour, which then becomes the page's text colour."""
 
 
-def plot(draw: Draw) -> Any:
+def plot_figure(draw: Draw) -> Any:
     """Draw a figure in matplotlib's present style, and return its axes."""
-    library("matplotlib", "a plot")
-    figure = import_module("matplotlib.pyplot").figure(figsize=SIZE, layout="constrained")
+    import_optional("matplotlib", "a plot")
+    figure = import_module("matplotlib.pyplot").figure(figsize=FIGURE_SIZE, layout="constrained")
     return draw(figure)
 
 
-def drawn(draw: Draw, label: str) -> Html:
+def render_svg(draw: Draw, label: str) -> Html:
     """Draw a picture without a background. Raises `Unavailable` without matplotlib."""
-    matplotlib, text = library("matplotlib", "a plot"), io.StringIO()
-    inked = ("text.color", "axes.edgecolor", "axes.labelcolor", "xtick.color", "ytick.color")
-    style = dict.fromkeys((*inked, "grid.color"), INK)
+    matplotlib, buffer = import_optional("matplotlib", "a plot"), io.StringIO()
+    colour_keys = ("text.color", "axes.edgecolor", "axes.labelcolor", "xtick.color", "ytick.color")
+    style = dict.fromkeys((*colour_keys, "grid.color"), INK)
     style |= {"svg.fonttype": "none", "svg.hashsalt": "grail", "font.size": "11"}
     with import_module("matplotlib.style").context("default"), matplotlib.rc_context(style):
-        figure = import_module("matplotlib.figure").Figure(SIZE, layout="constrained")
+        figure = import_module("matplotlib.figure").Figure(FIGURE_SIZE, layout="constrained")
         draw(figure)
-        figure.savefig(text, format="svg", transparent=True)
-    body = text.getvalue().partition("</metadata>")[2].rpartition("</svg>")[0]
+        figure.savefig(buffer, format="svg", transparent=True)
+    body = buffer.getvalue().partition("</metadata>")[2].rpartition("</svg>")[0]
     body = re.sub(r"<style.*?</style>", "", body)  # it would apply to the whole page
     body = re.sub(
         r"(\.\d)\d+(?=[^<>]*>)(?= [-\d]| \n)", r"\1", body
     )  # a tenth of a point is enough
     body = re.sub(r"\s*\n\s*", " ", body).replace(f": {INK}", ": currentColor")
-    return picture(72 * SIZE[0], 72 * SIZE[1], label, Html(body))  # matplotlib escapes its texts
+    return picture(
+        72 * FIGURE_SIZE[0], 72 * FIGURE_SIZE[1], label, Html(body)
+    )  # matplotlib escapes its texts
 
 
 def draw_run(
@@ -68,24 +70,24 @@ def draw_run(
     measured: Measured,
     tokens: Sequence[str],
     times: Sequence[datetime] | None,
-    every: int = 1,
+    stride: int = 1,
 ) -> Any:
-    """Draw one run's measures, with every so many steps."""
-    base, quote = map(_text, tokens)
-    panels = _panels(figure, {"price": f"Price of {base}, in {quote}"}, quote)
+    """Draw one run's measures, with a point every `stride` steps."""
+    base, quote = map(_format_label, tokens)
+    panels = _create_panels(figure, {"price": f"Price of {base}, in {quote}"}, quote)
     market = next(iter(measured.values()))["market"]
 
-    def line(axis: Any, values: Sequence[float | None], every: int, **style: Any) -> None:
-        steps = [*range(0, len(values) - 1, every), len(values) - 1]
-        steps = [at for at in steps if values[at] is not None]
-        across = [times[at] for at in steps] if times else steps
-        axis.plot(across, [values[at] for at in steps], **style)
+    def plot_line(axis: Any, values: Sequence[float | None], stride: int, **style: Any) -> None:
+        steps = [*range(0, len(values) - 1, stride), len(values) - 1]
+        steps = [step for step in steps if values[step] is not None]
+        x_values = [times[step] for step in steps] if times else steps
+        axis.plot(x_values, [values[step] for step in steps], **style)
 
-    line(panels["price"], market, every, color="#888888", linewidth=4, alpha=0.45)
+    plot_line(panels["price"], market, stride, color="#888888", linewidth=4, alpha=0.45)
     for key, axis in panels.items():
-        for columns, looks in zip(measured.values(), _looks(), strict=False):
-            line(axis, columns[key], 1 if key == "depth" else every, **looks)
-    return _finished(figure, panels, ["market", *measured], has_dates=bool(times))
+        for columns, line_style in zip(measured.values(), _cycle_line_styles(), strict=False):
+            plot_line(axis, columns[key], 1 if key == "depth" else stride, **line_style)
+    return _add_units_and_legend(figure, panels, ["market", *measured], has_dates=bool(times))
 
 
 def draw_bands(
@@ -95,26 +97,28 @@ def draw_bands(
     tokens: Sequence[str],
 ) -> Any:
     """Draw the means of many runs, each in the band of its interval."""
-    first = {"difference": f"Result above that of {_text(next(iter(bands)))}, run by run"}
-    panels = _panels(figure, first, _text(tokens[1]))
+    first_title = {
+        "difference": f"Result above that of {_format_label(next(iter(bands)))}, run by run"
+    }
+    panels = _create_panels(figure, first_title, _format_label(tokens[1]))
     for key, axis in panels.items():
-        for columns, looks in zip(bands.values(), _looks(), strict=False):
+        for columns, line_style in zip(bands.values(), _cycle_line_styles(), strict=False):
             mean, low, high = zip(*columns[key], strict=True)
-            axis.plot(steps, mean, **looks)
-            axis.fill_between(steps, low, high, color=looks["color"], alpha=0.2, linewidth=0)
-    return _finished(figure, panels, [*bands], has_dates=False)
+            axis.plot(steps, mean, **line_style)
+            axis.fill_between(steps, low, high, color=line_style["color"], alpha=0.2, linewidth=0)
+    return _add_units_and_legend(figure, panels, [*bands], has_dates=False)
 
 
-def _looks() -> Iterator[dict[str, Any]]:
+def _cycle_line_styles() -> Iterator[dict[str, Any]]:
     for colour, dash in zip(cycle(COLOURS), cycle(DASHES)):
         yield {"color": colour, "linestyle": dash, "linewidth": 1.3}
 
 
-def _panels(figure: Any, first: Mapping[str, str], quote: str) -> dict[str, Any]:
+def _create_panels(figure: Any, first_title: Mapping[str, str], quote: str) -> dict[str, Any]:
     """Return six titled axes, by their measures."""
     titles = {
-        **first,
-        "depth": f"Depth within {100 * DEPTH:g} % of the market, in {quote}",
+        **first_title,
+        "depth": f"Depth within {100 * DEPTH_RANGE:g} % of the market, in {quote}",
         "fees": "Fees",
         "impermanent loss": "Impermanent loss",
         "result": "Result against holding: fees and loss",
@@ -128,7 +132,9 @@ def _panels(figure: Any, first: Mapping[str, str], quote: str) -> dict[str, Any]
     return panels
 
 
-def _finished(figure: Any, panels: Mapping[str, Any], names: list[str], *, has_dates: bool) -> Any:
+def _add_units_and_legend(
+    figure: Any, panels: Mapping[str, Any], names: list[str], *, has_dates: bool
+) -> Any:
     """Add the units and the legend, and return the axes in three rows."""
     ticker, axes = import_module("matplotlib.ticker"), [*panels.values()]
     for key, axis in panels.items():
@@ -143,12 +149,12 @@ def _finished(figure: Any, panels: Mapping[str, Any], names: list[str], *, has_d
             axis.xaxis.set_major_formatter(formatter(axis.xaxis.get_major_locator()))
         else:
             axis.set_xlabel("step")
-    labels = [*map(_text, names)]
+    labels = [*map(_format_label, names)]
     figure.legend(axes[0].lines, labels, loc="outside upper center", ncols=4, frameon=False)
     return import_module("numpy").array(axes, dtype=object).reshape(3, 2)
 
 
-def _text(name: str) -> str:
+def _format_label(name: str) -> str:
     """A user's name as a label: short, on one line, and without a formula between two `$`."""
-    short = " ".join(name.split())
-    return (short if len(short) <= 24 else f"{short[:23]}…").replace("$", r"\$")
+    label = " ".join(name.split())
+    return (label if len(label) <= 24 else f"{label[:23]}…").replace("$", r"\$")

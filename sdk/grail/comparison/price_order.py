@@ -10,13 +10,13 @@ from statistics import median_low
 from typing import Any, NamedTuple
 
 from grail.comparison import cells
-from grail.comparison.price_table import QUANTITIES, TIME_NAME, Table, words
+from grail.comparison.price_table import QUANTITIES, TIME_NAME, PriceTable, split_words
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 
 DIRECTIONS = {"oldest first": 1, "newest first": -1}
 
-_SAY_ORDER = 'order="oldest first" or order="newest first"'
+_ORDER_HINT = 'order="oldest first" or order="newest first"'
 
 _STAMP_NAME = re.compile(r"(?i)t|mts|epoch|(period.?)?(start|end)|period|hour|minute|bucket")
 """Further names of columns that have times, if their cells look like Unix times."""
@@ -29,7 +29,7 @@ _COUNTERS = (
 """Names of the columns that order a chain's events, from the coarsest to the finest."""
 
 
-class Order(NamedTuple):
+class RowOrder(NamedTuple):
     """The numbers of the rows from the oldest, their times if known, and what was guessed."""
 
     rows: Sequence[int]
@@ -37,159 +37,207 @@ class Order(NamedTuple):
     guess: str = ""
 
 
-def is_ordering(table: Table, at: int) -> bool:
+def is_ordering_column(table: PriceTable, index: int) -> bool:
     """Whether a column has times or counts blocks, so that it has no prices."""
-    name = table.name(at)
-    if TIME_NAME.search(name) or any(each.fullmatch(" ".join(words(name))) for each in _COUNTERS):
+    name = table.name(index)
+    if TIME_NAME.search(name) or any(
+        pattern.fullmatch(" ".join(split_words(name))) for pattern in _COUNTERS
+    ):
         return True
-    return bool(_STAMP_NAME.fullmatch(name)) and cells.are_stamps(table.sample(at))
+    return bool(_STAMP_NAME.fullmatch(name)) and cells.are_unix_timestamps(
+        table.sample_column(index)
+    )
 
 
-def ordered(table: Table, price: int, prices: Mapping[int, float], order: object) -> Order:
+def sort_rows_by_time(
+    table: PriceTable, price_column: int, prices: Mapping[int, float], order: object
+) -> RowOrder:
     """Order the rows that have `prices`. `order` is a direction, a column, or None.
 
     A time that comes twice with one price counts once. Raises `InvalidInput`.
     """
     rows = [*prices]
-    others = [at for at in range(len(table.columns)) if at != price]
-    counters = _counters(table, others, rows)
+    other_columns = [index for index in range(len(table.columns)) if index != price_column]
+    counters = _read_counter_columns(table, other_columns, rows)
     if isinstance(order, str) and (step := DIRECTIONS.get(order.strip().lower())):
-        return _as_told(table, others, rows[::step])
+        return _keep_explicit_order(table, other_columns, rows[::step])
     if order is not None:
         try:
-            at = table.find(order, "order")
+            index = table.find_column(order, "order")
         except InvalidInput as exc:
-            exc.hint = f"{exc.hint} Or write {_SAY_ORDER}"
+            exc.hint = f"{exc.hint} Or write {_ORDER_HINT}"
             raise
-        return _by_time(table, _when(table, at, rows), counters, prices)
-    if (found := _time_column(table, others, rows[0])) is not None:
-        return _by_time(table, _when(table, found, rows), counters, prices)
-    if counters and any(_COUNTERS[0].fullmatch(" ".join(words(table.name(n)))) for n in others):
-        return Order([rows[n] for n in _sorted([*zip(*counters, strict=True)])])
-    for at in others:
-        when = _when(table, at, rows)
-        if not cells.are_stamps(when) or QUANTITIES.intersection(words(table.name(at))):
+        return _sort_by_time_cells(table, _get_time_cells(table, index, rows), counters, prices)
+    if (time_column := _find_time_column(table, other_columns, rows[0])) is not None:
+        return _sort_by_time_cells(
+            table, _get_time_cells(table, time_column, rows), counters, prices
+        )
+    if counters and any(
+        _COUNTERS[0].fullmatch(" ".join(split_words(table.name(n)))) for n in other_columns
+    ):
+        return RowOrder([rows[n] for n in _argsort([*zip(*counters, strict=True)])])
+    for index in other_columns:
+        time_cells = _get_time_cells(table, index, rows)
+        if not cells.are_unix_timestamps(time_cells) or QUANTITIES.intersection(
+            split_words(table.name(index))
+        ):
             continue
-        if _is_strict(times := cells.times(when)[0]) and _are_spaced_as_times(times):
-            said = f"the times are a guess: {table.called(at)}; order= decides"
-            return _by_time(table, times, [], prices)._replace(guess=said)
-    is_bare = all(not table.sample(at) or counts_rows(table.columns[at]) for at in others)
-    said = f"no column has times, so the first row is taken as the oldest; {_SAY_ORDER} decides"
-    return Order(rows, guess="" if is_bare else said)
+        if _is_strictly_monotonic(
+            times := cells.parse_time_candidates(time_cells)[0]
+        ) and _are_spaced_as_times(times):
+            warning = f"the times are a guess: {table.describe_column(index)}; order= decides"
+            return _sort_by_time_cells(table, times, [], prices)._replace(guess=warning)
+    is_bare = all(
+        not table.sample_column(index) or is_row_numbering(table.columns[index])
+        for index in other_columns
+    )
+    warning = f"no column has times, so the first row is taken as the oldest; {_ORDER_HINT} decides"
+    return RowOrder(rows, guess="" if is_bare else warning)
 
 
-def _as_told(table: Table, others: Sequence[int], rows: Sequence[int]) -> Order:
+def _keep_explicit_order(
+    table: PriceTable, other_columns: Sequence[int], rows: Sequence[int]
+) -> RowOrder:
     """Keep this order of rows, and add their times if those agree with it."""
-    at = _time_column(table, others, rows[0])
-    readings = [] if at is None else cells.times(_when(table, at, rows))
-    rising = [each for each in readings if sorted(each) == each]
-    said = "the dates are not in the order that order= gives" if readings and not rising else ""
-    return Order(rows, rising[0] if len(rising) == 1 else None, said)
+    time_column = _find_time_column(table, other_columns, rows[0])
+    readings = (
+        []
+        if time_column is None
+        else cells.parse_time_candidates(_get_time_cells(table, time_column, rows))
+    )
+    ascending_readings = [reading for reading in readings if sorted(reading) == reading]
+    warning = (
+        "the dates are not in the order that order= gives"
+        if readings and not ascending_readings
+        else ""
+    )
+    return RowOrder(rows, ascending_readings[0] if len(ascending_readings) == 1 else None, warning)
 
 
-def _counters(table: Table, others: Sequence[int], rows: Sequence[int]) -> list[list[Any]]:
+def _read_counter_columns(
+    table: PriceTable, other_columns: Sequence[int], rows: Sequence[int]
+) -> list[list[Any]]:
     """The numbers of blocks, and of the events in a block."""
-    found = []
+    counters = []
     for pattern in _COUNTERS:
-        for at in others:
-            if pattern.fullmatch(" ".join(words(table.name(at)))):
-                counts = [cells.count(table.columns[at][row]) for row in rows]
-                found += [counts] * (None not in counts)
-    return found
+        for index in other_columns:
+            if pattern.fullmatch(" ".join(split_words(table.name(index)))):
+                counts = [cells.parse_integer(table.columns[index][row]) for row in rows]
+                counters += [counts] * (None not in counts)
+    return counters
 
 
-def counts_rows(column: Sequence[Any]) -> bool:
+def is_row_numbering(column: Sequence[Any]) -> bool:
     """Whether a column counts from 0 or 1."""
-    first = cells.count(column[0])
-    return first in {0, 1} and all(cells.count(c) == n for n, c in enumerate(column, first or 0))
+    first = cells.parse_integer(column[0])
+    return first in {0, 1} and all(
+        cells.parse_integer(c) == n for n, c in enumerate(column, first or 0)
+    )
 
 
-def _time_column(table: Table, others: Sequence[int], row: int) -> int | None:
-    first = {at: table.columns[at][row] for at in others}
-    named = [at for at in others if TIME_NAME.search(table.name(at))]
-    dated = [at for at in others if cells.is_time(first[at])]
-    stamped = [
-        at
-        for at in others
-        if ((at in named or not table.name(at)) and cells.times([first[at]]))
-        or (_STAMP_NAME.fullmatch(table.name(at)) and cells.are_stamps([first[at]]))
+def _find_time_column(table: PriceTable, other_columns: Sequence[int], row: int) -> int | None:
+    first_cells = {index: table.columns[index][row] for index in other_columns}
+    named_columns = [index for index in other_columns if TIME_NAME.search(table.name(index))]
+    date_columns = [index for index in other_columns if cells.is_time(first_cells[index])]
+    timestamp_columns = [
+        index
+        for index in other_columns
+        if (
+            (index in named_columns or not table.name(index))
+            and cells.parse_time_candidates([first_cells[index]])
+        )
+        or (
+            _STAMP_NAME.fullmatch(table.name(index))
+            and cells.are_unix_timestamps([first_cells[index]])
+        )
     ]
-    for at in [at for at in stamped if table.labels[at] and not table.name(at)]:  # pandas' 0, 1, ..
-        if not all(map(_are_spaced_as_times, cells.times(table.columns[at][:1_000]))):
-            stamped.remove(at)
-    return next(iter(dated or stamped or named), None)
+    for index in [
+        index for index in timestamp_columns if table.labels[index] and not table.name(index)
+    ]:  # pandas' 0, 1, ..
+        if not all(
+            map(_are_spaced_as_times, cells.parse_time_candidates(table.columns[index][:1_000]))
+        ):
+            timestamp_columns.remove(index)
+    return next(iter(date_columns or timestamp_columns or named_columns), None)
 
 
-def _when(table: Table, at: int, rows: Sequence[int]) -> list[Any]:
-    """The cells that say when. A column of dates and one of hours count as one."""
-    column = table.columns[at]
-    if ":" not in str(column[rows[0]]) and cells.times([column[rows[0]]]):
+def _get_time_cells(table: PriceTable, index: int, rows: Sequence[int]) -> list[Any]:
+    """Return the time cell of each row. A column of dates and one of hours count as one."""
+    column = table.columns[index]
+    if ":" not in str(column[rows[0]]) and cells.parse_time_candidates([column[rows[0]]]):
         for hours in table.columns:
             if re.fullmatch(r"(?i)\d\d?:\d\d(:\d\d(\.\d+)?)?( ?[AP]M)?", str(hours[rows[0]])):
                 return [f"{column[row]} {hours[row]}" for row in rows]
     return [column[row] for row in rows]
 
 
-def _by_time(
-    table: Table,
-    when: Sequence[Any],
+def _sort_by_time_cells(
+    table: PriceTable,
+    time_cells: Sequence[Any],
     counters: Sequence[Sequence[Any]],
     prices: Mapping[int, float],
-) -> Order:
+) -> RowOrder:
     rows = [*prices]
 
-    def order_of(times: Sequence[Any]) -> list[int]:
+    def sort_and_deduplicate(times: Sequence[Any]) -> list[int]:
         keys = [*zip(times, *counters, strict=True)] if counters else times
-        first, *later = _sorted(keys)
-        kept = [first]
+        first, *later = _argsort(keys)
+        indices = [first]
         for n in later:
-            if keys[n] != keys[kept[-1]]:
-                kept.append(n)
-            elif prices[rows[n]] != prices[rows[kept[-1]]]:
-                one, other = map(table.place, sorted((rows[kept[-1]], rows[n])))
-                raise InvalidInput(
-                    f"{one} and {other} have the same time, and different prices",
-                    hint=f"keep the rows of one token; to play every row, write {_SAY_ORDER}",
+            if keys[n] != keys[indices[-1]]:
+                indices.append(n)
+            elif prices[rows[n]] != prices[rows[indices[-1]]]:
+                first_place, second_place = map(
+                    table.locate_row, sorted((rows[indices[-1]], rows[n]))
                 )
-        return kept
+                raise InvalidInput(
+                    f"{first_place} and {second_place} have the same time, and different prices",
+                    hint=f"keep the rows of one token; to play every row, write {_ORDER_HINT}",
+                )
+        return indices
 
-    if not (readings := cells.times(when)):
-        if None not in (counts := cells.numbers(when)):  # such as a spreadsheet's numbers of days
-            order = order_of(counts)
-            said = f"the rows are sorted by numbers that may be no times; {_SAY_ORDER} decides"
+    if not (readings := cells.parse_time_candidates(time_cells)):
+        if None not in (
+            counts := cells.parse_numbers(time_cells)
+        ):  # such as a spreadsheet's numbers of days
+            order = sort_and_deduplicate(counts)
+            warning = f"the rows are sorted by numbers that may be no times; {_ORDER_HINT} decides"
             is_clear = sorted(order) in (order, order[::-1])
-            return Order([rows[n] for n in order], guess="" if is_clear else said)
-        odd = next((n for n, cell in enumerate(when) if not cells.times([cell])), None)
+            return RowOrder([rows[n] for n in order], guess="" if is_clear else warning)
+        bad_index = next(
+            (n for n, cell in enumerate(time_cells) if not cells.parse_time_candidates([cell])),
+            None,
+        )
         raise InvalidInput(
             "the dates have several formats"
-            if odd is None
-            else f"{table.place(rows[odd])}: got {as_given(when[odd], 40)}, expected a date",
-            hint=f"write all dates as 2024-01-31; or, to do without them, write {_SAY_ORDER}",
+            if bad_index is None
+            else f"{table.locate_row(rows[bad_index])}: got {as_given(time_cells[bad_index], 40)}, expected a date",
+            hint=f"write all dates as 2024-01-31; or, to do without them, write {_ORDER_HINT}",
         )
-    readings = [each for each in readings if sorted(each) in (each, each[::-1])] or readings
-    order, *others = map(order_of, readings)
-    if any(other != order for other in others):
+    readings = [
+        reading for reading in readings if sorted(reading) in (reading, reading[::-1])
+    ] or readings
+    order, *other_orders = map(sort_and_deduplicate, readings)
+    if any(other != order for other in other_orders):
         raise InvalidInput(
-            f"{table.place(rows[0])}: in {as_given(when[0], 40)}, the day or the month could come "
+            f"{table.locate_row(rows[0])}: in {as_given(time_cells[0], 40)}, the day or the month could come "
             "first",
-            hint=f"write the dates as 2024-01-31, or write {_SAY_ORDER}",
+            hint=f"write the dates as 2024-01-31, or write {_ORDER_HINT}",
         )
     guess = ""
-    if sorted(order) not in (order, order[::-1]) and cells.is_year_assumed(when, readings[0]):
-        guess = (
-            f"{as_given(when[0], 40)} is read as {readings[0][0].date()}, and the rows are sorted"
-        )
+    if sorted(order) not in (order, order[::-1]) and cells.is_year_assumed(time_cells, readings[0]):
+        guess = f"{as_given(time_cells[0], 40)} is read as {readings[0][0].date()}, and the rows are sorted"
         guess += "; a year of four digits, or order=, decides"
-    times = None if others else [readings[0][n] for n in order]
-    return Order([rows[n] for n in order], times, guess)
+    times = None if other_orders else [readings[0][n] for n in order]
+    return RowOrder([rows[n] for n in order], times, guess)
 
 
-def _sorted(keys: Sequence[Any]) -> list[int]:
-    """The numbers of these keys, from the least. Equal keys follow the direction of the others."""
+def _argsort(keys: Sequence[Any]) -> list[int]:
+    """Return the indices that sort these keys. Equal keys follow the direction of the others."""
     return sorted(range(len(keys))[:: -1 if keys[0] > keys[-1] else 1], key=keys.__getitem__)
 
 
-def _is_strict(times: Sequence[datetime]) -> bool:
+def _is_strictly_monotonic(times: Sequence[datetime]) -> bool:
     return all(a < b for a, b in pairwise(times)) or all(a > b for a, b in pairwise(times))
 
 

@@ -30,150 +30,165 @@ TIME_NAME = re.compile(r"(?i)date|datum|time|zeit|unix|^(day|ts)$|_at$")
 
 
 @dataclass(frozen=True)
-class Table:
+class PriceTable:
     """Columns of equal length.
 
-    - `place`: says where the user finds a row, such as `line 3`.
+    - `locate_row`: says where the user finds a row, such as `line 3`.
     - `start`: the number of columns that are a frame's index. They have no position.
     """
 
     labels: Sequence[Label]
     columns: Sequence[Sequence[Any]]
-    place: Callable[[int], str]
+    locate_row: Callable[[int], str]
     start: int = 0
 
-    def name(self, at: int) -> str:
-        """A column's name, or an empty text. Numbers that pandas gave to columns are no names."""
-        name = " ".join(self.labels[at])
+    def name(self, index: int) -> str:
+        """Return a column's name, or "". Numbers that pandas gave to columns are no names."""
+        name = " ".join(self.labels[index])
         return "" if re.fullmatch(r"\d\d?|Unnamed: \d+", name) else name
 
-    def called(self, at: int) -> str:
+    def describe_column(self, index: int) -> str:
         """A column's name, or else its position."""
-        return self.name(at)[:40] or ("index" if at < self.start else f"column {at - self.start}")
-
-    def listed(self, among: Sequence[int]) -> str:
-        """What a user can write to choose each of these columns."""
-        names = [self.name(at) for at in among[:20]]
-        return ", ".join(
-            as_given(name, 40) if name and names.count(name) == 1 else str(at - self.start)
-            for at, name in zip(among, names, strict=False)
+        return self.name(index)[:40] or (
+            "index" if index < self.start else f"column {index - self.start}"
         )
 
-    def sample(self, at: int) -> list[Any]:
+    def format_column_choices(self, indices: Sequence[int]) -> str:
+        """What a user can write to choose each of these columns."""
+        names = [self.name(index) for index in indices[:20]]
+        return ", ".join(
+            as_given(name, 40) if name and names.count(name) == 1 else str(index - self.start)
+            for index, name in zip(indices, names, strict=False)
+        )
+
+    def sample_column(self, index: int) -> list[Any]:
         """Some cells from all over a column, in their order, without gaps."""
-        column = self.columns[at]
+        column = self.columns[index]
         return [c for c in column[:: len(column) // SAMPLE_ROWS + 1] if not cells.is_missing(c)]
 
-    def find(self, wanted: object, argument: str) -> int:
+    def find_column(self, selector: object, argument: str) -> int:
         """The column with this name, or at this position from 0. Raises `InvalidInput`."""
-        parts = wanted if isinstance(wanted, tuple | list) else (wanted,)
-        names, every = {str(part).strip().casefold() for part in parts}, range(len(self.labels))
-        known = [_spellings(label) for label in self.labels]
-        found = [at for at in every if names == {self.name(at).casefold()}]
-        found = found or [at for at in every if names <= known[at]]
-        if len(found) > 1:  # as a ticker's name stands above its open, its close and its volume
-            found = by_name(self, found) or found
-        if len(found) == 1:
-            return found[0]
-        own = every[self.start :]
-        is_position = isinstance(wanted, Integral) and not isinstance(wanted, bool)
-        if not found and is_position and -len(own) <= (position := int(str(wanted))) < len(own):
-            return own[position]
-        near = "" if found else nearest(str(wanted), filter(None, map(self.name, every)))
+        parts = selector if isinstance(selector, tuple | list) else (selector,)
+        names, indices = {str(part).strip().casefold() for part in parts}, range(len(self.labels))
+        spellings = [_list_label_spellings(label) for label in self.labels]
+        matches = [index for index in indices if names == {self.name(index).casefold()}]
+        matches = matches or [index for index in indices if names <= spellings[index]]
+        if len(matches) > 1:  # as a ticker's name stands above its open, its close and its volume
+            matches = match_price_columns(self, matches) or matches
+        if len(matches) == 1:
+            return matches[0]
+        data_columns = indices[self.start :]
+        is_position = isinstance(selector, Integral) and not isinstance(selector, bool)
+        if (
+            not matches
+            and is_position
+            and -len(data_columns) <= (position := int(str(selector))) < len(data_columns)
+        ):
+            return data_columns[position]
+        suggestion = (
+            "" if matches else nearest(str(selector), filter(None, map(self.name, indices)))
+        )
         raise InvalidInput(
-            f"{argument}: {len(found)} columns are called {as_given(wanted)}, expected one",
-            hint=near
-            or f"give one of {self.listed(found or own)}; a position is from 0 to {len(own) - 1}",
+            f"{argument}: {len(matches)} columns are called {as_given(selector)}, expected one",
+            hint=suggestion
+            or f"give one of {self.format_column_choices(matches or data_columns)}; a position is from 0 to {len(data_columns) - 1}",
         )
 
 
-def _spellings(label: Label) -> set[str]:
-    whole = " ".join(label), " ".join(label[::-1]), str(label)
-    return {each.casefold() for each in (*label, *whole)}
+def _list_label_spellings(label: Label) -> set[str]:
+    full_names = " ".join(label), " ".join(label[::-1]), str(label)
+    return {name.casefold() for name in (*label, *full_names)}
 
 
-def words(name: str) -> list[str]:
+def split_words(name: str) -> list[str]:
     """The words of a name such as `sqrtPriceX96`, in lower case."""
     return re.findall(r"[^\W\d_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name[:100]).lower())
 
 
-def price_word(name: str) -> str:
-    """The word that makes this the name of a column of prices, or an empty text."""
-    spaced = f" {' '.join(words(name))} "
-    found = (word for word in _PRICE_NAMES if f" {word} " in spaced)
-    return "" if TIME_NAME.search(name) else next(found, "")
+def find_price_keyword(name: str) -> str:
+    """Return the word that makes this the name of a column of prices, or an empty string."""
+    padded_name = f" {' '.join(split_words(name))} "
+    keywords = (word for word in _PRICE_NAMES if f" {word} " in padded_name)
+    return "" if TIME_NAME.search(name) else next(keywords, "")
 
 
-def by_name(table: Table, among: Sequence[int]) -> list[int]:
+def match_price_columns(table: PriceTable, indices: Sequence[int]) -> list[int]:
     """The columns whose names fit a price best."""
-    found = {at: word for at in among if (word := price_word(table.name(at)))}
-    best = min(found.values(), key=_PRICE_NAMES.index, default="")
-    return [at for at, word in found.items() if word == best]
+    keywords = {index: word for index in indices if (word := find_price_keyword(table.name(index)))}
+    best = min(keywords.values(), key=_PRICE_NAMES.index, default="")
+    return [index for index, word in keywords.items() if word == best]
 
 
-def table_of(given: Any) -> Table:
+def load_price_table(data: Any) -> PriceTable:
     """Read a list, a pandas object, an API's answer, or a file. Raises `InvalidInput`."""
-    table = _of_pandas(given) if hasattr(given, "iloc") else _of_rows(given)
+    table = _load_pandas_table(data) if hasattr(data, "iloc") else _load_row_table(data)
     if (count := len(table.columns[0]) if table.columns else 0) < 2:
         raise InvalidInput(f"got {'one row' if count else 'no rows'}, expected at least two prices")
     return table
 
 
-def _of_pandas(given: Any) -> Table:
-    frame = given.to_frame(given.name or "price") if given.ndim == 1 else given
+def _load_pandas_table(data: Any) -> PriceTable:
+    frame = data.to_frame(data.name or "price") if data.ndim == 1 else data
     index, labels, columns = frame.index, list[Label](), []
     for level, name in enumerate(index.names):
-        found = index.get_level_values(level)
-        is_numbers = found.dtype.kind in "iuf"
-        if name is not None or not is_numbers or cells.are_stamps(found[:SAMPLE_ROWS].tolist()):
-            unnamed = ("time",) if index.nlevels == 1 else ()  # a level may have tickers
-            labels.append(unnamed if name is None else (str(name),))
-            columns.append(_listed(found))
+        level_values = index.get_level_values(level)
+        is_numbers = level_values.dtype.kind in "iuf"
+        if (
+            name is not None
+            or not is_numbers
+            or cells.are_unix_timestamps(level_values[:SAMPLE_ROWS].tolist())
+        ):
+            default_label = ("time",) if index.nlevels == 1 else ()  # a level may have tickers
+            labels.append(default_label if name is None else (str(name),))
+            columns.append(_column_to_list(level_values))
     start = len(columns)
-    for at, name in enumerate(frame.columns):
+    for position, name in enumerate(frame.columns):
         labels.append(tuple(map(str, name if isinstance(name, tuple) else (name,))))
-        columns.append(_listed(frame.iloc[:, at]))
+        columns.append(_column_to_list(frame.iloc[:, position]))
 
-    def place(row: int) -> str:
+    def locate_row(row: int) -> str:
         return f"row {row + 1} (index {as_given(index.take([row]).tolist()[0], 70)})"
 
-    return Table(labels, columns, place, start)
+    return PriceTable(labels, columns, locate_row, start)
 
 
-def _listed(column: Any) -> list[Any]:
+def _column_to_list(column: Any) -> list[Any]:
     is_periods = str(column.dtype).startswith("period")
     return [*(column.array.to_timestamp() if is_periods else column).tolist()]
 
 
-def _of_rows(given: Any) -> Table:
-    if isinstance(given, dict) and (inner := find_json_table(given, "prices")):
-        given = inner[1]
-    source = read_rows(given, RowSpec("prices", 1, 1, _is_row))
+def _load_row_table(data: Any) -> PriceTable:
+    if isinstance(data, dict) and (inner := find_json_table(data, "prices")):
+        data = inner[1]
+    source = read_rows(data, RowSpec("prices", 1, 1, _is_data_row))
     rows = source.rows
     labels: list[Label] = [(name,) for name in source.header.cells] if source.header else []
     if source.layout is RowLayout.ITEMS:
         rows = [
-            InputRow(at, item if isinstance(item, list | tuple) else [item]) for at, [item] in rows
+            InputRow(location, item if isinstance(item, list | tuple) else [item])
+            for location, [item] in rows
         ]
     elif source.layout is RowLayout.TEXT:
         rows = [row for row in rows if not row.cells[0].startswith(("# ", "```"))]
-        labels, rows = _below_header(rows, source.delimiter)
+        labels, rows = _split_header(rows, source.delimiter)
     labels = labels or [()] * max((len(row.cells) for row in rows[:SAMPLE_ROWS]), default=0)
-    for place, row in rows:
+    for location, row in rows:
         if len(row) > len(labels) and not all(map(cells.is_missing, row[len(labels) :])):
             raise InvalidInput(
-                f"{place} has {len(row)} cells, expected {len(labels)}",
+                f"{location} has {len(row)} cells, expected {len(labels)}",
                 hint='put a number with a comma between quotes: "1,234.5"',
             )
-    columns = [[row[at] if at < len(row) else "" for _, row in rows] for at in range(len(labels))]
-    return Table(labels, columns, [row.location for row in rows].__getitem__)
+    columns = [
+        [row[index] if index < len(row) else "" for _, row in rows] for index in range(len(labels))
+    ]
+    return PriceTable(labels, columns, [row.location for row in rows].__getitem__)
 
 
-def _is_row(row: Sequence[str]) -> bool:
+def _is_data_row(row: Sequence[str]) -> bool:
     return any(map(cells.is_number, row))
 
 
-def _below_header(rows: list[InputRow], delimiter: str) -> tuple[list[Label], list[InputRow]]:
+def _split_header(rows: list[InputRow], delimiter: str) -> tuple[list[Label], list[InputRow]]:
     """Split off the header, and the titles around it. They have no numbers and no dates."""
     is_text = [
         not any(cells.is_number(cell) or cells.is_time(cell) for cell in row)
@@ -181,35 +196,51 @@ def _below_header(rows: list[InputRow], delimiter: str) -> tuple[list[Label], li
     ]
     if len(rows) > 1 and len(rows[0].cells) == 1 and cells.is_time(rows[0].cells[0]):
         is_text[0] = not cells.is_time(rows[1].cells[0])  # a date as the title
-    data = next((at for at in range(len(is_text)) if not any(is_text[at : at + 2])), len(is_text))
-    if not (above := [at for at in range(data) if is_text[at]]):
-        is_numbered = rows and _is_numbering(rows[0].cells)
+    data_start = next(
+        (index for index in range(len(is_text)) if not any(is_text[index : index + 2])),
+        len(is_text),
+    )
+    if not (text_rows := [index for index in range(data_start) if is_text[index]]):
+        is_numbered = rows and _is_default_pandas_header(rows[0].cells)
         return ([(name,) for name in rows[0].cells], rows[1:]) if is_numbered else ([], rows)
 
-    def rank(at: int) -> tuple[bool, bool, int, int]:
-        filled = sum(map(bool, rows[at].cells))
-        return filled > 1, any(map(price_word, rows[at].cells)), filled, at
+    def score_header_row(index: int) -> tuple[bool, bool, int, int]:
+        filled_count = sum(map(bool, rows[index].cells))
+        return (
+            filled_count > 1,
+            any(map(find_price_keyword, rows[index].cells)),
+            filled_count,
+            index,
+        )
 
-    at = max(above, key=rank)
-    if len(title := rows[at].cells) == 1 and any(map(cells.is_number, re.split("[ =]", title[0]))):
-        names = (n for n in above if n > at and not cells.is_missing(rows[n].cells[0]))
-        at = max((n for n in names if not rows[n].cells[0].startswith("#")), default=at)
-    head = rows[at].cells
-    body = [row for row in rows[at + 1 :] if row.cells != head]
+    header_index = max(text_rows, key=score_header_row)
+    if len(title := rows[header_index].cells) == 1 and any(
+        map(cells.is_number, re.split("[ =]", title[0]))
+    ):
+        names = (
+            n for n in text_rows if n > header_index and not cells.is_missing(rows[n].cells[0])
+        )
+        header_index = max(
+            (n for n in names if not rows[n].cells[0].startswith("#")), default=header_index
+        )
+    head = rows[header_index].cells
+    body = [row for row in rows[header_index + 1 :] if row.cells != head]
     if len(head) == 1:
         first = body[0].cells if body else []
         has_columns = delimiter not in ", " and any(first[1:])
-        if len(first) > 1 and (has_columns or cells.times(first[:1])):
+        if len(first) > 1 and (has_columns or cells.parse_time_candidates(first[:1])):
             return [], body  # it was a title
-        return [(head[0],)], [InputRow(place, [",".join(row)]) for place, row in body]  # 1,234.5
+        return [(head[0],)], [
+            InputRow(location, [",".join(row)]) for location, row in body
+        ]  # 1,234.5
     # Further rows of the header, such as the tickers of yfinance, tell equal names apart.
-    others = [rows[n].cells for n in above if rows[n].cells != head]
-    more = [row for row in others if len(row) == len(head) and sum(map(bool, row)) > 1]
-    labels = [tuple(filter(None, names)) for names in zip(head, *more, strict=True)]
-    return labels, body[sum(n > at and rows[n].cells != head for n in above) :]
+    other_rows = [rows[n].cells for n in text_rows if rows[n].cells != head]
+    extra_headers = [row for row in other_rows if len(row) == len(head) and sum(map(bool, row)) > 1]
+    labels = [tuple(filter(None, names)) for names in zip(head, *extra_headers, strict=True)]
+    return labels, body[sum(n > header_index and rows[n].cells != head for n in text_rows) :]
 
 
-def _is_numbering(row: Sequence[str]) -> bool:
+def _is_default_pandas_header(row: Sequence[str]) -> bool:
     """Whether a row is the header that pandas writes for three or more columns without names."""
     names = row[not row[0] :]
     return len(row) > 2 and names == [*map(str, range(len(names)))]

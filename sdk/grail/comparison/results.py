@@ -44,10 +44,10 @@ class Comparison(Table):
 
     def plot(self) -> Any:
         """Plot the measures in six panels, and return matplotlib's axes."""
-        return plots.plot(self._draw)
+        return plots.plot_figure(self._draw_figure)
 
-    def _draw(self, figure: Any, every: int = 1) -> Any:
-        return plots.draw_run(figure, self.measured, self.tokens, self.times, every)
+    def _draw_figure(self, figure: Any, stride: int = 1) -> Any:
+        return plots.draw_run(figure, self.measured, self.tokens, self.times, stride)
 
     def _title(self) -> str:
         market: Any = next(iter(self.measured.values()))["market"]
@@ -61,7 +61,7 @@ class Comparison(Table):
             "result: fees and impermanent loss (IL) together, against holding the tokens",
             f"LVR: loss-versus-rebalancing; volume: that of the traders, in {quote}",
         ]
-        return "\n".join([*lines, *refusal_lines(self.refused)])
+        return "\n".join([*lines, *format_rejection_lines(self.refused)])
 
     def _head(self) -> Sequence[str]:
         return ("exchange", "volume", "fees", "IL", "result", "LVR")
@@ -71,25 +71,25 @@ class Comparison(Table):
         for name, columns in self.measured.items():
             last = {key: values[-1] or 0.0 for key, values in columns.items()}
             shares = (last[key] for key in ("fees", "impermanent loss", "result", "LVR"))
-            rows.append((name, round(last["volume"]), *map(_percent, shares)))
+            rows.append((name, round(last["volume"]), *map(_format_percent, shares)))
         return rows
 
     def _picture(self) -> Html:
-        every = len(next(iter(self.measured.values()))["market"]) // plots.POINTS + 1
+        stride = len(next(iter(self.measured.values()))["market"]) // plots.MAX_LINE_POINTS + 1
         label = "each exchange's price, depth, fees, impermanent loss, result and LVR"
         try:
-            return plots.drawn(partial(self._draw, every=every), label)
+            return plots.render_svg(partial(self._draw_figure, stride=stride), label)
         except Unavailable:  # the table needs no matplotlib
             return Html("")
 
 
-def _percent(share: float) -> str:
+def _format_percent(share: float) -> str:
     return f"{'NaN':>7}" if math.isnan(share) else f"{100 * share:z7.3f} %"
 
 
-def refusal_lines(refused: Mapping[str, Mapping[str, int]]) -> Iterator[str]:
-    """Yield a line for the three commonest refusals of each exchange."""
-    for name, reasons in refused.items():
-        for reason in sorted(reasons, key=lambda each: -reasons[each])[:3]:
+def format_rejection_lines(rejections: Mapping[str, Mapping[str, int]]) -> Iterator[str]:
+    """Yield a line for each of the three commonest rejections of each exchange."""
+    for name, reasons in rejections.items():
+        for reason in sorted(reasons, key=lambda message: -reasons[message])[:3]:
             count = reasons[reason]
             yield f"{name} refused {count:,} trade{'s' * (count != 1)}: {reason}"

@@ -9,9 +9,9 @@ from typing import Any
 
 from grail import browser
 from grail.comparison import plots
-from grail.comparison.estimates import Estimate, estimate
+from grail.comparison.estimates import Estimate, estimate_mean
 from grail.comparison.play import MEASURES, Columns
-from grail.comparison.results import refusal_lines
+from grail.comparison.results import format_rejection_lines
 from grail.display import Cell, Html, Table, pandas
 from grail.display.user_input import as_given, nearest
 from grail.errors import InvalidInput, Unavailable
@@ -22,15 +22,15 @@ ENOUGH_RUNS = 100
 """Losses are skewed, so with fewer runs an interval by Student's t misses the mean too often."""
 
 
-def in_parallel(play: Callable[[int, Any], Any], paths: Sequence[Any]) -> Iterator[Any]:
+def run_in_parallel(play: Callable[[int, Any], Any], paths: Sequence[Any]) -> Iterator[Any]:
     """Yield `play(0, paths[0])`, .. from all cores, or as `joblib.parallel_config` says."""
-    browser.load("joblib", "a comparison of several runs")
+    browser.load_package("joblib", "a comparison of several runs")
     import joblib
 
     backend, jobs = joblib.parallel.get_active_backend()
-    form = "generator" if backend.supports_return_generator else "list"
-    with joblib.Parallel(n_jobs=-1 if jobs is None else jobs, return_as=form) as parallel:
-        yield from parallel(joblib.delayed(play)(*each) for each in enumerate(paths))
+    return_as = "generator" if backend.supports_return_generator else "list"
+    with joblib.Parallel(n_jobs=-1 if jobs is None else jobs, return_as=return_as) as parallel:
+        yield from parallel(joblib.delayed(play)(*arguments) for arguments in enumerate(paths))
 
 
 @dataclass(frozen=True, repr=False)
@@ -49,49 +49,58 @@ class Comparisons(Table):
 
     def mean(self, exchange: str, measure: str = "result") -> Estimate:
         """The mean of a measure at the last step. Raises `InvalidInput` for an unknown name."""
-        return estimate(self._values(exchange, measure))
+        return estimate_mean(self._collect_run_values(exchange, measure))
 
     def difference(self, exchange: str, other: str, measure: str = "result") -> Estimate:
         """By how much `exchange` is above `other`, run by run.
 
         Both meet the same market in a run, so this interval is far narrower than their own.
         """
-        return self._difference(exchange, other, measure, -1)
+        return self._estimate_difference(exchange, other, measure, -1)
 
-    def _difference(self, exchange: str, other: str, measure: str, at: int) -> Estimate:
-        pairs = zip(*(self._values(name, measure, at) for name in (exchange, other)), strict=True)
-        return estimate([one - two for one, two in pairs])
+    def _estimate_difference(self, exchange: str, other: str, measure: str, index: int) -> Estimate:
+        pairs = zip(
+            *(self._collect_run_values(name, measure, index) for name in (exchange, other)),
+            strict=True,
+        )
+        return estimate_mean([value - other_value for value, other_value in pairs])
 
-    def _values(self, exchange: str, measure: str, at: int = -1) -> list[float]:
-        for given, known in ((exchange, [*self.measured]), (measure, [*MEASURES])):
-            if given not in known:
+    def _collect_run_values(self, exchange: str, measure: str, index: int = -1) -> list[float]:
+        for name, choices in ((exchange, [*self.measured]), (measure, [*MEASURES])):
+            if name not in choices:
                 raise InvalidInput(
-                    f"got {as_given(given)}, expected one of: {', '.join(known)}",
-                    hint=nearest(str(given), known),
+                    f"got {as_given(name)}, expected one of: {', '.join(choices)}",
+                    hint=nearest(str(name), choices),
                 )
-        values = (run[measure][at] for run in self.measured[exchange])
-        return [math.nan if each is None else each for each in values]
+        values = (run[measure][index] for run in self.measured[exchange])
+        return [math.nan if value is None else value for value in values]
 
     def to_frame(self) -> Any:
         """A DataFrame with the last step of each exchange and run. It needs pandas."""
         pd, frames = pandas(), []
         for name, runs in self.measured.items():
-            last = {key: self._values(name, key) for key in MEASURES}
+            last = {key: self._collect_run_values(name, key) for key in MEASURES}
             frames.append(pd.DataFrame({"exchange": name, "run": range(len(runs)), **last}))
         return pd.concat(frames, ignore_index=True)
 
     def plot(self) -> Any:
         """Plot the means with their intervals as bands, and return matplotlib's axes."""
-        return plots.plot(self._draw)
+        return plots.plot_figure(self._draw_figure)
 
-    def _draw(self, figure: Any) -> Any:
-        first, places = next(iter(self.measured)), range(len(self.steps))
+    def _draw_figure(self, figure: Any) -> Any:
+        first, indices = next(iter(self.measured)), range(len(self.steps))
         bands = {
             name: {
-                key: [estimate(self._values(name, key, at)) for at in places]
+                key: [
+                    estimate_mean(self._collect_run_values(name, key, index)) for index in indices
+                ]
                 for key in ("depth", *_SHARES.values())
             }
-            | {"difference": [self._difference(name, first, "result", at) for at in places]}
+            | {
+                "difference": [
+                    self._estimate_difference(name, first, "result", index) for index in indices
+                ]
+            }
             for name in self.measured
         }
         return plots.draw_bands(figure, bands, self.steps, self.tokens)
@@ -107,7 +116,7 @@ class Comparisons(Table):
             "LVR: loss-versus-rebalancing"
             + "; A − B: their difference, run by run" * (len(self.measured) > 1),
         ]
-        return "\n".join([*lines, *refusal_lines(self.refused)])
+        return "\n".join([*lines, *format_rejection_lines(self.refused)])
 
     def _head(self) -> Sequence[str]:
         return ("exchange", *_SHARES)
@@ -119,18 +128,20 @@ class Comparisons(Table):
             (f"{name} − {first}", [self.difference(name, first, key) for key in _SHARES.values()])
             for name in others
         ]
-        return [(name, *map(_text, estimates)) for name, estimates in rows]
+        return [(name, *map(_format_estimate, estimates)) for name, estimates in rows]
 
     def _picture(self) -> Html:
         try:
-            return plots.drawn(self._draw, "each exchange's mean result, fees and losses")
+            return plots.render_svg(
+                self._draw_figure, "each exchange's mean result, fees and losses"
+            )
         except Unavailable:  # the table needs no matplotlib
             return Html("")
 
 
-def _text(found: Estimate) -> str:
-    if math.isnan(found.mean):
+def _format_estimate(interval: Estimate) -> str:
+    if math.isnan(interval.mean):
         return "NaN"
-    half = 100 * (found.high - found.mean)
-    digits = min(max(3, 1 - math.floor(math.log10(half))), 5) if half else 3
-    return f"{100 * found.mean: z.{digits}f} ± {half:.{digits}f}"
+    half_width = 100 * (interval.high - interval.mean)
+    digits = min(max(3, 1 - math.floor(math.log10(half_width))), 5) if half_width else 3
+    return f"{100 * interval.mean: z.{digits}f} ± {half_width:.{digits}f}"

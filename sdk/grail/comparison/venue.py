@@ -20,7 +20,7 @@ TRADER = script_fe(make_simulated_script("the-market"))
 
 
 class _Quoted(Plan):
-    """A call that prints nothing. As a `Run.then`, it waits for `Venue.make`."""
+    """A call that prints nothing. As a `Run.then`, it waits for `Venue.execute_trade`."""
 
     def show(self) -> None:
         """Do nothing."""
@@ -40,12 +40,12 @@ class Trade(NamedTuple):
     to_others: tuple[int, int]
 
 
-def without_history(world: World) -> World:
+def copy_without_history(world: World) -> World:
     """Return a copy of a world that lacks what only a replay and an undo need."""
-    made = world.copy()
-    made.steps, made.count, made.done = Log(), 0, {}
-    _drop_logs(made)
-    return made
+    clone = world.copy()
+    clone.steps, clone.count, clone.done = Log(), 0, {}
+    _drop_logs(clone)
+    return clone
 
 
 def _drop_logs(world: World) -> None:
@@ -62,17 +62,17 @@ class Venue:
         self.name, fields = self.market.name, self.state.pool.fields
         self.sales = get_pair_sales(self.state.app.outline, self.name, index)
         self.tokens = [fields[sale.field] for sale in self.sales]
-        self._places = [self.state.tokens.index(token, 1) for token in self.tokens]
+        self._token_indices = [self.state.tokens.index(token, 1) for token in self.tokens]
         self._calls = []
         for sale, token, other in zip(self.sales, self.tokens, self.tokens[::-1], strict=True):
-            given, names = sale.build_arguments(token, 0, other), [*sale.method.parameters]
-            arguments = [given[name] for name in names]
+            values_by_name, names = sale.build_arguments(token, 0, other), [*sale.method.parameters]
+            arguments = [values_by_name[name] for name in names]
             self._calls.append((sale.method.name, arguments, names.index(sale.amount)))
-        self._renew()
+        self._rebuild_market()
 
     def copy(self) -> Venue:
         """Return a venue for trades that must leave no trace."""
-        return Venue(without_history(self.world), self.market.contract, self._index)
+        return Venue(copy_without_history(self.world), self.market.contract, self._index)
 
     def mine(self) -> None:
         """Let a block pass. Quotes that have not read the height stay valid."""
@@ -80,93 +80,98 @@ class Venue:
         if self.state.actions > 1_000:
             _drop_logs(self.world)
         if self._reads_height:
-            self._renew()
+            self._rebuild_market()
 
-    def refusal(self, side: int, units: int) -> str:
-        """The app's reason to refuse a trade, with its line; "" if it has none."""
+    def get_rejection_reason(self, side: int, units: int) -> str:
+        """Return the app's reason to reject a trade, with its line; "" if it has none."""
         try:
-            self._run(side, units)
+            self._simulate_swap(side, units)
         except Unsatisfied as exc:
             return str(exc.args[0])
         except GrailError:
             pass
         return ""
 
-    def idle_call(self, side: int, units: int) -> Fill | None:
+    def quote_idle_call(self, side: int, units: int) -> Fill | None:
         """The call for this offer, if the app takes at most half of it and gives nothing."""
         try:
-            run = self._run(side, units)
+            run = self._simulate_swap(side, units)
         except GrailError:
             return None
-        paid, is_free = -run.gets[side], not (run.sats or run.takes_more or run.gets[1 - side])
-        return Fill(units, paid, 0, run) if is_free and 0 <= 2 * paid <= units else None
+        amount_in, is_free = -run.gets[side], not (run.sats or run.takes_more or run.gets[1 - side])
+        return Fill(units, amount_in, 0, run) if is_free and 0 <= 2 * amount_in <= units else None
 
     def changes_state(self, fill: Fill) -> bool:
         """Whether a call changes more than the app's clock."""
-        tx, names = _plan(fill).tx, self.state.app.plain.kinds[0].names
+        tx, names = _get_quoted_plan(fill).tx, self.state.app.plain.kinds[0].names
         fields = zip(names, self.state.pool.fields, tx.after[0].fields, strict=True)
         return any(a != b for name, a, b in fields if name != "last_block") or any(
             map(get_map_writes, tx.maps)
         )
 
-    def make(self, side: int, quoted: Fill, *, shows: bool = False) -> Trade:
-        """Make a trade that was quoted in this state. With `shows`, the app's prints act.
+    def execute_trade(self, side: int, quote: Fill, *, show_prints: bool = False) -> Trade:
+        """Execute a trade that was quoted in this state. `show_prints` lets the app print.
 
         Raises `InvalidInput` if the app treats the trader worse than it has quoted.
         """
-        plan, run, before = _plan(quoted), quoted.run, self.market.reserves
+        plan, run, old_reserves = _get_quoted_plan(quote), quote.run, self.market.reserves
         if plan.tx.reads_sender or plan.others or plan.called or plan.coins:
-            run = self._as_trader(side, quoted)
-            plan = _plan(quoted._replace(run=run))
-        if shows and self.state.app.plain.code.has_looks:
+            run = self._rerun_as_trader(side, quote)
+            plan = _get_quoted_plan(quote._replace(run=run))
+        if show_prints and self.state.app.plain.code.has_looks:
             Plan(self.world, self.state, plan.name, plan.arguments, plan.sender)
         for effect, arguments in collect_effects([plan]):
             effect(*arguments)
-        self._renew()
-        gets, after = run.gets, run.reserves
-        others = before[0] - gets[0] - after[0], before[1] - gets[1] - after[1]
-        return Trade(side, quoted, -gets[side], gets[1 - side], before, others)
+        self._rebuild_market()
+        gets, new_reserves = run.gets, run.reserves
+        to_others = (
+            old_reserves[0] - gets[0] - new_reserves[0],
+            old_reserves[1] - gets[1] - new_reserves[1],
+        )
+        return Trade(side, quote, -gets[side], gets[1 - side], old_reserves, to_others)
 
-    def _as_trader(self, side: int, quoted: Fill) -> Run:
-        said = f"{self.name} gives the market's wallet less than it quotes"
+    def _rerun_as_trader(self, side: int, quote: Fill) -> Run:
+        message = f"{self.name} gives the market's wallet less than it quotes"
         hint = "one wallet makes all trades, so a price must not rise with the sender's past"
         try:
-            run = self._run(side, quoted.offered, TRADER)
+            run = self._simulate_swap(side, quote.offered, TRADER)
         except Unsatisfied as exc:
-            raise InvalidInput(f"{said}: {exc.args[0]}", hint=hint) from exc
-        if (got := run.gets[1 - side]) < quoted.taken or -run.gets[side] > quoted.offered:
-            raise InvalidInput(f"{said}: got {got:,}, expected {quoted.taken:,}", hint=hint)
+            raise InvalidInput(f"{message}: {exc.args[0]}", hint=hint) from exc
+        if (amount_out := run.gets[1 - side]) < quote.taken or -run.gets[side] > quote.offered:
+            raise InvalidInput(
+                f"{message}: got {amount_out:,}, expected {quote.taken:,}", hint=hint
+            )
         return run
 
-    def _renew(self) -> None:
-        old, holds, (one, other) = self.market, self.state.pool.holds, self._places
-        reserves = holds[one], holds[other]
+    def _rebuild_market(self) -> None:
+        old, holds, (first, second) = self.market, self.state.pool.holds, self._token_indices
+        reserves = holds[first], holds[second]
         self._reads_height = self.state.app.plain.uses_others
         self.market = Market(
-            old.contract, old.name, old.pair, old.names, reserves, old.shares, self._run
+            old.contract, old.name, old.pair, old.names, reserves, old.shares, self._simulate_swap
         )
 
-    def _run(self, side: int, units: int, sender: int = NO_SENDER) -> Run:
-        (name, arguments, at), (one, other) = self._calls[side], self._places
+    def _simulate_swap(self, side: int, units: int, sender: int = NO_SENDER) -> Run:
+        (name, arguments, amount_index), (first, second) = self._calls[side], self._token_indices
         arguments = [*arguments]
-        arguments[at] = units
+        arguments[amount_index] = units
         had_read, self._reads_height = self._reads_height, True  # a refusal may have read it
         plan = _Quoted(self.world, self.state, name, arguments, sender, show_prints=False)
         self._reads_height = had_read or getattr(plan.tx, "reads_height", True)
         gets, holds = plan.gets, plan.tx.after[0].holds
-        rest = gets[:-1]
-        rest[one] = rest[other] = 0
+        other_deltas = gets[:-1]
+        other_deltas[first] = other_deltas[second] = 0
         return Run(
-            (gets[one], gets[other]),
-            (holds[one], holds[other]),
+            (gets[first], gets[second]),
+            (holds[first], holds[second]),
             plan,
             max(-gets[-1], 0),
             CARRIER * (len(plan.coins) + len(plan.others)),
-            min(rest) < 0,
+            min(other_deltas) < 0,
         )
 
 
-def _plan(fill: Fill) -> Plan:
+def _get_quoted_plan(fill: Fill) -> Plan:
     plan: Any = fill.run.then
     assert isinstance(plan, _Quoted)
     return plan

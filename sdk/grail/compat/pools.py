@@ -181,7 +181,7 @@ def draw(names: tuple[str, str], now: PoolState, after: PoolState | None = None)
     """Draw a constant product's curve, with its present state and its state after a trade."""
     curve = partial(pool_curve.points, now)
     market: Any = SimpleNamespace(names=names, reserves=(now.a, now.b), curve=curve, mints=False)
-    return pool_curve.drawing(market, None if after is None else (after.a, after.b))
+    return pool_curve.draw_curve(market, None if after is None else (after.a, after.b))
 
 
 def warn_of_rounding(state: PoolState, quote: ShareQuote) -> None:

@@ -208,7 +208,7 @@ async def _run_in_thread(call: Callable[[], Any], context_vars: Context) -> Any:
         context.failed = True
 
     loop_future = asyncio.wrap_future(thread_future)
-    browser.start(partial(context_vars.run, run_call), "grail-aio")
+    browser.start_background_task(partial(context_vars.run, run_call), "grail-aio")
     try:
         await asyncio.wait(
             [loop_future]

@@ -23,7 +23,7 @@ from grail.storage.private_files import read_private, state_root, write_private
 from grail.storage.store import FAUCET, WALLETS
 from grail.wallet import class_names
 from grail.wallet.account import Account
-from grail.wallet.class_names import ClassNames, wallet_claim
+from grail.wallet.class_names import ClassNames, hash_wallet_claim
 from grail.wallet.payee import wallet_names
 
 CLASSES_FOLDER = "joined"
@@ -84,7 +84,7 @@ class Classmates:
             with contextlib.suppress(GrailError):  # damaged: opening the wallet reports that
                 if (account := Account.find(store, file, chain)) is None:
                     continue
-                claim = wallet_claim(session.file.token.partition(".")[0], account.name)
+                claim = hash_wallet_claim(session.file.token.partition(".")[0], account.name)
                 ownership_proof = {
                     "key": bytes(account.internal_key),
                     "signature": account.prove(claim),

@@ -21,7 +21,7 @@ from grail.display import Cell, Renderable
 from grail.display.progress import showing
 from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, TooNew, Unavailable
 from grail.node.node import Node
-from grail.node.own_node import LOGIN, NodeChain, examine, keep_login
+from grail.node.own_node import LOGIN, NodeChain, check_node_requirements, move_login_to_file
 from grail.payments.joined import list_operator_hosts, update_operators
 from grail.payments.session import Session
 from grail.protocol.attestation.root import Root
@@ -288,7 +288,7 @@ def _contains_network(folder: Path, charter: Charter) -> bool | None:
 
 def _choose_network_folder(charter: Charter, name: str | None) -> Path:
     """Return the folder of a network: the one that it has, or a new one. Raises `InvalidInput`."""
-    root = network_file.joined_folder()
+    root = network_file.get_joined_folder()
     folders = (path for path in sorted(root.iterdir()) if path.is_dir())
     if existing_folder := next(
         (folder for folder in folders if _contains_network(folder, charter)), None
@@ -348,7 +348,7 @@ async def join_network(
         raise InvalidInput(f"network's name: got {name[:40]!r}", hint=hint)
     source = invite if isinstance(invite, Charter) else parse_invite(invite)
     with tempfile.TemporaryDirectory() as scratch, showing("join", 3, shown=show_progress) as step:
-        login = keep_login(node_url, cookie, Path(scratch) / LOGIN)
+        login = move_login_to_file(node_url, cookie, Path(scratch) / LOGIN)
         step("charter")
         charter = source if isinstance(source, Charter) else await fetch_charter(source)
         folder = _choose_network_folder(charter, name) if folder is None else folder
@@ -357,7 +357,7 @@ async def join_network(
         step("chain")
         async with contextlib.aclosing(Node(*login)) as node:
             chain = NodeChain(charter.policy.network.chain, charter.challenge)
-            await examine(node, chain, operator=False)
+            await check_node_requirements(node, chain, operator=False)
         session = await open_chain_only_session(charter, *login, MemoryStore())
         await session.close()
         roster = get_active_roster(session)
@@ -372,7 +372,7 @@ async def join_network(
     check_endorsed(charter, session.ledger.record.rosters[0], survey_result.endorsements)
     # The network's file comes last: a folder without it is no network.
     file = _make_network_file(
-        charter, private_folder(folder), *keep_login(node_url, cookie, folder / LOGIN)
+        charter, private_folder(folder), *move_login_to_file(node_url, cookie, folder / LOGIN)
     )
     write_private(file.configuration, charter.policy.to_json().encode(), lasting=True)
     write_private(folder / CHARTER_FILE, charter.serialize(), lasting=True)

@@ -131,7 +131,7 @@ class Several:
                 self.check_changeable()
             vars(coin).update(items)
         except InvalidInput as exc:  # the method has ended, so the error has no line of the app
-            message = location.without_place(exc)
+            message = location.format_without_location(exc)
             position = location.place(*cells.resized_at or cells.assigned_at)
             raise InvalidInput(
                 f"{position}: when the call ends, {message}", hint=exc.hint
@@ -198,7 +198,7 @@ class Cells(MutableSequence[Any]):
         if isinstance(values[0], Signed):
             signed_value = as_signed(0)
             for is_selected, value in zip(self._match_positions(index), values, strict=True):
-                signed_value = signed.choose(is_selected.yes, value.sint, signed_value)
+                signed_value = signed.select_sint(is_selected.yes, value.sint, signed_value)
             return Signed(signed_value)
         if isinstance(values[0], Split):
             split_value = values[0]
@@ -330,7 +330,7 @@ def _select_item(
         chosen = as_condition(new).yes.field - old.yes.field
         return Condition(Bool(old.yes.field + condition.yes.field * chosen))
     if isinstance(old, Signed):
-        return Signed(signed.choose(condition.yes, as_signed(new), old.sint))
+        return Signed(signed.select_sint(condition.yes, as_signed(new), old.sint))
     number = as_number(new).uint
     chosen = old.uint.field + condition.yes.field * (number.field - old.uint.field)
     return Number(UInt(chosen, max(number.bound, old.uint.bound)))

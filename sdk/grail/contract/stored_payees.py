@@ -27,7 +27,7 @@ from grail.contract.held import CARRIER
 from grail.contract.maps.witness import Access, make_access_input_name
 from grail.protocol.charms.fact_list import IN, Fact, Name
 from grail.zk.r1cs import MODULUS, ONE
-from grail.zk.slices import Source
+from grail.zk.slices import ProgramReader
 
 FIRST_VALUE = 3
 """The inputs of a map's read begin with a slot and two ranks. The value follows them."""
@@ -133,7 +133,9 @@ def find_dependencies(app: Description) -> dict[OwnerSlot, list[Dependency]]:
     return dependencies
 
 
-def _trace_inputs(path: ExecutionPath, program: Source, values: Iterable[Terms]) -> set[Input]:
+def _trace_inputs(
+    path: ExecutionPath, program: ProgramReader, values: Iterable[Terms]
+) -> set[Input]:
     wires = (wire for terms in values for wire, _ in terms)
     indexes = program.trace_inputs(wires)
     return {each for index, each in enumerate(path.inputs) if index in indexes}
@@ -155,7 +157,7 @@ def _find_reads(path: ExecutionPath, slot: OwnerSlot, inputs: set[Input]) -> Ite
             yield access
 
 
-def _is_shared(path: ExecutionPath, program: Source, key: Sequence[Terms]) -> bool:
+def _is_shared(path: ExecutionPath, program: ProgramReader, key: Sequence[Terms]) -> bool:
     """Whether a key depends on nothing but the main UTXO's fields."""
     fields = map(_locate_field, _trace_inputs(path, program, key))
     return all(field is not None and field[0] == 0 for field in fields)
@@ -191,7 +193,7 @@ def _find_empty_holdings(app: Description) -> set[Holding]:
     return holdings - funded
 
 
-def _concerns_only_payee(path: ExecutionPath, program: Source, empty: set[Holding]) -> bool:
+def _concerns_only_payee(path: ExecutionPath, program: ProgramReader, empty: set[Holding]) -> bool:
     """Whether a path only moves the app's funds to one owner, who knows their own address."""
     if len({payment.to for payment in path.payments}) > 1 or path.payouts or path.burned:
         return False
@@ -203,7 +205,7 @@ def _concerns_only_payee(path: ExecutionPath, program: Source, empty: set[Holdin
     for sign, terms in (*amounts, (-1, path.minted)):
         for wire, factor in terms:
             if wire != ONE and wire < program.wires:
-                balance[program.register(wire)] += sign * factor
+                balance[program.read_wire_register(wire)] += sign * factor
     for register, each in enumerate(path.inputs):
         holding = _locate_holding(each)
         if holding in empty:

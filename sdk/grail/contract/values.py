@@ -82,7 +82,7 @@ def _require_unsigned_below(value: Any, end: int, message: str) -> Number:
 def _make_bitwise_operator(symbol: str) -> Callable[[object, object], Number]:
     def apply_operator(*operands: object) -> Number:
         a, b = (as_signed(n) if _is_any_signed(n) else as_number(n).uint for n in operands)
-        result = bitwise.combine(symbol, a, b)
+        result = bitwise.apply_bitwise(symbol, a, b)
         return Signed(result) if isinstance(result, SInt) else Number(result)
 
     return apply_operator
@@ -406,7 +406,7 @@ class Signed(Number):
     def uint(self) -> UInt:
         """The unsigned integer. Reading it rejects the transaction if the number is negative."""
         if (unsigned := self._unsigned) is None:
-            unsigned = self.sint.unsigned("the number must not be negative here")
+            unsigned = self.sint.to_unsigned("the number must not be negative here")
         self._unsigned = (
             unsigned if get_branch_guard() is None else self._unsigned
         )  # a side proves it for itself
@@ -415,7 +415,7 @@ class Signed(Number):
     @classmethod
     def read(cls, field: Field) -> Self:
         """Return a value that the transaction provides, with `BIAS` added."""
-        return cls(SInt.biased(field, 64))
+        return cls(SInt.from_biased(field, 64))
 
     @staticmethod
     def assigned(value: object) -> Signed:
@@ -605,7 +605,7 @@ def _check_constant_fits(value: object, type_: type[Number], capacity: str) -> N
 
 
 def _constrain_to_bits(field: Field, bits: int) -> UInt:
-    return wide.narrowed(field, bits, f"the number does not fit {bits} bits", value=field)
+    return wide.narrow_to_bits(field, bits, f"the number does not fit {bits} bits", value=field)
 
 
 def _is_any_signed(*values: object) -> bool:
@@ -709,7 +709,7 @@ def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, N
 def division_fault(dividend: int, divisor: int) -> str:
     """Return the error message for a division whose constraints reject these numbers."""
     if not divisor:
-        return wide.BY_ZERO
+        return wide.DIVISION_BY_ZERO
     return "the quotient does not fit 64 bits" if dividend // divisor > MAX_AMOUNT else DIVISION
 
 
@@ -792,7 +792,7 @@ def where(condition: bool, if_true: Any, if_false: Any) -> Any:
         return dispatch(lambda *sides: where(condition, *sides), is_blind=True)
     if _is_any_signed(if_true, if_false):
         sides = as_signed(if_true), as_signed(if_false)
-        return cast(U64, Signed(signed.choose(as_condition(condition).yes, *sides)))
+        return cast(U64, Signed(signed.select_sint(as_condition(condition).yes, *sides)))
     a, b = as_number(if_true).uint, as_number(if_false).uint
     selector = as_condition(condition).yes
     chosen = select(selector, a.field, b.field)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 import grail
-from grail.course.exercise import Exercise, Tried, compared
+from grail.course.exercise import Exercise, Tried, compare_answer
 from grail.payments.receipt import Receipt
 from grail_devnet.local.connection import LocalConnection
 
@@ -14,12 +14,14 @@ def _depths(depth: Callable[[int, int], object]) -> Iterator[Tried]:
     with grail.local(proofs=False) as net:
         alice, bob = net.wallet("alice"), net.wallet("bob")
         payment = alice.pay(1_000, bob)
-        for more in (1, 1, 4, 10):
-            newest = net.mine(more)
-            right = net.fate(payment).depth
-            got = depth(newest - right + 1, newest)
-            what = f"the payment is in block {newest - right + 1}, the newest is {newest}"
-            yield compared(what, got, right)
+        for blocks in (1, 1, 4, 10):
+            tip_height = net.mine(blocks)
+            expected = net.fate(payment).depth
+            answer = depth(tip_height - expected + 1, tip_height)
+            label = (
+                f"the payment is in block {tip_height - expected + 1}, the newest is {tip_height}"
+            )
+            yield compare_answer(label, answer, expected)
 
 
 depth = Exercise(
@@ -39,16 +41,19 @@ depth = Exercise(
 
 def _vanished(net: LocalConnection, payment: Receipt) -> Iterator[Tried]:
     chain = net.network.line.save().chain
-    seen = [
+    blocks = [
         block for block in chain.known.values() if payment.txid in {tx.txid for tx in block.txs}
     ]
-    if not seen:
-        why = "the payment was never in a block: make a block with net.mine()"
-        yield Tried("Bob has seen the payment in a block", why)
+    if not blocks:
+        problem = "the payment was never in a block: make a block with net.mine()"
+        yield Tried("Bob has seen the payment in a block", problem)
         return
     yield Tried("Bob has seen the payment in a block")
-    there = net.fate(payment).depth
-    yield Tried("and now the payment is in no block", f"it is {there} blocks deep" if there else "")
+    confirmations = net.fate(payment).depth
+    yield Tried(
+        "and now the payment is in no block",
+        f"it is {confirmations} blocks deep" if confirmations else "",
+    )
 
 
 vanish = Exercise(

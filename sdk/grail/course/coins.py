@@ -6,11 +6,17 @@ import random
 from collections.abc import Callable, Iterator, Sequence
 
 import grail
-from grail.course.exercise import Exercise, Tried, compared, plain, returns
+from grail.course.exercise import (
+    Exercise,
+    Tried,
+    compare_answer,
+    describe_return_value,
+    normalize_answer,
+)
 from grail.payments.receipt import Receipt
 
 
-def _transactions() -> Iterator[tuple[str, Receipt]]:
+def _make_sample_transactions() -> Iterator[tuple[str, Receipt]]:
     """Five transactions of different types, each with its description."""
     with grail.local(proofs=False) as net:
         alice, bob = net.wallet("alice"), net.wallet("bob")
@@ -26,12 +32,14 @@ def _transactions() -> Iterator[tuple[str, Receipt]]:
 
 
 def _fees(fee: Callable[[list[int], list[int]], object]) -> Iterator[Tried]:
-    for what, receipt in _transactions():
+    for label, receipt in _make_sample_transactions():
         assert receipt.flow is not None  # this machine knows all these coins
-        spent = [coin.sats for coin in receipt.flow.spent]
-        made = [coin.sats for coin in receipt.flow.made]
-        got = fee(list(spent), list(made))
-        yield compared(f"{what}: spent {spent}, made {made}", got, receipt.fee)
+        input_sats = [coin.sats for coin in receipt.flow.spent]
+        output_sats = [coin.sats for coin in receipt.flow.made]
+        answer = fee(list(input_sats), list(output_sats))
+        yield compare_answer(
+            f"{label}: spent {input_sats}, made {output_sats}", answer, receipt.fee
+        )
 
 
 fee = Exercise(
@@ -49,39 +57,47 @@ fee = Exercise(
     """,
 )
 
-PURSES = (([5, 3, 9], 8), ([10], 10), ([1, 1, 1, 1], 3), ([50, 20, 30], 100), ([7, 2, 40, 1], 41))
+WALLET_CASES = (
+    ([5, 3, 9], 8),
+    ([10], 10),
+    ([1, 1, 1, 1], 3),
+    ([50, 20, 30], 100),
+    ([7, 2, 40, 1], 41),
+)
 """The coins of a wallet, and the amount to pay."""
 
 
 def _choices(choose: Callable[[list[int], int], Sequence[int]]) -> Iterator[Tried]:
-    dice = random.Random(1)  # noqa: S311 -- the same wallets each time
-    drawn = [[dice.randint(1, 1_000) for _ in range(dice.randint(2, 9))] for _ in range(100)]
-    others = [(coins, dice.randint(1, sum(coins))) for coins in drawn]
-    for coins, amount in PURSES:
-        yield _chosen(choose, coins, amount)
-    wrong = [found for each in others if (found := _chosen(choose, *each)).wrong]
-    yield wrong[0] if wrong else Tried("a hundred other wallets")
+    rng = random.Random(1)  # noqa: S311 -- the same wallets each time
+    random_wallets = [[rng.randint(1, 1_000) for _ in range(rng.randint(2, 9))] for _ in range(100)]
+    random_cases = [(coins, rng.randint(1, sum(coins))) for coins in random_wallets]
+    for coins, amount in WALLET_CASES:
+        yield _check_coin_selection(choose, coins, amount)
+    failures = [
+        outcome for case in random_cases if (outcome := _check_coin_selection(choose, *case)).wrong
+    ]
+    yield failures[0] if failures else Tried("a hundred other wallets")
 
 
-def _chosen(
+def _check_coin_selection(
     choose: Callable[[list[int], int], Sequence[int]], coins: list[int], amount: int
 ) -> Tried:
     """Check that the chosen coins are in the wallet, are enough, and are all needed."""
-    what = f"coins of {', '.join(map(str, coins))}: pay {amount}"
-    chosen = plain(choose(list(coins), amount))
-    if not isinstance(chosen, list):
-        return Tried(what, f"{returns(chosen)}, expected a list of coins")
-    left = list(coins)
-    for coin in chosen:
-        if coin not in left:
-            return Tried(what, f"you spend a coin of {coin!r}, which is not in the wallet")
-        left.remove(coin)
-    if sum(chosen) < amount:
-        return Tried(what, f"you chose {chosen}, which is {sum(chosen)}: not enough")
-    needless = [coin for coin in chosen if sum(chosen) - coin >= amount]
+    label = f"coins of {', '.join(map(str, coins))}: pay {amount}"
+    selection = normalize_answer(choose(list(coins), amount))
+    if not isinstance(selection, list):
+        return Tried(label, f"{describe_return_value(selection)}, expected a list of coins")
+    unused_coins = list(coins)
+    for coin in selection:
+        if coin not in unused_coins:
+            return Tried(label, f"you spend a coin of {coin!r}, which is not in the wallet")
+        unused_coins.remove(coin)
+    if sum(selection) < amount:
+        return Tried(label, f"you chose {selection}, which is {sum(selection)}: not enough")
+    needless = [coin for coin in selection if sum(selection) - coin >= amount]
     if needless:
-        return Tried(what, f"you chose {chosen}: the coin of {needless[0]} is not needed")
-    return Tried(what)
+        return Tried(label, f"you chose {selection}: the coin of {needless[0]} is not needed")
+    return Tried(label)
 
 
 choose = Exercise(

@@ -7,16 +7,23 @@ from contextlib import contextmanager
 
 import grail
 from grail.connection.connection import Wallet
-from grail.course.exercise import Exercise, Tried, compared, is_number, plain, returns
+from grail.course.exercise import (
+    Exercise,
+    Tried,
+    compare_answer,
+    describe_return_value,
+    is_finite_number,
+    normalize_answer,
+)
 from grail.protocol.charms.app import App, Contract
 from grail_devnet.local.connection import LocalConnection
 
-Market = tuple[LocalConnection, Wallet, Contract, App]
+PoolSetup = tuple[LocalConnection, Wallet, Contract, App]
 """A network, a trader's wallet, a pool, and the token that the pool trades for zkBTC."""
 
 
 @contextmanager
-def _market(sats: int, units: int) -> Iterator[Market]:
+def _start_network_with_pool(sats: int, units: int) -> Iterator[PoolSetup]:
     """A network whose pool holds these amounts of zkBTC and of the token TOK."""
     with grail.local(proofs=False) as net:
         alice = net.wallet("alice")
@@ -31,13 +38,13 @@ def _market(sats: int, units: int) -> Iterator[Market]:
 
 
 def _quotes(quote: Callable[[int, int, int], object]) -> Iterator[Tried]:
-    for sats, units, paid in ((100_000, 400_000, 1_000), (500_000, 50_000, 20_000)):
-        with _market(sats, units) as (net, _, pool, token):
-            for give, x, y in ((net.zkbtc, sats, units), (token, units, sats)):
-                right = net.pool(pool).quote(give, paid).taken
-                got = quote(x, y, paid)
-                what = f"{x:,} and {y:,} lie in the pool, {paid:,} are paid in"
-                yield compared(what, got, right)
+    for sats, units, amount_in in ((100_000, 400_000, 1_000), (500_000, 50_000, 20_000)):
+        with _start_network_with_pool(sats, units) as (net, _, pool, token):
+            for token_in, x, y in ((net.zkbtc, sats, units), (token, units, sats)):
+                expected = net.pool(pool).quote(token_in, amount_in).taken
+                answer = quote(x, y, amount_in)
+                label = f"{x:,} and {y:,} lie in the pool, {amount_in:,} are paid in"
+                yield compare_answer(label, answer, expected)
 
 
 quote = Exercise(
@@ -59,21 +66,25 @@ quote = Exercise(
 
 def _doublings(double: Callable[[int], int]) -> Iterator[Tried]:
     for sats in (100_000, 1_000_000):
-        got = plain(double(sats))
-        if not is_number(got) or not 1 <= got <= 5 * sats:
-            why = f"{returns(got)}, expected the sats to pay, from 1 to {5 * sats:,}"
-            yield Tried(f"{sats:,} sats in the pool", why)
+        answer = normalize_answer(double(sats))
+        if not is_finite_number(answer) or not 1 <= answer <= 5 * sats:
+            problem = (
+                f"{describe_return_value(answer)}, expected the sats to pay, from 1 to {5 * sats:,}"
+            )
+            yield Tried(f"{sats:,} sats in the pool", problem)
             continue
-        paid = round(got)
-        with _market(sats, 1_000_000) as (net, alice, pool, _):
+        amount_in = round(answer)
+        with _start_network_with_pool(sats, 1_000_000) as (net, alice, pool, _):
             before = net.pool(pool).reserves
-            alice.swap(pool, net.zkbtc, paid, least=net.pool(pool).quote(net.zkbtc, paid).taken)
+            alice.swap(
+                pool, net.zkbtc, amount_in, least=net.pool(pool).quote(net.zkbtc, amount_in).taken
+            )
             after = net.pool(pool).reserves
         (x, y), (x2, y2) = before.values(), after.values()
         ratio = (x2 / y2) / (x / y)
-        what = f"{sats:,} sats in the pool, you pay {paid:,}: the price doubles"
-        right = 1.97 < ratio < 2.03
-        yield Tried(what, "" if right else f"it is {ratio:.2f} times as high")
+        label = f"{sats:,} sats in the pool, you pay {amount_in:,}: the price doubles"
+        is_doubled = 1.97 < ratio < 2.03
+        yield Tried(label, "" if is_doubled else f"it is {ratio:.2f} times as high")
 
 
 double = Exercise(

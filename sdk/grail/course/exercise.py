@@ -16,10 +16,10 @@ from grail.course import results
 from grail.display import Cell, Html, Renderable, notebook, tag
 from grail.errors import GrailError
 
-PROJECT = str(Path(__file__).parents[1])
+PACKAGE_FOLDER = str(Path(__file__).parents[1])
 """The folder of this project's code. In a traceback, code outside it counts as the student's."""
 
-GOOD, BAD = "\N{CHECK MARK}", "\N{BALLOT X}"
+PASS_MARK, FAIL_MARK = "\N{CHECK MARK}", "\N{BALLOT X}"
 
 
 @dataclass(frozen=True)
@@ -34,38 +34,42 @@ Test = Callable[..., Iterator[Tried]]
 """A function that tries a student's answer on a network of its own, and yields the steps."""
 
 
-def plain(got: Any) -> Any:
+def normalize_answer(answer: Any) -> Any:
     """A student's result in Python's plain types: 3948.0 becomes 3948, and a tuple a list."""
-    if hasattr(got, "tolist"):  # a number or an array of numpy
-        got = got.tolist()
-    if isinstance(got, list | tuple):
-        return [plain(each) for each in got]
-    if isinstance(got, numbers.Real) and not isinstance(got, int):
-        return math.floor(got) if math.isfinite(got) and got == math.floor(got) else float(got)
-    return got
+    if hasattr(answer, "tolist"):  # a number or an array of numpy
+        answer = answer.tolist()
+    if isinstance(answer, list | tuple):
+        return [normalize_answer(item) for item in answer]
+    if isinstance(answer, numbers.Real) and not isinstance(answer, int):
+        return (
+            math.floor(answer)
+            if math.isfinite(answer) and answer == math.floor(answer)
+            else float(answer)
+        )
+    return answer
 
 
-def is_number(got: object) -> bool:
-    """Whether a result of `plain` is a finite number."""
-    return type(got) is int or (type(got) is float and math.isfinite(got))
+def is_finite_number(answer: object) -> bool:
+    """Whether a result of `normalize_answer` is a finite number."""
+    return type(answer) is int or (type(answer) is float and math.isfinite(answer))
 
 
-def returns(got: object) -> str:
+def describe_return_value(answer: object) -> str:
     """What a student's function returned, in words."""
-    if got is None:
+    if answer is None:
         return "your function returns nothing (is there a `return`?)"
-    return f"your function returns {got!r}"
+    return f"your function returns {answer!r}"
 
 
-def compared(what: str, got: object, right: object) -> Tried:
+def compare_answer(label: str, answer: object, expected: object) -> Tried:
     """Compare the result of a student's function with the right answer."""
-    got = plain(got)
-    if got == right and type(got) is type(right):
-        return Tried(what)
-    return Tried(what, f"{returns(got)}; the right answer is {right!r}")
+    answer = normalize_answer(answer)
+    if answer == expected and type(answer) is type(expected):
+        return Tried(label)
+    return Tried(label, f"{describe_return_value(answer)}; the right answer is {expected!r}")
 
 
-def refusal_of(error: GrailError) -> str:
+def format_error_with_hint(error: GrailError) -> str:
     """An error's message, with its hint."""
     return f"{error}. Hint: {error.hint}" if error.hint else str(error)
 
@@ -91,7 +95,7 @@ class Result(Renderable):
     @property
     def solved(self) -> bool:
         """Whether there were steps, and none of them went wrong."""
-        return bool(self.tried) and not any(each.wrong for each in self.tried)
+        return bool(self.tried) and not any(step.wrong for step in self.tried)
 
     def __bool__(self) -> bool:
         return self.solved
@@ -109,21 +113,21 @@ class Result(Renderable):
 
     def _describe_picture(self) -> Sequence[Sequence[Cell]]:
         lines: list[Sequence[Cell]] = []
-        for each in self.tried:
-            lines.append((BAD if each.wrong else GOOD, each.what))
-            if each.wrong:
-                lines.append(("", each.wrong))
+        for step in self.tried:
+            lines.append((FAIL_MARK if step.wrong else PASS_MARK, step.what))
+            if step.wrong:
+                lines.append(("", step.wrong))
         return lines
 
     def _picture(self) -> Html:
-        return tag("div", *map(_line, self.tried))
+        return tag("div", *map(_render_check_step, self.tried))
 
 
-def _line(tried: Tried) -> Html:
-    if not tried.wrong:
-        return tag("div", tag("b", GOOD, style="color:var(--green)"), " ", tried.what)
-    wrong = tag("div", tried.wrong, style="margin-left:20px")
-    return tag("div", tag("b", BAD, style="color:var(--red)"), " ", tried.what, wrong)
+def _render_check_step(step: Tried) -> Html:
+    if not step.wrong:
+        return tag("div", tag("b", PASS_MARK, style="color:var(--green)"), " ", step.what)
+    problem = tag("div", step.wrong, style="margin-left:20px")
+    return tag("div", tag("b", FAIL_MARK, style="color:var(--red)"), " ", step.what, problem)
 
 
 @dataclass
@@ -137,25 +141,25 @@ class Exercise:
     answer: str = field(repr=False)
     _hinted: int = field(default=0, repr=False)
 
-    def check(self, *given: object, **named: object) -> Result:
+    def check(self, *args: object, **kwargs: object) -> Result:
         """Check an answer, and record in `course-results.json` whether it was right."""
-        tried = list[Tried]()
+        steps = list[Tried]()
         try:
             with notebook.quiet():  # hide the notes about wallets that the check creates
-                tried.extend(self.test(*given, **named))
-        except GrailError as refusal:
-            tried.append(Tried("your code was refused", refusal_of(refusal)))
+                steps.extend(self.test(*args, **kwargs))
+        except GrailError as rejection:
+            steps.append(Tried("your code was refused", format_error_with_hint(rejection)))
         except Exception as error:  # noqa: BLE001 -- report a student's mistake in one line
-            tried.append(Tried("your code stopped with an error", _said(error)))
-        result = Result(self.title, tried, self)
-        results.keep(self.name, solved=result.solved, hints=self._hinted)
+            steps.append(Tried("your code stopped with an error", _format_student_error(error)))
+        result = Result(self.title, steps, self)
+        results.record_attempt(self.name, solved=result.solved, hints=self._hinted)
         return result
 
     def hint(self) -> None:
         """Print the next hint."""
         self._hinted = min(self._hinted + 1, len(self.hints))
-        said = self.hints[self._hinted - 1]
-        sys.stdout.write(f"Hint {self._hinted} of {len(self.hints)}: {said}\n")
+        text = self.hints[self._hinted - 1]
+        sys.stdout.write(f"Hint {self._hinted} of {len(self.hints)}: {text}\n")
 
     def solution(self) -> None:
         """Print a solution."""
@@ -163,10 +167,10 @@ class Exercise:
         sys.stdout.write(f"{dedent(self.answer).strip()}\n")
 
 
-def _said(error: BaseException) -> str:
+def _format_student_error(error: BaseException) -> str:
     """An error in one line, with the line of the student's code that caused it."""
-    place = notebook.place_of(error) if notebook.shell() is not None else ""
-    steps = traceback.extract_tb(error.__traceback__)
-    lines = [each for each in steps if not each.filename.startswith(PROJECT)]
-    code = f" at `{lines[-1].line}`" if lines and lines[-1].line else ""
-    return f"{type(error).__name__}: {error}{code}" + (f" ({place})" if place else "")
+    location = notebook.place_of(error) if notebook.shell() is not None else ""
+    frames = traceback.extract_tb(error.__traceback__)
+    student_frames = [frame for frame in frames if not frame.filename.startswith(PACKAGE_FOLDER)]
+    code = f" at `{student_frames[-1].line}`" if student_frames and student_frames[-1].line else ""
+    return f"{type(error).__name__}: {error}{code}" + (f" ({location})" if location else "")

@@ -8,7 +8,13 @@ from collections.abc import Callable, Iterator
 import grail
 from grail.apps.lending.bank import Bank
 from grail.connection.connection import Wallet
-from grail.course.exercise import Exercise, Tried, is_number, plain, returns
+from grail.course.exercise import (
+    Exercise,
+    Tried,
+    describe_return_value,
+    is_finite_number,
+    normalize_answer,
+)
 from grail.errors import GrailError
 from grail_devnet.local.connection import LocalConnection
 
@@ -40,11 +46,16 @@ def open_bank(net: LocalConnection, alice: Wallet, bob: Wallet) -> tuple[Bank, g
 
 
 def _falls(falls_at: Callable[[int, int], float]) -> Iterator[Tried]:
-    for owed, pledged in ((70_000, 1_000_000), (20_000, 400_000), (1_500_000, 20_000_000)):
-        got, right = plain(falls_at(owed, pledged)), owed * 100_000_000 * 100 // (pledged * 80)
-        near = is_number(got) and abs(got - right) <= right / 1_000
-        why = "" if near else f"{returns(got)}; the right answer is {right:,}"
-        yield Tried(f"{owed:,} dollars owed, {pledged:,} sats pledged", why)
+    for debt, collateral in ((70_000, 1_000_000), (20_000, 400_000), (1_500_000, 20_000_000)):
+        answer, expected = (
+            normalize_answer(falls_at(debt, collateral)),
+            debt * 100_000_000 * 100 // (collateral * 80),
+        )
+        is_close = is_finite_number(answer) and abs(answer - expected) <= expected / 1_000
+        problem = (
+            "" if is_close else f"{describe_return_value(answer)}; the right answer is {expected:,}"
+        )
+        yield Tried(f"{debt:,} dollars owed, {collateral:,} sats pledged", problem)
 
 
 falls_at = Exercise(
@@ -67,31 +78,31 @@ def _safe(safe: Callable[[int, int], float]) -> Iterator[Tried]:
         bob = net.wallet("bob")
         bank, oracles = open_bank(net, net.wallet("alice"), bob)
         price = oracles.sign(bank, PRICE)
-        for pledged, fall in ((1_000_000, 20), (500_000, 40), (1_000_000, 2)):
-            worth = pledged * PRICE // 100_000_000
-            what = f"a pledge worth {worth:,} dollars, and the price falls by {fall} %"
-            got = plain(safe(worth, fall))
-            if not is_number(got):
-                yield Tried(what, f"{returns(got)}, expected a number of dollars")
+        for collateral, fall in ((1_000_000, 20), (500_000, 40), (1_000_000, 2)):
+            worth = collateral * PRICE // 100_000_000
+            label = f"a pledge worth {worth:,} dollars, and the price falls by {fall} %"
+            answer = normalize_answer(safe(worth, fall))
+            if not is_finite_number(answer):
+                yield Tried(label, f"{describe_return_value(answer)}, expected a number of dollars")
                 continue
-            dollars, why = int(got), ""
-            feared = PRICE * (100 - fall) // 100
+            dollars, problem = int(answer), ""
+            price_after_fall = PRICE * (100 - fall) // 100
             try:
                 with net.undo():
-                    bob.use(bank.borrow, dollars, collateral=pledged, price=price)
+                    bob.use(bank.borrow, dollars, collateral=collateral, price=price)
                     [loan] = bank.positions
-            except GrailError as refusal:
-                why = re.sub(r"^\S+\.py:\d+: ", "", str(refusal))
+            except GrailError as rejection:
+                problem = re.sub(r"^\S+\.py:\d+: ", "", str(rejection))
             else:
-                falls_at = loan.fields["liquidated_at"]
-                if falls_at >= feared:
-                    why = (
-                        f"with interest, you lose the pledge at a price of {falls_at:,}, "
-                        f"and the price falls to {feared:,}"
+                liquidation_price = loan.fields["liquidated_at"]
+                if liquidation_price >= price_after_fall:
+                    problem = (
+                        f"with interest, you lose the pledge at a price of {liquidation_price:,}, "
+                        f"and the price falls to {price_after_fall:,}"
                     )
                 elif dollars * 1.02 < min(worth * 0.75, worth * (100 - fall) / 100 * 0.8):
-                    why = "more would be safe too"
-            yield Tried(what, f"you borrow {dollars:,}: {why}" if why else "")
+                    problem = "more would be safe too"
+            yield Tried(label, f"you borrow {dollars:,}: {problem}" if problem else "")
 
 
 safe = Exercise(

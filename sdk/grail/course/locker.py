@@ -15,7 +15,7 @@ from grail.zk import groth16
 from grail.zk.circuit import Circuit, Field
 from grail.zk.r1cs import MODULUS, witness_file
 
-NAMES = ("x", "a", "b")
+SECRET_NAMES = ("x", "a", "b")
 """The names of the secret numbers."""
 
 LINES = ("x * x == a", "a * x == b", "b + x == door")
@@ -33,20 +33,20 @@ class OpeningProof(Renderable):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         text = self.raw.hex()
-        return [("", text[at : at + 64]) for at in range(0, len(text), 64)]
+        return [("", text[offset : offset + 64]) for offset in range(0, len(text), 64)]
 
 
 @lru_cache(maxsize=8)
-def _made(forgotten: int) -> tuple[bytes, groth16.KeyPair]:
-    """The circuit without the constraint `forgotten`, and its keys.
+def _build_circuit_and_keys(omitted_line: int) -> tuple[bytes, groth16.KeyPair]:
+    """The circuit without the constraint `omitted_line`, and its keys.
 
     All lockers that lack the same constraint share these keys.
     """
     circuit = Circuit()
-    door, x, a, b = circuit.public("door"), *map(circuit.private, NAMES)
+    door, x, a, b = circuit.public("door"), *map(circuit.private, SECRET_NAMES)
     lines = ((x, x, a), (a, x, b), (b + x, Field.constant(1), door))
     for number, line in enumerate(lines, 1):
-        if number != forgotten:
+        if number != omitted_line:
             circuit.enforce(*line)
     r1cs = circuit.r1cs().serialize()
     return r1cs, groth16.setup(r1cs, secrets.token_bytes(32))
@@ -74,13 +74,13 @@ class Locker(Renderable):
     @property
     def lines(self) -> Mapping[int, str]:
         """The locker's constraints, by number."""
-        shown = (line.replace("door", str(self.door)) for line in LINES)
-        return {n: line for n, line in enumerate(shown, 1) if n != self.forgotten}
+        equations = (line.replace("door", str(self.door)) for line in LINES)
+        return {n: line for n, line in enumerate(equations, 1) if n != self.forgotten}
 
     def prove(self, x: int, a: int, b: int) -> OpeningProof:
         """Make a proof that keeps the numbers secret. Raises `InvalidInput` for wrong numbers."""
-        r1cs, keys = _made(self.forgotten)
-        witness = [1, *(whole(each, "") % MODULUS for each in (self.door, x, a, b))]
+        r1cs, keys = _build_circuit_and_keys(self.forgotten)
+        witness = [1, *(whole(value, "") % MODULUS for value in (self.door, x, a, b))]
         try:
             return OpeningProof(groth16.prove_witness(keys.pk, r1cs, witness_file(witness)).proof)
         except Unsatisfied as exc:
@@ -93,7 +93,7 @@ class Locker(Renderable):
     def opens(self, proof: OpeningProof) -> bool:
         """Whether the proof is valid for the number on this door."""
         try:
-            groth16.verify(_made(self.forgotten)[1].vk, [self.door], proof.raw)
+            groth16.verify(_build_circuit_and_keys(self.forgotten)[1].vk, [self.door], proof.raw)
         except ProofInvalid:
             return False
         return True
@@ -101,28 +101,31 @@ class Locker(Renderable):
 
 def _opened(locker: Locker, x: int, a: int, b: int) -> Iterator[Tried]:
     """Check each constraint with the student's numbers, and then make a real proof."""
-    known = {name: whole(n, "numbers") for name, n in zip(NAMES, (x, a, b), strict=True)}
-    right = True
+    values = {name: whole(n, "numbers") for name, n in zip(SECRET_NAMES, (x, a, b), strict=True)}
+    all_hold = True
     for number, line in locker.lines.items():
-        left, _, other = line.partition(" == ")
-        put = " ".join(str(known.get(word, word)) for word in left.split())
-        got, wanted = _value(left, known), _value(other, known)
-        why = "" if got == wanted else f"{put} is {got}, and not {wanted}"
-        right = right and not why
-        yield Tried(f"line {number}: {line}", why)
-    if right:
-        proof = locker.prove(**known)
-        opened = "" if locker.opens(proof) else "it stays shut"
-        yield Tried(f"{len(proof.raw)} bytes of proof, and the locker opens", opened)
+        left_side, _, right_side = line.partition(" == ")
+        substitution = " ".join(str(values.get(word, word)) for word in left_side.split())
+        actual, expected = (
+            _evaluate_expression(left_side, values),
+            _evaluate_expression(right_side, values),
+        )
+        problem = "" if actual == expected else f"{substitution} is {actual}, and not {expected}"
+        all_hold = all_hold and not problem
+        yield Tried(f"line {number}: {line}", problem)
+    if all_hold:
+        proof = locker.prove(**values)
+        open_problem = "" if locker.opens(proof) else "it stays shut"
+        yield Tried(f"{len(proof.raw)} bytes of proof, and the locker opens", open_problem)
 
 
-def _value(side: str, known: Mapping[str, int]) -> int:
-    first, *rest = side.split()
-    value = known[first] if first in known else int(first)
+def _evaluate_expression(expression: str, variables: Mapping[str, int]) -> int:
+    first, *rest = expression.split()
+    value = variables[first] if first in variables else int(first)
     if not rest:
         return value
-    sign, second = rest
-    return value * known[second] if sign == "*" else value + known[second]
+    operator, second = rest
+    return value * variables[second] if operator == "*" else value + variables[second]
 
 
 witness = Exercise(

@@ -11,19 +11,19 @@ import grail
 from grail.connection.connection import Wallet
 from grail.contract.guarded import PooledApp
 from grail.contract.held import is_action
-from grail.course.exercise import Exercise, Tried, refusal_of
+from grail.course.exercise import Exercise, Tried, format_error_with_hint
 from grail.errors import GrailError
 from grail_devnet.local.connection import LocalConnection
 
-AMOUNT = ", amount: U64"
+AMOUNT_PARAMETER = ", amount: U64"
 """The end of an action's parameter list, as hints show it, if the action takes an amount."""
 
-Try = Callable[..., str]
+TryAction = Callable[..., str]
 """Makes a wallet call an app's action. Returns the refusal's message, or "" on success."""
 
 
 @contextmanager
-def _people() -> Iterator[tuple[LocalConnection, Wallet, Wallet, Try]]:
+def _start_network_with_wallets() -> Iterator[tuple[LocalConnection, Wallet, Wallet, TryAction]]:
     """A network with Alice and Bob, who have 10,000 GOLD each."""
     with grail.local(proofs=False) as net:
         alice, bob = net.wallet("alice"), net.wallet("bob")
@@ -31,56 +31,58 @@ def _people() -> Iterator[tuple[LocalConnection, Wallet, Wallet, Try]]:
         alice.transfer(gold, 10_000, bob)
         net.mine()
 
-        def attempt(who: Wallet, action: Any, *given: int) -> str:
+        def try_action(wallet: Wallet, action: Any, *args: int) -> str:
             try:
-                who.use(action, *given)
-            except GrailError as refusal:
-                return refusal_of(refusal)
+                wallet.use(action, *args)
+            except GrailError as rejection:
+                return format_error_with_hint(rejection)
             net.mine()
             return ""
 
-        yield net, alice, bob, attempt
+        yield net, alice, bob, try_action
 
 
-def _forbidden(what: str, refusal: str) -> Tried:
-    return Tried(what, "" if refusal else "no tx.require refused it, so the operators signed")
+def _expect_rejection(label: str, rejection: str) -> Tried:
+    return Tried(label, "" if rejection else "no tx.require refused it, so the operators signed")
 
 
-def _holds(what: str, wallet: Wallet, token: str, units: int) -> Tried:
-    got = wallet.balance().units(token)
-    return Tried(what, "" if got == units else f"{wallet.name} has {got:,}")
+def _expect_balance(label: str, wallet: Wallet, token: str, units: int) -> Tried:
+    balance = wallet.balance().units(token)
+    return Tried(label, "" if balance == units else f"{wallet.name} has {balance:,}")
 
 
-def _lacking(app: type[PooledApp], **actions: str) -> Iterator[Tried]:
+def _find_missing_actions(app: type[PooledApp], **actions: str) -> Iterator[Tried]:
     """The actions that the student's class lacks, or that have the wrong parameters."""
     for name, parameter in actions.items():
-        method, head = getattr(app, name, None), f"def {name}(self, tx{parameter}):"
+        method, header = getattr(app, name, None), f"def {name}(self, tx{parameter}):"
         if method is None or not is_action(method):
-            why = f"begin with @action, and below it {head}"
-            yield Tried(f"the class has an action {name}", why)
+            problem = f"begin with @action, and below it {header}"
+            yield Tried(f"the class has an action {name}", problem)
         elif len(signature(method).parameters) != 2 + bool(parameter):
-            given = "an amount" if parameter else "nothing"
-            yield Tried(f"whoever uses {name} gives it {given}", f"write {head}")
+            expected_input = "an amount" if parameter else "nothing"
+            yield Tried(f"whoever uses {name} gives it {expected_input}", f"write {header}")
 
 
 def _jars(app: type[PooledApp]) -> Iterator[Tried]:
-    if lacking := list(_lacking(app, fill=AMOUNT, smash="")):
-        yield from lacking
+    if failures := list(_find_missing_actions(app, fill=AMOUNT_PARAMETER, smash="")):
+        yield from failures
         return
-    with _people() as (net, alice, bob, attempt):
+    with _start_network_with_wallets() as (net, alice, bob, attempt):
         jar = alice.deploy(app, owner=alice, money="GOLD", name="JAR")
         net.mine()
         yield Tried("Bob puts 300 in", attempt(bob, jar.fill, 300))
-        yield _holds("now he has 9,700", bob, "GOLD", 9_700)
+        yield _expect_balance("now he has 9,700", bob, "GOLD", 9_700)
         yield Tried("Alice puts 699 in", attempt(alice, jar.fill, 699))
-        yield _forbidden("she cannot smash it: there are 999 in it", attempt(alice, jar.smash))
+        yield _expect_rejection(
+            "she cannot smash it: there are 999 in it", attempt(alice, jar.smash)
+        )
         yield Tried("she puts one more in", attempt(alice, jar.fill, 1))
-        yield _forbidden("Bob cannot smash the jar", attempt(bob, jar.smash))
+        yield _expect_rejection("Bob cannot smash the jar", attempt(bob, jar.smash))
         yield Tried("Alice can", attempt(alice, jar.smash))
-        yield _holds("all 1,000 are hers", alice, "GOLD", 10_300)
+        yield _expect_balance("all 1,000 are hers", alice, "GOLD", 10_300)
         yield Tried("Bob puts 1,500 in", attempt(bob, jar.fill, 1_500))
         yield Tried("Alice smashes it again", attempt(alice, jar.smash))
-        yield _holds("all 1,500 are hers", alice, "GOLD", 11_800)
+        yield _expect_balance("all 1,500 are hers", alice, "GOLD", 11_800)
 
 
 jar = Exercise(
@@ -111,27 +113,29 @@ jar = Exercise(
 
 
 def _stalls(app: type[PooledApp]) -> Iterator[Tried]:
-    if lacking := list(_lacking(app, fill=AMOUNT, buy=AMOUNT, collect="")):
-        yield from lacking
+    if failures := list(
+        _find_missing_actions(app, fill=AMOUNT_PARAMETER, buy=AMOUNT_PARAMETER, collect="")
+    ):
+        yield from failures
         return
-    with _people() as (net, alice, bob, attempt):
+    with _start_network_with_wallets() as (net, alice, bob, attempt):
         alice.issue(100, "APPLE")
         net.mine()
         stall = alice.deploy(app, keeper=alice, money="GOLD", goods="APPLE", name="STALL")
         net.mine()
         yield Tried("Alice puts 50 apples on her stall", attempt(alice, stall.fill, 50))
         yield Tried("Bob buys 3", attempt(bob, stall.buy, 3))
-        yield _holds("he has them", bob, "APPLE", 3)
-        yield _holds("and has paid 15 GOLD", bob, "GOLD", 9_985)
+        yield _expect_balance("he has them", bob, "APPLE", 3)
+        yield _expect_balance("and has paid 15 GOLD", bob, "GOLD", 9_985)
         yield Tried("he buys 4 more", attempt(bob, stall.buy, 4))
-        yield _holds("and has paid 35 GOLD for all 7", bob, "GOLD", 9_965)
-        yield _forbidden("Bob cannot buy 44: there are 43", attempt(bob, stall.buy, 44))
-        yield _forbidden("Bob cannot collect the money", attempt(bob, stall.collect))
+        yield _expect_balance("and has paid 35 GOLD for all 7", bob, "GOLD", 9_965)
+        yield _expect_rejection("Bob cannot buy 44: there are 43", attempt(bob, stall.buy, 44))
+        yield _expect_rejection("Bob cannot collect the money", attempt(bob, stall.collect))
         yield Tried("Alice collects it", attempt(alice, stall.collect))
-        yield _holds("35 GOLD are hers", alice, "GOLD", 10_035)
+        yield _expect_balance("35 GOLD are hers", alice, "GOLD", 10_035)
         yield Tried("Bob buys the other 43", attempt(bob, stall.buy, 43))
         yield Tried("Alice collects again", attempt(alice, stall.collect))
-        yield _holds("215 more GOLD are hers", alice, "GOLD", 10_250)
+        yield _expect_balance("215 more GOLD are hers", alice, "GOLD", 10_250)
 
 
 stall = Exercise(

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 import grail
-from grail.course.exercise import Exercise, Tried, plain, returns
+from grail.course.exercise import Exercise, Tried, describe_return_value, normalize_answer
 from grail.errors import QuorumNotReached
 from grail_devnet.local.connection import LocalConnection
 
 
-def _signs(net: LocalConnection) -> bool:
+def _can_operators_sign(net: LocalConnection) -> bool:
     """Whether the operators of a network can still sign. The network stays as it is."""
     with net.undo():
         alice = net.wallet("somebody")
@@ -23,7 +23,7 @@ def _signs(net: LocalConnection) -> bool:
         return True
 
 
-def _steals(net: LocalConnection, dishonest: int) -> bool:
+def _can_steal_vault(net: LocalConnection, dishonest_count: int) -> bool:
     """Whether so many dishonest operators can steal zkBTC's bitcoin. The network stays as it is."""
     with net.undo():
         alice, mallory = net.wallet("somebody"), net.wallet("mallory")
@@ -31,29 +31,32 @@ def _steals(net: LocalConnection, dishonest: int) -> bool:
         net.mine(6)
         alice.peg_in(deposit)
         net.mine()
-        net.corrupt(dishonest)
+        net.corrupt(dishonest_count)
         return mallory.steal(net.zkbtc).succeeded
 
 
-def _off(net: LocalConnection, count: int) -> None:
+def _stop_operators(net: LocalConnection, count: int) -> None:
     for operator in list(net.network.operators)[:count]:
         net.network.kill(operator.name)
 
 
-CASES = ((4, 3, 1), (4, 3, 2), (5, 4, 0), (5, 5, 1))
+OUTAGE_CASES = ((4, 3, 1), (4, 3, 2), (5, 4, 0), (5, 5, 1))
 """Number of operators, number that must sign, and number that are switched off."""
 
 
 def _survivals(survives: Callable[[int, int, int], object]) -> Iterator[Tried]:
-    for count, quorum, dead in CASES:
+    for count, quorum, stopped_count in OUTAGE_CASES:
         with grail.local(count, quorum, proofs=False) as net:
-            _off(net, dead)
-            right = _signs(net)
-        got = plain(survives(count, quorum, dead))
-        what = f"{count} operators, {quorum} must sign, {dead} switched off"
-        did = "they signed" if right else "they did not sign"
-        expected = "" if type(got) is bool else ", expected True or False"
-        yield Tried(what, "" if got is right else f"{returns(got)}{expected}; {did}")
+            _stop_operators(net, stopped_count)
+            can_sign = _can_operators_sign(net)
+        answer = normalize_answer(survives(count, quorum, stopped_count))
+        label = f"{count} operators, {quorum} must sign, {stopped_count} switched off"
+        outcome = "they signed" if can_sign else "they did not sign"
+        expected = "" if type(answer) is bool else ", expected True or False"
+        yield Tried(
+            label,
+            "" if answer is can_sign else f"{describe_return_value(answer)}{expected}; {outcome}",
+        )
 
 
 survives = Exercise(
@@ -73,16 +76,21 @@ survives = Exercise(
 
 def _dark(net: LocalConnection) -> Iterator[Tried]:
     operators = list(net.network.operators)
-    off = [each.name for each in operators if each.host is None or each.line.enclave is None]
+    stopped_names = [
+        operator.name
+        for operator in operators
+        if operator.host is None or operator.line.enclave is None
+    ]
     quorum = net.session.scope().quorum
-    most = len(operators) - quorum
-    signs = _signs(net)
-    what = f"with {len(off)} switched off nothing is signed"
-    yield Tried(what, "they still sign" if signs else "")
-    if signs:
+    max_stopped = len(operators) - quorum
+    can_sign = _can_operators_sign(net)
+    label = f"with {len(stopped_names)} switched off nothing is signed"
+    yield Tried(label, "they still sign" if can_sign else "")
+    if can_sign:
         return
     yield Tried(
-        "no more are switched off than it takes", "fewer are enough" if len(off) > most + 1 else ""
+        "no more are switched off than it takes",
+        "fewer are enough" if len(stopped_names) > max_stopped + 1 else "",
     )
 
 
@@ -113,20 +121,20 @@ def _beliefs(**beliefs: bool) -> Iterator[Tried]:
     for name in beliefs.keys() - STATEMENTS:
         yield Tried(name, f"expected one of {', '.join(STATEMENTS)}")
     with grail.local(16, 12, proofs=False) as net:
-        found = {
-            "one_operator_steals": _steals(net, 1),
-            "eleven_operators_steal": _steals(net, 11),
-            "twelve_operators_steal": _steals(net, 12),
+        outcomes = {
+            "one_operator_steals": _can_steal_vault(net, 1),
+            "eleven_operators_steal": _can_steal_vault(net, 11),
+            "twelve_operators_steal": _can_steal_vault(net, 12),
         }
-        _off(net, 5)
-        found["five_switched_off_stop_it"] = not _signs(net)
+        _stop_operators(net, 5)
+        outcomes["five_switched_off_stop_it"] = not _can_operators_sign(net)
     for name, statement in STATEMENTS.items():
-        got, right = beliefs.get(name), found[name]
-        truth = statement.format("can" if right else "cannot")
-        if got is right:
+        answer, expected = beliefs.get(name), outcomes[name]
+        truth = statement.format("can" if expected else "cannot")
+        if answer is expected:
             yield Tried(truth)
         else:
-            yield Tried(f"{name}={got}", f"the check tried it: {truth}")
+            yield Tried(f"{name}={answer}", f"the check tried it: {truth}")
 
 
 trust = Exercise(
@@ -147,36 +155,36 @@ trust = Exercise(
     """,
 )
 
-WISHES = ((1, 2), (1, 3), (2, 2), (4, 11))
+DESIGN_REQUIREMENTS = ((1, 2), (1, 3), (2, 2), (4, 11))
 """What a student's design must withstand: operators switched off, and dishonest operators."""
 
 
 def _designs(design: Callable[[int, int], tuple[int, int]]) -> Iterator[Tried]:
-    for off, thieves in WISHES:
-        what = f"{off} may be off, {thieves} thieves get nothing"
-        chosen = plain(design(off, thieves))
-        if not isinstance(chosen, list) or [type(each) for each in chosen] != [int, int]:
+    for off, thieves in DESIGN_REQUIREMENTS:
+        label = f"{off} may be off, {thieves} thieves get nothing"
+        answer = normalize_answer(design(off, thieves))
+        if not isinstance(answer, list) or [type(item) for item in answer] != [int, int]:
             expected = "expected two whole numbers: operators, and how many must sign"
-            yield Tried(what, f"{returns(chosen)}, {expected}")
+            yield Tried(label, f"{describe_return_value(answer)}, {expected}")
             continue
-        count, quorum = chosen
-        said = f"you chose {count} operators of whom {quorum} must sign"
+        count, quorum = answer
+        choice = f"you chose {count} operators of whom {quorum} must sign"
         if not 1 <= quorum <= count <= 16 or 3 * quorum <= 2 * count:
             expected = "expected at most 16 operators, of whom more than two thirds sign"
-            yield Tried(what, f"{said}: {expected}")
+            yield Tried(label, f"{choice}: {expected}")
             continue
         with grail.local(count, quorum, proofs=False) as net:
-            stolen = _steals(net, min(thieves, count))
-            _off(net, min(off, count))
-            stopped = not _signs(net)
-        why = ""
-        if stolen:
-            why = f"{said}: {thieves} thieves emptied the vault"
-        elif stopped:
-            why = f"{said}: with {off} off nothing was signed"
+            is_stolen = _can_steal_vault(net, min(thieves, count))
+            _stop_operators(net, min(off, count))
+            is_stopped = not _can_operators_sign(net)
+        problem = ""
+        if is_stolen:
+            problem = f"{choice}: {thieves} thieves emptied the vault"
+        elif is_stopped:
+            problem = f"{choice}: with {off} off nothing was signed"
         elif count > max(thieves + 1, 2 * off + 1) + off:
-            why = f"{said}: fewer operators are enough"
-        yield Tried(what, why)
+            problem = f"{choice}: fewer operators are enough"
+        yield Tried(label, problem)
 
 
 design = Exercise(

@@ -7,14 +7,14 @@ from collections.abc import Callable, Iterator
 import grail
 from grail.bitcoin.tx import Tx
 from grail.codec import compact_size
-from grail.course.exercise import Exercise, Tried, compared
+from grail.course.exercise import Exercise, Tried, compare_answer
 
 SHORT_ADDRESS = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
 """The example key hash of BIP 173. Its script has 22 bytes; that of a wallet here has 34."""
 
 
-def _payments() -> Iterator[Tx]:
-    """Payments with other amounts, numbers of coins, and lengths of conditions."""
+def _make_sample_payments() -> Iterator[Tx]:
+    """Yield payments with different amounts, numbers of coins, and lengths of scripts."""
     with grail.local(proofs=False) as net:
         alice, bob = net.wallet("alice"), net.wallet("bob")
         yield net.raw(alice.pay(51_000, bob)).tx
@@ -24,10 +24,10 @@ def _payments() -> Iterator[Tx]:
 
 
 def _read(sats: Callable[[bytes], object]) -> Iterator[Tried]:
-    for tx in _payments():
-        right = tx.outputs[0].sats
-        raw = right.to_bytes(8, "little")
-        yield compared(f"the bytes {raw.hex()}", sats(raw), right)
+    for tx in _make_sample_payments():
+        expected = tx.outputs[0].sats
+        raw = expected.to_bytes(8, "little")
+        yield compare_answer(f"the bytes {raw.hex()}", sats(raw), expected)
 
 
 sats = Exercise(
@@ -43,12 +43,14 @@ sats = Exercise(
 
 
 def _listed(amounts: Callable[[bytes], object]) -> Iterator[Tried]:
-    for tx in _payments():
-        right = [output.sats for output in tx.outputs]
-        raw = compact_size(len(right))
-        for made in tx.outputs:
-            raw += made.sats.to_bytes(8, "little") + compact_size(len(made.script)) + made.script
-        yield compared(f"the {len(raw)} bytes of a payment's new coins", amounts(raw), right)
+    for tx in _make_sample_payments():
+        expected = [output.sats for output in tx.outputs]
+        raw = compact_size(len(expected))
+        for txout in tx.outputs:
+            raw += txout.sats.to_bytes(8, "little") + compact_size(len(txout.script)) + txout.script
+        yield compare_answer(
+            f"the {len(raw)} bytes of a payment's new coins", amounts(raw), expected
+        )
 
 
 amounts = Exercise(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 
 import grail
-from grail.course.exercise import Exercise, Tried, plain, returns
+from grail.course.exercise import Exercise, Tried, describe_return_value, normalize_answer
 from grail.display.user_input import as_given
 from grail.views.signature_shares import ORDER, shortened
 
@@ -16,15 +16,15 @@ def _joined(join: Callable[[Sequence[int], int], object]) -> Iterator[Tried]:
             alice = net.wallet("alice")
             deposit = alice.deposit(1_000_000)
             net.mine(6)
-            found = net.shares(alice.peg_in(deposit))
-        got = join(list(found.shares.values()), ORDER)
-        right = int.from_bytes(found.signature[32:], "big")
-        wrong = f"your function returns {_told(got)}; the right answer is {_told(right)}"
-        why = "" if got == right else wrong
-        yield Tried(f"the shares of {quorum} operators", why)
+            signing = net.shares(alice.peg_in(deposit))
+        answer = join(list(signing.shares.values()), ORDER)
+        expected = int.from_bytes(signing.signature[32:], "big")
+        mismatch = f"your function returns {_format_scalar(answer)}; the right answer is {_format_scalar(expected)}"
+        problem = "" if answer == expected else mismatch
+        yield Tried(f"the shares of {quorum} operators", problem)
 
 
-def _told(number: object) -> str:
+def _format_scalar(number: object) -> str:
     """The number as the table of the lesson shows it."""
     if type(number) is not int or number < 1 << 64:
         return as_given(number, 40)
@@ -46,28 +46,34 @@ join = Exercise(
 )
 
 
-def _both_win(count: int, quorum: int, liars: int) -> bool:
-    """Whether two rival transactions can both get a quorum if `liars` operators vote for both.
+def _can_both_reach_quorum(count: int, quorum: int, liars: int) -> bool:
+    """Whether two conflicting transactions can get a quorum if `liars` operators vote for both.
 
     Each honest operator votes for one of the two. The function tries each split of these votes.
     """
     honest = count - liars
     return any(
-        one + liars >= quorum and honest - one + liars >= quorum for one in range(honest + 1)
+        first_votes + liars >= quorum and honest - first_votes + liars >= quorum
+        for first_votes in range(honest + 1)
     )
 
 
 def _lied(liars: Callable[[int, int], int]) -> Iterator[Tried]:
     for count, quorum in ((16, 12), (4, 3), (7, 5), (5, 5)):
-        what, got = f"{count} operators, {quorum} must vote", plain(liars(count, quorum))
-        why = ""
-        if type(got) is not int or not 0 <= got <= count:
-            why = f"{returns(got)}, expected 0 to {count}"
-        elif not _both_win(count, quorum, got):
-            why = f"with {got} who vote for both, one of the two transactions has too few votes"
-        elif got and _both_win(count, quorum, got - 1):
-            why = f"your function returns {got}, but {got - 1} are enough"
-        yield Tried(what, why)
+        label, answer = (
+            f"{count} operators, {quorum} must vote",
+            normalize_answer(liars(count, quorum)),
+        )
+        problem = ""
+        if type(answer) is not int or not 0 <= answer <= count:
+            problem = f"{describe_return_value(answer)}, expected 0 to {count}"
+        elif not _can_both_reach_quorum(count, quorum, answer):
+            problem = (
+                f"with {answer} who vote for both, one of the two transactions has too few votes"
+            )
+        elif answer and _can_both_reach_quorum(count, quorum, answer - 1):
+            problem = f"your function returns {answer}, but {answer - 1} are enough"
+        yield Tried(label, problem)
 
 
 liars = Exercise(

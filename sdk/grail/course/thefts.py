@@ -19,7 +19,7 @@ Thefts = Mapping[str, Callable[[], Theft]]
 
 
 @contextmanager
-def scene() -> Iterator[tuple[LocalConnection, Thefts]]:
+def start_theft_scenario() -> Iterator[tuple[LocalConnection, Thefts]]:
     """A network with something to steal, and five thefts by name."""
     with grail.local(proofs=False) as net:
         alice, mallory = net.wallet("alice"), net.wallet("mallory")
@@ -42,19 +42,21 @@ def scene() -> Iterator[tuple[LocalConnection, Thefts]]:
         )
 
 
-def _successes(net: LocalConnection, thefts: Thefts, off: Collection[str]) -> list[str]:
-    """The thefts that succeed if the operators skip the rules in `off`. Each theft is undone."""
-    found = []
+def _find_successful_thefts(
+    net: LocalConnection, thefts: Thefts, disabled_rules: Collection[str]
+) -> list[str]:
+    """Return the thefts that succeed if operators skip `disabled_rules`. Each theft is undone."""
+    names = []
     for name, attempt in thefts.items():
-        with net.undo(), net.without(*off):
+        with net.undo(), net.without(*disabled_rules):
             if attempt().succeeded:
-                found.append(name)
-    return found
+                names.append(name)
+    return names
 
 
-def _rules(given: Collection[str]) -> list[str]:
+def _validate_rule_names(answer: Collection[str]) -> list[str]:
     """The rules that a student named, alone or in a list. Raises `InvalidInput`."""
-    names = [given] if isinstance(given, str) else given
+    names = [answer] if isinstance(answer, str) else answer
     for name in names:
         if name not in RULES:
             raise InvalidInput(
@@ -65,19 +67,23 @@ def _rules(given: Collection[str]) -> list[str]:
 
 
 def _locks(**locks: Collection[str]) -> Iterator[Tried]:
-    chosen = {name: _rules(given) for name, given in locks.items()}
-    with scene() as (net, thefts):
+    answers = {name: _validate_rule_names(answer) for name, answer in locks.items()}
+    with start_theft_scenario() as (net, thefts):
         for name in locks.keys() - thefts.keys():
             yield Tried(name, f"expected one of {', '.join(thefts)}")
         for name in thefts:
-            off, one = chosen.get(name, []), {name: thefts[name]}
-            what = f"{name}, with {' and '.join(off) or 'no rule'} switched off"
-            if not _successes(net, one, off):
-                yield Tried(what, "it is refused")
+            disabled_rules, single_theft = answers.get(name, []), {name: thefts[name]}
+            label = f"{name}, with {' and '.join(disabled_rules) or 'no rule'} switched off"
+            if not _find_successful_thefts(net, single_theft, disabled_rules):
+                yield Tried(label, "it is refused")
                 continue
-            needless = [rule for rule in off if _successes(net, one, {*off} - {rule})]
-            why = f"{needless[0]} can stay on" if needless else ""
-            yield Tried(f"{what}: it succeeds", why)
+            needless = [
+                rule
+                for rule in disabled_rules
+                if _find_successful_thefts(net, single_theft, {*disabled_rules} - {rule})
+            ]
+            problem = f"{needless[0]} can stay on" if needless else ""
+            yield Tried(f"{label}: it succeeds", problem)
 
 
 locks = Exercise(
@@ -101,12 +107,12 @@ locks = Exercise(
 
 
 def _fewest(rules: Collection[str]) -> Iterator[Tried]:
-    rules = _rules(rules)
-    with scene() as (net, thefts):
-        through = _successes(net, thefts, set(RULES) - set(rules))
-    what = f"with {', '.join(rules) or 'no rule'} switched on, all five thefts are refused"
-    yield Tried(what, f"{', '.join(through)}: succeeded" if through else "")
-    if not through:
+    rules = _validate_rule_names(rules)
+    with start_theft_scenario() as (net, thefts):
+        successes = _find_successful_thefts(net, thefts, set(RULES) - set(rules))
+    label = f"with {', '.join(rules) or 'no rule'} switched on, all five thefts are refused"
+    yield Tried(label, f"{', '.join(successes)}: succeeded" if successes else "")
+    if not successes:
         yield Tried(
             "you chose as few rules as possible", "fewer are enough" if len(rules) > 3 else ""
         )

@@ -21,28 +21,28 @@ from typing import Any
 import numpy as np
 import pandas as pd  # type: ignore[import-untyped]  # it ships no types
 
-from grail.display.frame_numbers import number
+from grail.display.frame_numbers import wrap_number
 from grail.storage.pickles import Versioned
 
 _EXTENSIONS = pd.api.extensions
 _CONTAINERS = (pd.Series, pd.Index, pd.DataFrame)
 
-_SELECTING = {"first", "last", "min", "max", "cummin", "cummax"}
+_SELECTION_OPS = {"first", "last", "min", "max", "cummin", "cummax"}
 """Operations on groups whose results are values of the column."""
 
-_ORDERING = {"rank", "idxmin", "idxmax"}
+_ORDER_OPS = {"rank", "idxmin", "idxmax"}
 """Operations on groups that depend only on the order of the values."""
 
 _EXACT_STATISTICS = {"sum", "prod", "min", "max", "cumsum", "cumprod"}
 
 _STATISTICS = {*_EXACT_STATISTICS, "mean", "std", "var"}
 
-_OF_ARRAYS = {"reshape", "flatten", "squeeze", "nonzero", "clip", "item", "tobytes"}
+_NDARRAY_METHODS = {"reshape", "flatten", "squeeze", "nonzero", "clip", "item", "tobytes"}
 """The methods of NumPy's arrays that a column answers with its `to_numpy()`."""
 
 _EXACT_UFUNCS = {"maximum", "minimum", "square", "sign", "gcd", "lcm"}
 
-_MOST_DIGITS = (38, 76)
+_MAX_DIGITS = (38, 76)
 """The precisions of Arrow's decimals of 128 and of 256 bits."""
 
 
@@ -74,13 +74,13 @@ class BigIntDtype(_EXTENSIONS.ExtensionDtype):  # type: ignore[misc,name-defined
         return self.name
 
     def _get_common_dtype(self, dtypes: list[Any]) -> Any:
-        kinds = {each.kind for each in dtypes}
+        kinds = {dtype.kind for dtype in dtypes}
         if kinds <= {"i", "u"}:
             return self
         return np.dtype(float) if kinds <= {"i", "u", "f"} else None
 
 
-def _integer(value: Any) -> int:
+def _to_exact_int(value: Any) -> int:
     """A value as an int, and 0 for a gap. Raises `TypeError` if that would change the value."""
     if isinstance(value, Integral | np.bool_):
         return int(value)
@@ -91,28 +91,30 @@ def _integer(value: Any) -> int:
     raise TypeError(f"got {value!r}, expected an integer: convert the column with .astype(float)")
 
 
-def _is_integers(other: Any) -> bool:
+def _is_integer_operand(other: Any) -> bool:
     if pd.api.types.is_list_like(other):
         return pd.api.types.infer_dtype(other, skipna=True) in {"integer", "boolean", "empty"}
     return other is pd.NA or isinstance(other, Integral | np.bool_)
 
 
-def _arithmetic(op: Callable[[Any, Any], Any], *, reflected: bool = False) -> Any:
-    def method(self: BigIntArray, other: Any) -> Any:
+def _make_arithmetic_method(op: Callable[[Any, Any], Any], *, reflected: bool = False) -> Any:
+    def apply_operator(self: BigIntArray, other: Any) -> Any:
         if isinstance(other, _CONTAINERS):
             return NotImplemented
         operands = (other, self) if reflected else (self, other)
-        if op is not operator.truediv and _is_integers(other):
-            left, right = map(self._aligned, operands)
+        if op is not operator.truediv and _is_integer_operand(other):
+            left, right = map(self._broadcast_operand, operands)
             if op is not operator.pow or not (right.numbers < 0).any():
-                return _exactly(op, left, right)
+                return _apply_exactly(op, left, right)
         with np.errstate(divide="ignore", invalid="ignore"):
-            return op(*map(_inexact, operands))
+            return op(*map(_to_float_operand, operands))
 
-    return method
+    return apply_operator
 
 
-def _exactly(op: Callable[[Any, Any], Any], left: BigIntArray, right: BigIntArray) -> BigIntArray:
+def _apply_exactly(
+    op: Callable[[Any, Any], Any], left: BigIntArray, right: BigIntArray
+) -> BigIntArray:
     """Apply an operator to Python's integers. A division by 0 leaves a gap."""
     gaps = left.gaps | right.gaps
     if op in {operator.floordiv, operator.mod}:
@@ -122,22 +124,22 @@ def _exactly(op: Callable[[Any, Any], Any], left: BigIntArray, right: BigIntArra
     return BigIntArray(values, gaps)
 
 
-def _inexact(operand: Any) -> Any:
+def _to_float_operand(operand: Any) -> Any:
     return operand.floats() if isinstance(operand, BigIntArray) else operand
 
 
-def _comparison(op: Callable[[Any, Any], Any]) -> Any:
-    def method(self: BigIntArray, other: Any) -> Any:
+def _make_comparison_method(op: Callable[[Any, Any], Any]) -> Any:
+    def compare_elements(self: BigIntArray, other: Any) -> Any:
         if isinstance(other, _CONTAINERS):
             return NotImplemented
         gaps = self.gaps
-        if _is_integers(other):
-            other = self._aligned(other)
+        if _is_integer_operand(other):
+            other = self._broadcast_operand(other)
             gaps, other = gaps | other.gaps, other.numbers
-        found = np.asarray(op(self.numbers, other), bool)
-        return pd.arrays.BooleanArray(found, gaps.copy()) if gaps.any() else found
+        mask = np.asarray(op(self.numbers, other), bool)
+        return pd.arrays.BooleanArray(mask, gaps.copy()) if gaps.any() else mask
 
-    return method
+    return compare_elements
 
 
 class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,name-defined]
@@ -171,7 +173,7 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
         gaps = pd.isna(values)
         values[gaps] = 0
         if set(map(type, values)) - {int}:
-            values = np.array([*map(_integer, values)], object)
+            values = np.array([*map(_to_exact_int, values)], object)
         return cls(values, gaps)
 
     @classmethod
@@ -192,10 +194,10 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
 
     @classmethod
     def _concat_same_type(cls, to_concat: Sequence[BigIntArray]) -> BigIntArray:
-        values = np.concatenate([each.numbers for each in to_concat])
-        return cls(values, np.concatenate([each.gaps for each in to_concat]))
+        values = np.concatenate([column.numbers for column in to_concat])
+        return cls(values, np.concatenate([column.gaps for column in to_concat]))
 
-    def _aligned(self, other: Any) -> Any:
+    def _broadcast_operand(self, other: Any) -> Any:
         """An operand as a column of this length."""
         if not pd.api.types.is_list_like(other):
             return self._from_sequence([other]).take(np.zeros(len(self), np.intp))
@@ -211,35 +213,37 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
 
     def __getitem__(self, key: Any) -> Any:
         if isinstance(key, Integral):
-            return pd.NA if self.gaps[key] else number(int(self.numbers[key]))
-        if key is None or (isinstance(key, tuple) and any(each is None for each in key)):
+            return pd.NA if self.gaps[key] else wrap_number(int(self.numbers[key]))
+        if key is None or (isinstance(key, tuple) and any(index is None for index in key)):
             return self.to_numpy()[key]  # a column has only one dimension
         key = pd.api.indexers.check_array_indexer(self, key)
         return type(self)(self.numbers[key], self.gaps[key])
 
     def __setitem__(self, key: Any, value: Any) -> None:
-        key, several = pd.api.indexers.check_array_indexer(self, key), np.ndim(value) > 0
-        given = self._from_sequence(value if several else [value])
-        if given.numbers.dtype == object:
+        key, is_sequence = pd.api.indexers.check_array_indexer(self, key), np.ndim(value) > 0
+        source = self._from_sequence(value if is_sequence else [value])
+        if source.numbers.dtype == object:
             self.numbers = self.numbers.astype(object)
-        values = given.numbers.astype(self.numbers.dtype)
+        values = source.numbers.astype(self.numbers.dtype)
         self.numbers[key], self.gaps[key] = (
-            (values, given.gaps) if several else (values[0], given.gaps[0])
+            (values, source.gaps) if is_sequence else (values[0], source.gaps[0])
         )
 
     def __getattr__(self, name: str) -> Any:
         """Answer as a NumPy array does, since `column.values` is this object."""
         if name in _STATISTICS:
-            return partial(self._statistic, name)
-        if name in _OF_ARRAYS:
+            return partial(self._compute_statistic, name)
+        if name in _NDARRAY_METHODS:
             return getattr(self.to_numpy(), name)
         raise AttributeError(f"a BigInt column has no {name!r}: convert it with .to_numpy()")
 
-    def _statistic(self, name: str, axis: int | None = None, **how: Any) -> Any:
+    def _compute_statistic(self, name: str, axis: int | None = None, **kwargs: Any) -> Any:
         """A statistic by NumPy's rules: a gap spreads, and `std` is that of the population."""
-        how = {key: value for key, value in how.items() if value is not None and key != "skipna"}
-        if how or axis not in {None, 0, -1} or name not in _EXACT_STATISTICS:
-            return getattr(np.asarray(self), name)(axis, **how)
+        kwargs = {
+            key: value for key, value in kwargs.items() if value is not None and key != "skipna"
+        }
+        if kwargs or axis not in {None, 0, -1} or name not in _EXACT_STATISTICS:
+            return getattr(np.asarray(self), name)(axis, **kwargs)
         return (self._accumulate if name.startswith("cum") else self._reduce)(name, skipna=False)
 
     @property
@@ -259,10 +263,10 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
         """The values at these positions. With `allow_fill`, position -1 gives `fill_value`."""
         values = _EXTENSIONS.take(self.numbers, indices, allow_fill=allow_fill, fill_value=0)
         gaps = _EXTENSIONS.take(self.gaps, indices, allow_fill=allow_fill, fill_value=True)
-        taken = type(self)(values, gaps)
+        selection = type(self)(values, gaps)
         if allow_fill and not pd.isna(fill_value):
-            taken[np.asarray(indices) == -1] = fill_value
-        return taken
+            selection[np.asarray(indices) == -1] = fill_value
+        return selection
 
     def floats(self) -> Any:
         """The nearest floats. A gap is NaN."""
@@ -280,14 +284,14 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
         if na_value is _EXTENSIONS.no_default:
             na_value = np.nan if dtype is None or np.dtype(dtype).kind == "f" else pd.NA
         if dtype is None:
-            dtype = float if self._largest() <= 1 << 53 else object
+            dtype = float if self._find_max_magnitude() <= 1 << 53 else object
         values = self.numbers.astype(object)
         values[self.gaps] = na_value
         return values.astype(dtype)
 
     def __array__(self, dtype: Any = None, copy: bool | None = None) -> Any:
         """The values for NumPy's functions, such as `dot`, in a type that does not wrap there."""
-        if dtype is None and (largest := self._largest()) ** 2 * len(self) >> 63:
+        if dtype is None and (largest := self._find_max_magnitude()) ** 2 * len(self) >> 63:
             dtype = float if largest <= 1 << 53 else object
         return self.to_numpy(dtype)
 
@@ -297,27 +301,27 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
         if dtype == self.dtype:
             return self.copy() if copy else self
         if dtype == np.dtype(object):
-            return np.frompyfunc(number, 1, 1)(self.to_numpy(object))
+            return np.frompyfunc(wrap_number, 1, 1)(self.to_numpy(object))
         if isinstance(dtype, np.dtype):
             return self.floats().astype(dtype) if dtype.kind == "f" else self.to_numpy(dtype)
         return pd.array(self.to_numpy(object), dtype)
 
     def __arrow_array__(self, type: Any = None) -> Any:  # noqa: A002 -- pyarrow's signature
         """Arrow's `int64` if the values fit into it, and else its decimals, which are exact."""
-        fitted = self.copy()
-        if fitted.numbers.dtype != object:
-            return fitted.astype("Int64").__arrow_array__(type)
-        pa, digits = import_module("pyarrow"), len(str(self._largest()))
-        if digits > _MOST_DIGITS[1]:
+        compact = self.copy()
+        if compact.numbers.dtype != object:
+            return compact.astype("Int64").__arrow_array__(type)
+        pa, digits = import_module("pyarrow"), len(str(self._find_max_magnitude()))
+        if digits > _MAX_DIGITS[1]:
             raise OverflowError(
-                f"got a number of {digits} digits, expected at most {_MOST_DIGITS[1]}: convert "
+                f"got a number of {digits} digits, expected at most {_MAX_DIGITS[1]}: convert "
                 "the column with .astype(str) or .astype(float)"
             )
-        wide = digits > _MOST_DIGITS[0]
-        decimals = (pa.decimal256 if wide else pa.decimal128)(_MOST_DIGITS[wide], 0)
+        is_wide = digits > _MAX_DIGITS[0]
+        decimals = (pa.decimal256 if is_wide else pa.decimal128)(_MAX_DIGITS[is_wide], 0)
         return pa.array([*map(Decimal, self.numbers)], type or decimals, mask=self.gaps)
 
-    def _largest(self) -> int:
+    def _find_max_magnitude(self) -> int:
         return max(int(self.numbers.max(initial=0)), -int(self.numbers.min(initial=0)))
 
     def _values_for_argsort(self) -> Any:
@@ -329,14 +333,18 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
     def _values_for_json(self) -> Any:
         return self.to_numpy(object, na_value=None)
 
-    def _reduce(self, name: str, *, skipna: bool = True, keepdims: bool = False, **how: Any) -> Any:
+    def _reduce(
+        self, name: str, *, skipna: bool = True, keepdims: bool = False, **kwargs: Any
+    ) -> Any:
         if name not in {"sum", "prod", "min", "max"}:
-            found = getattr(pd.Series(self.floats()), name)(skipna=skipna, **how)
-            return np.array([found]) if keepdims else found
-        known = self.numbers[~self.gaps].astype(object)
-        too_few = len(known) < how.get("min_count", name in {"min", "max"})
-        found = pd.NA if too_few or (not skipna and self.gaps.any()) else getattr(known, name)()
-        return self._from_sequence([found]) if keepdims else number(found)
+            aggregate = getattr(pd.Series(self.floats()), name)(skipna=skipna, **kwargs)
+            return np.array([aggregate]) if keepdims else aggregate
+        values = self.numbers[~self.gaps].astype(object)
+        too_few = len(values) < kwargs.get("min_count", name in {"min", "max"})
+        aggregate = (
+            pd.NA if too_few or (not skipna and self.gaps.any()) else getattr(values, name)()
+        )
+        return self._from_sequence([aggregate]) if keepdims else wrap_number(aggregate)
 
     def _accumulate(self, name: str, *, skipna: bool = True, **_: Any) -> BigIntArray:
         ufunc = {"sum": np.add, "prod": np.multiply, "min": np.minimum, "max": np.maximum}[name[3:]]
@@ -350,27 +358,31 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
 
     def _groupby_op(self, *, how: str, **groups: Any) -> Any:
         """Let pandas' own integers and floats do the work where that is exact."""
-        if how in _SELECTING | _ORDERING:
+        if how in _SELECTION_OPS | _ORDER_OPS:
             distinct, ranks = np.unique(self.numbers, return_inverse=True)
-            found = pd.arrays.IntegerArray(ranks, self.gaps)._groupby_op(how=how, **groups)  # noqa: SLF001
-            if how in _ORDERING:
-                return found
-            at = found.to_numpy(np.intp, na_value=-1)
-            return type(self)(distinct, np.zeros(len(distinct), bool)).take(at, allow_fill=True)
+            aggregates = pd.arrays.IntegerArray(ranks, self.gaps)._groupby_op(how=how, **groups)  # noqa: SLF001
+            if how in _ORDER_OPS:
+                return aggregates
+            indexes = aggregates.to_numpy(np.intp, na_value=-1)
+            return type(self)(distinct, np.zeros(len(distinct), bool)).take(
+                indexes, allow_fill=True
+            )
         if how in {"sum", "cumsum"}:
-            return self._sums(how, groups)
+            return self._sum_groups_exactly(how, groups)
         if how in {"prod", "cumprod"}:
             raise NotImplementedError(how)  # pandas then calls `_reduce` for each group
-        found = pd.array(self.floats(), "Float64")._groupby_op(how=how, **groups)  # noqa: SLF001
-        return found if how in {"any", "all"} or found.ndim > 1 else found.astype(float)
+        aggregates = pd.array(self.floats(), "Float64")._groupby_op(how=how, **groups)  # noqa: SLF001
+        return (
+            aggregates if how in {"any", "all"} or aggregates.ndim > 1 else aggregates.astype(float)
+        )
 
-    def _sums(self, how: str, groups: dict[str, Any]) -> Any:
+    def _sum_groups_exactly(self, how: str, groups: dict[str, Any]) -> Any:
         """Add 31 bits of each value at a time, so that no sum overflows."""
-        sizes, signs = abs(self).numbers, np.where(self.numbers < 0, -1, 1)
+        magnitudes, signs = abs(self).numbers, np.where(self.numbers < 0, -1, 1)
         total: Any = 0
-        for shift in range(0, self._largest().bit_length() or 1, 31):
-            part = (sizes >> shift & (1 << 31) - 1).astype(np.int64) * signs
-            sums = pd.arrays.IntegerArray(part, self.gaps)._groupby_op(how=how, **groups)  # noqa: SLF001
+        for shift in range(0, self._find_max_magnitude().bit_length() or 1, 31):
+            limb = (magnitudes >> shift & (1 << 31) - 1).astype(np.int64) * signs
+            sums = pd.arrays.IntegerArray(limb, self.gaps)._groupby_op(how=how, **groups)  # noqa: SLF001
             total = self._from_sequence(sums) * (1 << shift) + total
         return total
 
@@ -381,22 +393,24 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
 
     def round(self, decimals: int = 0, **_: Any) -> BigIntArray:
         """Round to tens, hundreds and so on if `decimals` is negative."""
-        return _exactly(np.frompyfunc(round, 2, 1), self, self._aligned(decimals))
+        return _apply_exactly(np.frompyfunc(round, 2, 1), self, self._broadcast_operand(decimals))
 
-    def interpolate(self, **how: Any) -> Any:
+    def interpolate(self, **kwargs: Any) -> Any:
         """Fill the gaps with floats."""
-        return pd.array(self.floats(), "Float64").interpolate(**how)
+        return pd.array(self.floats(), "Float64").interpolate(**kwargs)
 
-    def __array_ufunc__(self, ufunc: Any, method: str, *inputs: Any, **how: Any) -> Any:
-        if any(isinstance(each, _CONTAINERS) for each in inputs):
+    def __array_ufunc__(self, ufunc: Any, method: str, *inputs: Any, **kwargs: Any) -> Any:
+        if any(isinstance(operand, _CONTAINERS) for operand in inputs):
             return NotImplemented
         name = ufunc.__name__
         if method != "__call__" or name in _OPERATORS:
-            return super().__array_ufunc__(ufunc, method, *inputs, **how)
-        if name in _EXACT_UFUNCS and not how and all(map(_is_integers, inputs)):
+            return super().__array_ufunc__(ufunc, method, *inputs, **kwargs)
+        if name in _EXACT_UFUNCS and not kwargs and all(map(_is_integer_operand, inputs)):
             op = ufunc if ufunc.nin == 2 else lambda left, _: ufunc(left)
-            return _exactly(op, self._aligned(inputs[0]), self._aligned(inputs[-1]))
-        return ufunc(*map(_inexact, inputs), **how)
+            return _apply_exactly(
+                op, self._broadcast_operand(inputs[0]), self._broadcast_operand(inputs[-1])
+            )
+        return ufunc(*map(_to_float_operand, inputs), **kwargs)
 
     def __neg__(self) -> Any:
         return 0 - self
@@ -410,27 +424,27 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
     def __divmod__(self, other: Any) -> tuple[Any, Any]:
         return self // other, self % other
 
-    __add__ = __radd__ = _arithmetic(operator.add)
-    __mul__ = __rmul__ = _arithmetic(operator.mul)
-    __and__ = __rand__ = _arithmetic(operator.and_)
-    __or__ = __ror__ = _arithmetic(operator.or_)
-    __xor__ = __rxor__ = _arithmetic(operator.xor)
-    __sub__ = _arithmetic(operator.sub)
-    __rsub__ = _arithmetic(operator.sub, reflected=True)
-    __truediv__ = _arithmetic(operator.truediv)
-    __rtruediv__ = _arithmetic(operator.truediv, reflected=True)
-    __floordiv__ = _arithmetic(operator.floordiv)
-    __rfloordiv__ = _arithmetic(operator.floordiv, reflected=True)
-    __mod__ = _arithmetic(operator.mod)
-    __rmod__ = _arithmetic(operator.mod, reflected=True)
-    __pow__ = _arithmetic(operator.pow)
-    __rpow__ = _arithmetic(operator.pow, reflected=True)
-    __eq__ = _comparison(operator.eq)
-    __ne__ = _comparison(operator.ne)
-    __lt__ = _comparison(operator.lt)
-    __le__ = _comparison(operator.le)
-    __gt__ = _comparison(operator.gt)
-    __ge__ = _comparison(operator.ge)
+    __add__ = __radd__ = _make_arithmetic_method(operator.add)
+    __mul__ = __rmul__ = _make_arithmetic_method(operator.mul)
+    __and__ = __rand__ = _make_arithmetic_method(operator.and_)
+    __or__ = __ror__ = _make_arithmetic_method(operator.or_)
+    __xor__ = __rxor__ = _make_arithmetic_method(operator.xor)
+    __sub__ = _make_arithmetic_method(operator.sub)
+    __rsub__ = _make_arithmetic_method(operator.sub, reflected=True)
+    __truediv__ = _make_arithmetic_method(operator.truediv)
+    __rtruediv__ = _make_arithmetic_method(operator.truediv, reflected=True)
+    __floordiv__ = _make_arithmetic_method(operator.floordiv)
+    __rfloordiv__ = _make_arithmetic_method(operator.floordiv, reflected=True)
+    __mod__ = _make_arithmetic_method(operator.mod)
+    __rmod__ = _make_arithmetic_method(operator.mod, reflected=True)
+    __pow__ = _make_arithmetic_method(operator.pow)
+    __rpow__ = _make_arithmetic_method(operator.pow, reflected=True)
+    __eq__ = _make_comparison_method(operator.eq)
+    __ne__ = _make_comparison_method(operator.ne)
+    __lt__ = _make_comparison_method(operator.lt)
+    __le__ = _make_comparison_method(operator.le)
+    __gt__ = _make_comparison_method(operator.gt)
+    __ge__ = _make_comparison_method(operator.ge)
 
 
 _OPERATORS = {
@@ -468,13 +482,13 @@ class _Factorizer:
         return codes
 
     def hash_inner_join(self, keys: BigIntArray, *_: Any) -> tuple[Any, Any]:
-        found = self.lookup(keys)
-        return found[found >= 0], np.flatnonzero(found >= 0)
+        codes = self.lookup(keys)
+        return codes[codes >= 0], np.flatnonzero(codes >= 0)
 
 
 getattr(import_module("pandas.core.reshape.merge"), "_factorizers", {})[_Value] = _Factorizer
 
 
-def big_integers(values: Any) -> BigIntArray:
+def make_bigint_array(values: Any) -> BigIntArray:
     """A column from integers. None is a gap. Raises `TypeError` for other values."""
     return BigIntArray._from_sequence(values)  # noqa: SLF001 -- a class of this module

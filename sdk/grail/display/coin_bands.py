@@ -17,10 +17,10 @@ from grail.display import Html, tag
 LINE, GAP = 18, 10
 """In pixels: the height of a line of text, as in the style sheet, and the gap between two coins."""
 
-WIDEST = 44
+MAX_TOTAL_WIDTH = 44
 """Total width of the bands on the side with more sats, in pixels."""
 
-THINNEST = 1.5
+MIN_BAND_WIDTH = 1.5
 """Minimum width of a band in pixels, for coins with very few sats."""
 
 COLUMNS = 20
@@ -31,82 +31,104 @@ IN, OUT = 38, 62
 
 
 @dataclass(frozen=True, slots=True)
-class Strand:
+class CoinBand:
     """A coin in the picture.
 
-    - `whose`: its owner.
-    - `held`: its amounts of sats and tokens, as one line of text for each amount.
-    - `look`: "own" if the owner's key spends it, "kept" if only the operators can spend it, or
+    - `owner`: its owner.
+    - `amounts`: its amounts of sats and tokens, as one line of text for each amount.
+    - `css_class`: "own" if the owner's key spends it, "kept" if only the operators can spend it, or
       "fee".
     - `title`: its tooltip.
-    - `to`: the URL that the owner's name links to, or empty.
+    - `href`: the URL that the owner's name links to, or empty.
     """
 
-    whose: str
-    held: Sequence[str]
+    owner: str
+    amounts: Sequence[str]
     sats: int
-    look: str
+    css_class: str
     title: str = ""
-    to: str = ""
+    href: str = ""
 
     @property
     def height(self) -> int:
         """Height of the coin's text in pixels, including the gap."""
-        return LINE * (-(-len(self.whose) // COLUMNS) + len(self.held)) + GAP
+        return LINE * (-(-len(self.owner) // COLUMNS) + len(self.amounts)) + GAP
 
-    def text(self) -> Html:
+    def render_label(self) -> Html:
         """Return the owner and the amounts, in as many lines as `height` counts."""
-        long = {"class_": "address"} if len(self.whose) > COLUMNS else {}
-        name = tag("a", self.whose, href=self.to) if self.to else self.whose
-        held = (tag("div", each, title=each) for each in self.held)
-        about = {"title": self.title} if self.title else {}
-        return tag("div", tag("b", name, **long), *held, class_=f"coin {self.look}", **about)
+        name_attributes = {"class_": "address"} if len(self.owner) > COLUMNS else {}
+        name = tag("a", self.owner, href=self.href) if self.href else self.owner
+        amount_lines = (tag("div", line, title=line) for line in self.amounts)
+        tooltip = {"title": self.title} if self.title else {}
+        return tag(
+            "div",
+            tag("b", name, **name_attributes),
+            *amount_lines,
+            class_=f"coin {self.css_class}",
+            **tooltip,
+        )
 
 
-def draw(before: Sequence[Strand], after: Sequence[Strand]) -> Html:
+def draw_coin_bands(inputs: Sequence[CoinBand], outputs: Sequence[CoinBand]) -> Html:
     """Return the picture, with the coins before the transaction and those after it."""
-    height = max(sum(strand.height for strand in side) for side in (before, after))
-    most = max(sum(strand.sats for strand in side) for side in (before, after))
+    height = max(sum(band.height for band in side) for side in (inputs, outputs))
+    max_sats = max(sum(band.sats for band in side) for side in (inputs, outputs))
 
-    def bands(side: Sequence[Strand], outer: int, inner: int) -> list[Html]:
+    def draw_side(side: Sequence[CoinBand], outer: int, inner: int) -> list[Html]:
         """Return the bands from the middle of each coin's text to the edge of the transaction."""
-        wide = [max(THINNEST, WIDEST * strand.sats / max(most, 1)) for strand in side]
-        tall = [strand.height for strand in side]
-        starts = accumulate(tall, initial=(height - sum(tall)) / 2)
-        places = accumulate(wide, initial=(height - sum(wide)) / 2)
+        widths = [
+            max(MIN_BAND_WIDTH, MAX_TOTAL_WIDTH * band.sats / max(max_sats, 1)) for band in side
+        ]
+        heights = [band.height for band in side]
+        starts = accumulate(heights, initial=(height - sum(heights)) / 2)
+        ends = accumulate(widths, initial=(height - sum(widths)) / 2)
         return [
-            _band((outer, top + (strand.height - thick) / 2), (inner, place), thick, strand.look)
-            for strand, thick, top, place in zip(side, wide, starts, places, strict=False)
+            _draw_band(
+                (outer, top + (band.height - thickness) / 2),
+                (inner, end),
+                thickness,
+                band.css_class,
+            )
+            for band, thickness, top, end in zip(side, widths, starts, ends, strict=False)
         ]
 
-    stretched = tag(
+    inner_svg = tag(
         "svg",
-        *bands(before, 0, IN),
-        tag("rect", x=IN, width=OUT - IN, y=(height - WIDEST) / 2, height=WIDEST, class_="tx"),
-        *bands(after, 100, OUT),
+        *draw_side(inputs, 0, IN),
+        tag(
+            "rect",
+            x=IN,
+            width=OUT - IN,
+            y=(height - MAX_TOTAL_WIDTH) / 2,
+            height=MAX_TOTAL_WIDTH,
+            class_="tx",
+        ),
+        *draw_side(outputs, 100, OUT),
         viewBox=f"0 0 100 {height}",
         preserveAspectRatio="none",
     )
     # JupyterLab sets `height: auto`. An element with a viewBox would then grow with its width.
-    drawn = tag(
-        "svg", stretched, xmlns="http://www.w3.org/2000/svg", height=height, aria_hidden="true"
+    svg = tag(
+        "svg", inner_svg, xmlns="http://www.w3.org/2000/svg", height=height, aria_hidden="true"
     )
     return tag(
         "table",
         tag(
             "tr",
-            tag("td", *(strand.text() for strand in before), class_="in"),
-            tag("td", drawn, class_="bands"),
-            tag("td", *(strand.text() for strand in after), class_="out"),
+            tag("td", *(band.render_label() for band in inputs), class_="in"),
+            tag("td", svg, class_="bands"),
+            tag("td", *(band.render_label() for band in outputs), class_="out"),
         ),
         class_="flow",
     )
 
 
-def _band(start: tuple[int, float], end: tuple[int, float], thick: float, look: str) -> Html:
+def _draw_band(
+    start: tuple[int, float], end: tuple[int, float], thickness: float, css_class: str
+) -> Html:
     (x1, y1), (x2, y2) = start, end
     middle = (x1 + x2) / 2
-    there = f"M{x1},{y1:.1f} C{middle},{y1:.1f} {middle},{y2:.1f} {x2},{y2:.1f}"
-    low, inner = y1 + thick, y2 + thick
-    back = f"V{inner:.1f} C{middle},{inner:.1f} {middle},{low:.1f} {x1},{low:.1f}Z"
-    return tag("path", d=there + back, class_=look)
+    upper_edge = f"M{x1},{y1:.1f} C{middle},{y1:.1f} {middle},{y2:.1f} {x2},{y2:.1f}"
+    start_bottom, end_bottom = y1 + thickness, y2 + thickness
+    lower_edge = f"V{end_bottom:.1f} C{middle},{end_bottom:.1f} {middle},{start_bottom:.1f} {x1},{start_bottom:.1f}Z"
+    return tag("path", d=upper_edge + lower_edge, class_=css_class)

@@ -12,7 +12,7 @@ import numpy as np
 
 from grail.display.plain_data import PlainScalar, builtin
 
-_WRAPPING = np.add, np.subtract, np.multiply, np.power
+_OVERFLOWING_UFUNCS = np.add, np.subtract, np.multiply, np.power
 
 
 class _ClassDtype:
@@ -36,7 +36,7 @@ class _Number(PlainScalar):
 
     def round(self, decimals: int = 0) -> Any:
         """The number, rounded to this many decimals."""
-        return number(round(builtin(self), decimals))
+        return wrap_number(round(builtin(self), decimals))
 
     def astype(self, dtype: Any) -> Any:
         """The number as one of NumPy's."""
@@ -53,20 +53,23 @@ class Integer(int, _Number):
         """Wrap an integer."""
         return int.__new__(cls, value)
 
-    def __array_ufunc__(self, ufunc: np.ufunc, method: str, *inputs: Any, **how: Any) -> Any:
+    def __array_ufunc__(self, ufunc: np.ufunc, method: str, *inputs: Any, **kwargs: Any) -> Any:
         """NumPy takes a subclass of `int` for `int64`, and so would round beside `uint64`."""
-        dtypes = [each.dtype for each in inputs if hasattr(each, "dtype")]
-        operands = (_operand(each, dtypes) if type(each) is Integer else each for each in inputs)
-        result = getattr(ufunc, method)(*operands, **how)
+        dtypes = [operand.dtype for operand in inputs if hasattr(operand, "dtype")]
+        operands = (
+            _to_numpy_operand(operand, dtypes) if type(operand) is Integer else operand
+            for operand in inputs
+        )
+        result = getattr(ufunc, method)(*operands, **kwargs)
         is_unsigned = getattr(result, "dtype", None) == np.uint64
-        if is_unsigned and ufunc in _WRAPPING and method == "__call__" and not how:
-            floats = ufunc(*(each * 1.0 for each in inputs))
+        if is_unsigned and ufunc in _OVERFLOWING_UFUNCS and method == "__call__" and not kwargs:
+            floats = ufunc(*(operand * 1.0 for operand in inputs))
             if np.any(abs(floats - result) > 2.0**63):  # rounding is better than wrapping
                 return floats
         return result
 
 
-def _operand(value: Integer, dtypes: list[Any]) -> Any:
+def _to_numpy_operand(value: Integer, dtypes: list[Any]) -> Any:
     """A plain `int`, which takes the other operands' type; or an array, if that is too narrow."""
 
     def is_wide(dtype: Any) -> bool:
@@ -86,28 +89,28 @@ class Float(float, _Number):
         return float.__new__(cls, value)
 
 
-def number(value: Any) -> Any:
+def wrap_number(value: Any) -> Any:
     """An `int` as an `Integer`, and a `float` as a `Float`. Any other value stays as it is."""
     if type(value) is int:
         return int.__new__(Integer, value)
     return float.__new__(Float, value) if type(value) is float else value
 
 
-def _operator(method: Callable[..., Any]) -> Callable[..., Any]:
-    return lambda *operands: number(method(*operands))
+def _wrap_operator(method: Callable[..., Any]) -> Callable[..., Any]:
+    return lambda *operands: wrap_number(method(*operands))
 
 
-def _function(ufunc: np.ufunc) -> Callable[..., Any]:
+def _make_ufunc_method(ufunc: np.ufunc) -> Callable[..., Any]:
     return lambda value: ufunc(float(value))
 
 
 for _kind in (Integer, Float):
     for _name in ("add", "sub", "mul", "truediv", "floordiv", "mod", "pow"):
         for _method in (f"__{_name}__", f"__r{_name}__"):
-            setattr(_kind, _method, _operator(getattr(_kind, _method)))
+            setattr(_kind, _method, _wrap_operator(getattr(_kind, _method)))
     for _method in ("__neg__", "__abs__"):
-        setattr(_kind, _method, _operator(getattr(_kind, _method)))
+        setattr(_kind, _method, _wrap_operator(getattr(_kind, _method)))
 
 # pandas makes an array of objects from several columns. On that, `np.log` calls each one's `log`.
 for _ufunc in (np.log, np.log2, np.log10, np.log1p, np.exp, np.expm1, np.sqrt, np.cbrt, np.tanh):
-    setattr(Integer, _ufunc.__name__, _function(_ufunc))
+    setattr(Integer, _ufunc.__name__, _make_ufunc_method(_ufunc))

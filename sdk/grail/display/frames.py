@@ -19,12 +19,12 @@ PANEL = (8, 1.7)
 
 def pandas() -> Any:
     """Import pandas. Raises `Unavailable` if it is not installed."""
-    return library("pandas", "a DataFrame")
+    return import_optional("pandas", "a DataFrame")
 
 
-def library(name: str, needed_by: str) -> Any:
+def import_optional(name: str, needed_by: str) -> Any:
     """Import an optional package. Raises `Unavailable` if it is not installed."""
-    browser.load(name, needed_by)
+    browser.load_package(name, needed_by)
     try:
         return import_module(name)
     except ImportError as exc:
@@ -34,78 +34,88 @@ def library(name: str, needed_by: str) -> Any:
         ) from exc
 
 
-def frame_of_columns(columns: Columns, *, labels: Collection[str] = ()) -> Any:
+def columns_to_frame(columns: Columns, *, labels: Collection[str] = ()) -> Any:
     """Convert columns to a DataFrame. None is a gap. Raises `Unavailable` without pandas.
 
     Integers get the type `BigInt`, whose sums and products are exact. The columns in `labels`
     identify rows, as a block's height does, and keep pandas' own types.
     """
-    made = {name: _column(values, exact=name not in labels) for name, values in columns.items()}
-    return pandas().DataFrame(made, copy=False)
+    series = {
+        name: _make_series(values, exact=name not in labels) for name, values in columns.items()
+    }
+    return pandas().DataFrame(series, copy=False)
 
 
 def frame(head: Sequence[str], rows: Sequence[Sequence[Any]]) -> Any:
-    """Convert rows to a DataFrame, as `frame_of_columns` does. Two columns may have one name."""
-    made = frame_of_columns({str(at): [row[at] for row in rows] for at in range(len(head))})
-    made.columns = list(head)
-    return made
+    """Convert rows to a DataFrame, as `columns_to_frame` does. Two columns may have one name."""
+    data_frame = columns_to_frame(
+        {str(index): [row[index] for row in rows] for index in range(len(head))}
+    )
+    data_frame.columns = list(head)
+    return data_frame
 
 
 def frame_of(rows: Sequence[Mapping[str, Any]]) -> Any:
     """Convert rows that map column names to values to a DataFrame. A row may lack some names."""
-    return frame_of_columns(columns_of(rows))
+    return columns_to_frame(rows_to_columns(rows))
 
 
-def columns_of(rows: Sequence[Mapping[str, Any]], missing: Any = None) -> dict[str, list[Any]]:
+def rows_to_columns(rows: Sequence[Mapping[str, Any]], missing: Any = None) -> dict[str, list[Any]]:
     """Convert rows to columns. A row that lacks a name gets `missing` there."""
     names = dict.fromkeys(name for row in rows for name in row)
     return {name: [row.get(name, missing) for row in rows] for name in names}
 
 
-def _column(values: Any, *, exact: bool) -> Any:
+def _make_series(values: Any, *, exact: bool) -> Any:
     pd = pandas()
-    from grail.display.big_integers import big_integers
+    from grail.display.big_integers import make_bigint_array
 
     if isinstance(values, array):
         values = import_module("numpy").array(values)  # a copy: a view would lock the array's size
     if hasattr(values, "dtype") and values.dtype.kind != "O":
-        return pd.Series(big_integers(values) if exact and values.dtype.kind in "iu" else values)
+        return pd.Series(
+            make_bigint_array(values) if exact and values.dtype.kind in "iu" else values
+        )
     kinds = set(map(type, values))
-    known = kinds - {type(None)}
-    if not known or not all(issubclass(kind, int) and kind is not bool for kind in known):
+    value_kinds = kinds - {type(None)}
+    if not value_kinds or not all(
+        issubclass(kind, int) and kind is not bool for kind in value_kinds
+    ):
         return pd.Series(values, dtype=None if kinds else object)
     if exact:
-        return pd.Series(big_integers(values))
-    return pd.Series(values, dtype="int64" if kinds == known else "Int64")
+        return pd.Series(make_bigint_array(values))
+    return pd.Series(values, dtype="int64" if kinds == value_kinds else "Int64")
 
 
-def plot(table: Any, names: Iterable[str], *, x: str | None = None, **style: Any) -> Any:
+def plot_columns(table: Any, names: Iterable[str], *, x: str | None = None, **style: Any) -> Any:
     """Plot columns of a DataFrame, each in a panel of its own, and return matplotlib's axes.
 
     The column `x` gives the horizontal axis; without it, the frame's index does. `style` goes to
     `DataFrame.plot`. Raises `InvalidInput` for a column that has no numbers, and `Unavailable`
     without matplotlib.
     """
-    library("matplotlib", "a plot")
-    names, usable = list(names), numeric_columns(table)
-    wrong = [name for name in [*names, *[x] * (x is not None)] if name not in usable]
-    if wrong or not names:
+    import_optional("matplotlib", "a plot")
+    names, numeric_names = list(names), list_numeric_columns(table)
+    invalid_names = [name for name in [*names, *[x] * (x is not None)] if name not in numeric_names]
+    if invalid_names or not names:
         raise InvalidInput(
-            f"got {repr(wrong[0]) if wrong else 'no column'} to plot, expected a column of numbers",
-            hint=f"choose from: {', '.join(usable)}" if usable else "the table has no such column",
+            f"got {repr(invalid_names[0]) if invalid_names else 'no column'} to plot, expected a column of numbers",
+            hint=f"choose from: {', '.join(numeric_names)}"
+            if numeric_names
+            else "the table has no such column",
         )
-    drawn = table[names].astype(float)
+    data = table[names].astype(float)
     if x is not None:
-        drawn.index = table[x].astype(float)
-    usual: dict[str, Any] = {"subplots": True, "grid": True}
+        data.index = table[x].astype(float)
+    defaults: dict[str, Any] = {"subplots": True, "grid": True}
     if style.get("subplots", True):
         titles = [name.replace("$", r"\$") for name in names]  # two $ would start a formula
-        usual |= {"title": titles, "legend": False}
+        defaults |= {"title": titles, "legend": False}
     if "ax" not in style:
-        usual["figsize"] = (PANEL[0], PANEL[1] * (len(names) if "title" in usual else 1) + 1)
-    return drawn.plot(**usual | style)
+        defaults["figsize"] = (PANEL[0], PANEL[1] * (len(names) if "title" in defaults else 1) + 1)
+    return data.plot(**defaults | style)
 
 
-def numeric_columns(table: Any) -> list[str]:
+def list_numeric_columns(table: Any) -> list[str]:
     """The names of a DataFrame's columns that have numbers or bools."""
     return [name for name, dtype in table.dtypes.items() if dtype.kind in "iufb"]

@@ -13,21 +13,21 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 
-def write_to_yaml_as(kind: type, plain: Callable[[Any], object]) -> None:
+def register_yaml_representer(kind: type, plain: Callable[[Any], object]) -> None:
     """If PyYAML is installed, let its dumpers write `kind` and its subclasses as `plain(value)`."""
 
-    def represent(dumper: Any, value: object) -> object:
+    def represent_as_plain(dumper: Any, value: object) -> object:
         return dumper.represent_data(plain(value))
 
     with suppress(ImportError, AttributeError):  # a user's own module may be called yaml
         yaml = import_module("yaml")
-        shared = yaml.representer.SafeRepresenter, yaml.representer.Representer
-        for dumper in (*shared, yaml.SafeDumper, yaml.Dumper):
-            dumper.yaml_multi_representers[kind] = represent
+        representers = yaml.representer.SafeRepresenter, yaml.representer.Representer
+        for dumper in (*representers, yaml.SafeDumper, yaml.Dumper):
+            dumper.yaml_multi_representers[kind] = represent_as_plain
 
 
 def builtin(value: Any) -> Any:
-    """A text or a number of a subclass, as an exact `str`, `int` or `float`."""
+    """Convert an instance of a subclass to an exact `str`, `int` or `float`."""
     return value.__getnewargs__()[0]
 
 
@@ -39,8 +39,8 @@ if TYPE_CHECKING:
 else:
 
     class _WithoutMembers(EnumType):
-        def __call__(cls, *given, **named):  # noqa: ANN002, ANN003, ANN204
-            return cls.__new_member__(cls, *given, **named)  # `EnumType` keeps `__new__` there
+        def __call__(cls, *args, **kwargs):  # noqa: ANN002, ANN003, ANN204
+            return cls.__new_member__(cls, *args, **kwargs)  # `EnumType` keeps `__new__` there
 
     class PlainScalar(Enum, metaclass=_WithoutMembers):
         """An enum without fixed members, whose objects otherwise act as their builtin type."""
@@ -61,4 +61,4 @@ else:
 
     PlainScalar._value_, PlainScalar._name_ = property(builtin), property(str)
 
-write_to_yaml_as(PlainScalar, builtin)
+register_yaml_representer(PlainScalar, builtin)

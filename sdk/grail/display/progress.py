@@ -17,7 +17,7 @@ Step = Callable[[str], None]
 """A function that is called with the name of each step at its beginning."""
 
 
-def say(text: str) -> None:
+def print_status_line(text: str) -> None:
     """Print a line below the running cell, or else to stderr, so that it is also in a log."""
     (sys.stderr if shell() is None else sys.stdout).write(f"{text}\n")
 
@@ -26,10 +26,10 @@ class Showing:
     """A progress bar for terminals and notebooks. Call it at the beginning of each step."""
 
     def __init__(self, what: str, steps: int, *, shown: bool) -> None:
-        self._what = what
+        self._label = what
         self._steps = steps
-        self._done = -1
-        self._readable_at = time.monotonic() + DELAY
+        self._finished_steps = -1
+        self._visible_from = time.monotonic() + DELAY
         self._cell = CellLine() if shown and "ipykernel" in sys.modules else None
         self._bar: Any = None
         if shown and sys.stderr.isatty():
@@ -45,14 +45,14 @@ class Showing:
 
     def __call__(self, step: str) -> None:
         """Begin the next step."""
-        self._done += 1
-        readable = time.monotonic() >= self._readable_at
+        self._finished_steps += 1
+        is_visible = time.monotonic() >= self._visible_from
         if self._bar is not None:
-            if self._done:
+            if self._finished_steps:
                 self._bar.update(1)
-            self._bar.set_description(f"{self._what}: {step}", refresh=readable)
-        if self._cell is not None and readable:
-            self._cell.say(f"{self._what}: {step} ({self._done + 1} of {self._steps})")
+            self._bar.set_description(f"{self._label}: {step}", refresh=is_visible)
+        if self._cell is not None and is_visible:
+            self._cell.say(f"{self._label}: {step} ({self._finished_steps + 1} of {self._steps})")
 
     def close(self) -> None:
         """Remove the progress bar."""
@@ -73,13 +73,13 @@ class CellLine:
 
     def say(self, text: str) -> None:
         """Show this text in place of the previous one."""
-        shown = {"text/plain": text}
+        mime_bundle = {"text/plain": text}
         if self._handle is None:
             from IPython.display import display
 
-            self._handle = display(shown, raw=True, display_id=True)  # type: ignore[no-untyped-call]
+            self._handle = display(mime_bundle, raw=True, display_id=True)  # type: ignore[no-untyped-call]
         else:
-            self._handle.update(shown, raw=True)
+            self._handle.update(mime_bundle, raw=True)
 
     def close(self) -> None:
         """Remove the line."""
@@ -97,32 +97,32 @@ def showing(what: str, steps: int, *, shown: bool) -> Iterator[Step]:
         bar.close()
 
 
-Transferred = Callable[[int, int], None]
+TransferCallback = Callable[[int, int], None]
 """A function that is called with the bytes that are done, and with the bytes in total."""
 
 
 @contextmanager
-def transferring(what: str, *, shown: bool) -> Iterator[Transferred]:
+def show_transfer_progress(label: str, *, visible: bool) -> Iterator[TransferCallback]:
     """Show a progress bar for a download or an upload during the `with` block."""
-    readable_at = time.monotonic() + DELAY
-    cell = CellLine() if shown and "ipykernel" in sys.modules else None
+    visible_from = time.monotonic() + DELAY
+    cell = CellLine() if visible and "ipykernel" in sys.modules else None
     bar: Any = None
-    if shown and sys.stderr.isatty():
+    if visible and sys.stderr.isatty():
         from tqdm import tqdm
 
-        bar = tqdm(desc=what, leave=False, delay=DELAY, unit="B", unit_scale=True)
+        bar = tqdm(desc=label, leave=False, delay=DELAY, unit="B", unit_scale=True)
 
-    def progress(done: int, total: int) -> None:
+    def report_progress(done_bytes: int, total: int) -> None:
         if bar is not None:
             bar.total = total
-            bar.update(done - bar.n)
-        if cell is not None and time.monotonic() >= readable_at:
-            filled = "█" * (20 * done // max(total, 1))
-            cell.say(f"{what}: {filled:░<20} {done / 1e6:.1f} of {total / 1e6:.1f} MB")
+            bar.update(done_bytes - bar.n)
+        if cell is not None and time.monotonic() >= visible_from:
+            blocks = "█" * (20 * done_bytes // max(total, 1))
+            cell.say(f"{label}: {blocks:░<20} {done_bytes / 1e6:.1f} of {total / 1e6:.1f} MB")
 
     try:
-        yield progress
+        yield report_progress
     finally:
-        for each in (bar, cell):
-            if each is not None:
-                each.close()
+        for widget in (bar, cell):
+            if widget is not None:
+                widget.close()

@@ -21,19 +21,19 @@ MINER = "the miner"
 CREATED, DESTROYED = "newly issued", "destroyed"
 """The parties that give and take the units of a token whose supply changes, if no app does."""
 
-MOST = 8
+MAX_TRANSFERS = 8
 """Maximum number of transfers drawn. A batch may have hundreds."""
 
-THICKEST, THINNEST = 14, 2
+MAX_SHAFT_WIDTH, MIN_SHAFT_WIDTH = 14, 2
 """Width of an arrow's shaft in pixels: for a token's largest transfer, and at least."""
 
-HEAD = 8
+ARROWHEAD_EXTRA_WIDTH = 8
 """Number of pixels by which an arrow's head is wider than its shaft, as in the style sheet."""
 
 COLOURS = 6
 """Number of colours in the style sheet for tokens other than sats and zkBTC."""
 
-LONGEST = 32
+MAX_NAME_LENGTH = 32
 """A longer name is an address or an id, and is shown in a smaller font."""
 
 
@@ -53,128 +53,159 @@ class Transfer:
     minor: bool = False
 
 
-def matched(token: str, nets: Mapping[str, int]) -> list[Transfer]:
+def infer_transfers(token: str, net_changes: Mapping[str, int]) -> list[Transfer]:
     """Pair the parties that lost units of a token with those that gained some.
 
-    `nets` has each party's change, and its sum is zero. Equal amounts are paired first, and then
+    `net_changes` has each party's change, and its sum is zero. Equal amounts are paired first, and then
     the largest ones.
     """
-    givers = {who: -net for who, net in nets.items() if net < 0}
-    takers = {who: net for who, net in nets.items() if net > 0}
-    waiting: dict[int, list[str]] = {}
-    for who, units in reversed(takers.items()):
-        waiting.setdefault(units, []).append(who)
-    found = []
-    for who, units in list(givers.items()):
-        if waiting.get(units):
-            taker = waiting[units].pop()
-            found.append(Transfer(who, taker, token, units))
-            del givers[who], takers[taker]
-    left = sorted(takers, key=takers.__getitem__)
-    for who in sorted(givers, key=givers.__getitem__, reverse=True):
-        while givers[who] and left:
-            units = min(givers[who], takers[left[-1]])
-            found.append(Transfer(who, left[-1], token, units))
-            givers[who] -= units
-            takers[left[-1]] -= units
-            if not takers[left[-1]]:
-                left.pop()
-    return found
+    givers = {party: -net for party, net in net_changes.items() if net < 0}
+    takers = {party: net for party, net in net_changes.items() if net > 0}
+    takers_by_amount: dict[int, list[str]] = {}
+    for party, units in reversed(takers.items()):
+        takers_by_amount.setdefault(units, []).append(party)
+    transfers = []
+    for party, units in list(givers.items()):
+        if takers_by_amount.get(units):
+            taker = takers_by_amount[units].pop()
+            transfers.append(Transfer(party, taker, token, units))
+            del givers[party], takers[taker]
+    open_takers = sorted(takers, key=takers.__getitem__)
+    for party in sorted(givers, key=givers.__getitem__, reverse=True):
+        while givers[party] and open_takers:
+            units = min(givers[party], takers[open_takers[-1]])
+            transfers.append(Transfer(party, open_takers[-1], token, units))
+            givers[party] -= units
+            takers[open_takers[-1]] -= units
+            if not takers[open_takers[-1]]:
+                open_takers.pop()
+    return transfers
 
 
-def in_order(transfers: Sequence[Transfer], first: Sequence[str]) -> list[Transfer]:
+def order_transfers(transfers: Sequence[Transfer], initiators: Sequence[str]) -> list[Transfer]:
     """Sort transfers so that each one starts where the last one ended.
 
-    They begin and end at the parties `first`. If these only receive, as in an arbitrage, the
+    They begin and end at the parties `initiators`. If these only receive, as in an arbitrage, the
     transfers begin at the party that pays them.
     """
-    major = sorted((each for each in transfers if not each.minor), key=lambda t: t.taker in first)
-    given: dict[str, list[Transfer]] = {}
-    for each in reversed(major):
-        given.setdefault(each.giver, []).append(each)
-    takers = {each.taker for each in major}
-    sources = (who for who in given if who not in takers)
-    payers = (each.giver for each in major if each.taker in first)
-    found = []
-    for start in chain(first, sources, payers, given):
+    major = sorted(
+        (transfer for transfer in transfers if not transfer.minor),
+        key=lambda t: t.taker in initiators,
+    )
+    by_giver: dict[str, list[Transfer]] = {}
+    for transfer in reversed(major):
+        by_giver.setdefault(transfer.giver, []).append(transfer)
+    takers = {transfer.taker for transfer in major}
+    sources = (party for party in by_giver if party not in takers)
+    payers = (transfer.giver for transfer in major if transfer.taker in initiators)
+    ordered = []
+    for start in chain(initiators, sources, payers, by_giver):
         path = [start]
         while path:
-            if given.get(path[-1]):
-                found.append(given[path[-1]].pop())
-                path.append(found[-1].taker)
+            if by_giver.get(path[-1]):
+                ordered.append(by_giver[path[-1]].pop())
+                path.append(ordered[-1].taker)
             else:
                 path.pop()
-    return [*found, *(each for each in transfers if each.minor)]
+    return [*ordered, *(transfer for transfer in transfers if transfer.minor)]
 
 
-def draw(transfers: Sequence[Transfer], to: Callable[[str], str] = lambda _: "") -> Html:
+def draw_transfers(
+    transfers: Sequence[Transfer], get_url: Callable[[str], str] = lambda _: ""
+) -> Html:
     """Return the picture: a row for each pair of parties, with an arrow for each transfer.
 
-    An arrow's width is proportional to its amount, and each token has its own scale. `to` returns
+    An arrow's width is proportional to its amount, and each token has its own scale. `get_url` returns
     the URL that a party's name links to.
     """
-    major = [each for each in transfers if not each.minor]
-    shown = [*major[:MOST], *[each for each in transfers if each.minor][-MOST:]]
+    major = [transfer for transfer in transfers if not transfer.minor]
+    visible = [
+        *major[:MAX_TRANSFERS],
+        *[transfer for transfer in transfers if transfer.minor][-MAX_TRANSFERS:],
+    ]
     largest = Counter[str]()
-    for each in major:
-        largest[each.token] = max(largest[each.token], each.units)
-    colours = _colours(each.token for each in major[:MOST])
+    for transfer in major:
+        largest[transfer.token] = max(largest[transfer.token], transfer.units)
+    colours = _assign_token_colours(transfer.token for transfer in major[:MAX_TRANSFERS])
     pairs: dict[tuple[frozenset[str], bool], list[Transfer]] = {}
-    for each in shown:
-        pairs.setdefault((frozenset((each.giver, each.taker)), each.minor), []).append(each)
-    hops = {each: at for at, each in enumerate(major, 1)} if _is_route(major) else {}
+    for transfer in visible:
+        pairs.setdefault((frozenset((transfer.giver, transfer.taker)), transfer.minor), []).append(
+            transfer
+        )
+    hops = (
+        {transfer: position for position, transfer in enumerate(major, 1)}
+        if _is_route(major)
+        else {}
+    )
 
-    def arrow(each: Transfer, left: str) -> Html:
-        share = 0 if each.minor else each.units / largest[each.token]
-        number = [tag("i", str(hops[each]), class_="hop"), " "] if each in hops else []
-        text = amount(each.units) if each.token == SATS else amount(each.units, each.token)
-        note = [" ", tag("span", each.note)] if each.note else []
-        way, sign = ("there", "→") if each.giver == left else ("back", "←")
+    def draw_arrow(transfer: Transfer, left_party: str) -> Html:
+        share = 0 if transfer.minor else transfer.units / largest[transfer.token]
+        number = [tag("i", str(hops[transfer]), class_="hop"), " "] if transfer in hops else []
+        text = (
+            amount(transfer.units)
+            if transfer.token == SATS
+            else amount(transfer.units, transfer.token)
+        )
+        note = [" ", tag("span", transfer.note)] if transfer.note else []
+        direction, sign = ("there", "→") if transfer.giver == left_party else ("back", "←")
         return tag(
             "div",
             tag("div", *number, tag("b", text), *note, tag("span", f" {sign}", class_="spoken")),
-            tag("svg", height=round(max(THINNEST, THICKEST * share)) + HEAD, aria_hidden="true"),
-            class_=f"arrow {way} {'fee' if each.minor else colours[each.token]}",
+            tag(
+                "svg",
+                height=round(max(MIN_SHAFT_WIDTH, MAX_SHAFT_WIDTH * share)) + ARROWHEAD_EXTRA_WIDTH,
+                aria_hidden="true",
+            ),
+            class_=f"arrow {direction} {'fee' if transfer.minor else colours[transfer.token]}",
         )
 
-    def party(name: str) -> Html:
-        long = " address" if len(name) > LONGEST else ""
-        nobody = " nobody" if name in {CREATED, DESTROYED} else ""
-        url = to(name)
-        return tag("td", tag("a", name, href=url) if url else name, class_=f"party{long}{nobody}")
+    def render_party(name: str) -> Html:
+        address_class = " address" if len(name) > MAX_NAME_LENGTH else ""
+        nobody_class = " nobody" if name in {CREATED, DESTROYED} else ""
+        url = get_url(name)
+        return tag(
+            "td",
+            tag("a", name, href=url) if url else name,
+            class_=f"party{address_class}{nobody_class}",
+        )
 
     rows = [
         tag(
             "tr",
-            party(pair[0].giver),
-            tag("td", *(arrow(each, pair[0].giver) for each in _there_first(pair))),
-            party(pair[0].taker),
+            render_party(pair[0].giver),
+            tag(
+                "td",
+                *(draw_arrow(transfer, pair[0].giver) for transfer in _sort_by_direction(pair)),
+            ),
+            render_party(pair[0].taker),
             class_="minor" if minor else "major",
         )
         for (_, minor), pair in pairs.items()
     ]
-    rest = len(transfers) - len(shown)
-    more = tag("div", f"and {rest:,} more transfers") if rest else ""
-    return Html(tag("table", *rows, class_="transfers") + more)
+    hidden_count = len(transfers) - len(visible)
+    overflow_note = tag("div", f"and {hidden_count:,} more transfers") if hidden_count else ""
+    return Html(tag("table", *rows, class_="transfers") + overflow_note)
 
 
-def _there_first(pair: Sequence[Transfer]) -> list[Transfer]:
+def _sort_by_direction(pair: Sequence[Transfer]) -> list[Transfer]:
     """Sort the transfers between two parties by their direction."""
-    return sorted(pair, key=lambda each: each.giver != pair[0].giver)
+    return sorted(pair, key=lambda transfer: transfer.giver != pair[0].giver)
 
 
 def _is_route(transfers: Sequence[Transfer]) -> bool:
     """Whether three or more parties pass something on, each to the next."""
-    linked = all(a.taker == b.giver for a, b in pairwise(transfers))
-    pairs = {frozenset((each.giver, each.taker)) for each in transfers}
-    return linked and len(pairs) == len(transfers) >= 3
+    is_chain = all(a.taker == b.giver for a, b in pairwise(transfers))
+    pairs = {frozenset((transfer.giver, transfer.taker)) for transfer in transfers}
+    return is_chain and len(pairs) == len(transfers) >= 3
 
 
-def _colours(tokens: Iterable[str]) -> dict[str, str]:
+def _assign_token_colours(tokens: Iterable[str]) -> dict[str, str]:
     """The style class of each token. It depends on the name, unless two would share a colour."""
-    found = {SATS: "sats", "zkBTC": "zkbtc"}
-    for token in sorted(set(tokens) - found.keys()):
+    colours = {SATS: "sats", "zkBTC": "zkbtc"}
+    for token in sorted(set(tokens) - colours.keys()):
         start = zlib.crc32(token.encode())
         classes = [f"token{(start + step) % COLOURS}" for step in range(COLOURS)]
-        found[token] = next((each for each in classes if each not in found.values()), classes[0])
-    return found
+        colours[token] = next(
+            (css_class for css_class in classes if css_class not in colours.values()), classes[0]
+        )
+    return colours

@@ -30,7 +30,7 @@ from grail.wallet.account import Account
 from grail.wallet.coins import Coin
 from grail.wallet.ledger import Ledger
 
-TERMS_PREFIX = watch.NOTE
+TERMS_PREFIX = watch.ESCROW_MARKER
 """The first bytes of the output that publishes an escrow's terms."""
 
 DEFAULT_RECOVERY_DELAY = 1_008

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from grail.keeper.handlers import RETRY, Delivery, Handler, Subscription
+from grail.keeper.handlers import RETRY_POSITION, Delivery, Handler, Subscription
 
 
 class EventQueue:
     """Reads one event ahead, so that a keeper can merge the queues of an app's handlers.
 
-    - `head`: the next event after `fill`, or None if there is none.
+    - `head`: the next event after `read_ahead`, or None if there is none.
     - `is_postponed`: whether the handler has met an outage or a full chain in this round.
     """
 
@@ -19,18 +19,18 @@ class EventQueue:
         self.events = events
         self.head: Delivery | None = None
         self.is_postponed = False
-        self._rest: Iterator[Delivery] = iter(())
+        self._remaining: Iterator[Delivery] = iter(())
 
     def open(self, tip: int) -> None:
         """Queue the events that are due at the height `tip`."""
-        self._rest = self.events.due(tip)
+        self._remaining = self.events.iter_due_events(tip)
 
-    def fill(self) -> None:
+    def read_ahead(self) -> None:
         """Read the next event into an empty `head`. A postponed handler skips its retries."""
         if self.head is not None:
             return
-        for delivery in self._rest:
-            if not self.is_postponed or delivery.position != RETRY:
+        for delivery in self._remaining:
+            if not self.is_postponed or delivery.position != RETRY_POSITION:
                 self.head = delivery
                 return
 

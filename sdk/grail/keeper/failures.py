@@ -1,4 +1,4 @@
-"""The errors of a keeper's handlers, and the outages that are none."""
+"""Records the errors of a keeper's handlers, and tells them apart from network outages."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ FIRST_PAUSE, LONGEST_PAUSE = 1.0, 60.0
 
 
 def is_outage(error: BaseException) -> bool:
-    """Whether an error only says that the node or too many operators are away."""
+    """Whether an error only says that the node or too many operators are unreachable."""
     if isinstance(error, QuorumNotReached):
         return error.rule in ("QuorumNotReached", "ViewStale")
     if isinstance(error, NodeError):
@@ -29,7 +29,7 @@ def is_outage(error: BaseException) -> bool:
     return type(error) is Unavailable and error.is_node
 
 
-def longer(pause: float) -> float:
+def compute_next_pause(pause: float) -> float:
     """Return the pause that follows this one in an outage. Before the first, it is 0."""
     return min(max(2 * pause, FIRST_PAUSE), LONGEST_PAUSE)
 
@@ -67,19 +67,22 @@ class Failure(Renderable):
         return [*rows, ("hint", hint)] if hint else rows
 
 
-def place_of(error: Exception) -> str:
-    """The last line of the user's own code in an error's traceback, or an empty text."""
+def locate_error(error: Exception) -> str:
+    """Return the last line of the user's own code in a traceback, or an empty string."""
     if notebook.shell() is not None and (cell := notebook.place_of(error)):
         return cell
-    of_app = {step.tb_frame for step in get_app_traceback_entries(error)}
+    app_frames = {step.tb_frame for step in get_app_traceback_entries(error)}
     lines = [
         (frame.f_code.co_filename, line)
         for frame, line in traceback.walk_tb(error.__traceback__)
-        if frame not in of_app
+        if frame not in app_frames
         and frame.f_globals.get("__name__", "grail").partition(".")[0] not in LIBRARY_PACKAGES
     ]
     if not lines:
         return ""
-    installed = *STANDARD_LIBRARY, sysconfig.get_path("purelib")
-    file, line = next((each for each in lines[::-1] if not each[0].startswith(installed)), lines[0])
+    library_paths = *STANDARD_LIBRARY, sysconfig.get_path("purelib")
+    file, line = next(
+        (location for location in lines[::-1] if not location[0].startswith(library_paths)),
+        lines[0],
+    )
     return f"{Path(file).name}, line {line}"

@@ -19,7 +19,7 @@ from grail.errors import Reorganised, WrongArguments
 from grail.keeper.backend import Backend, Feed
 from grail.keeper.progress import Cursor
 
-DAY = 144
+BLOCKS_PER_DAY = 144
 """Blocks that a handler reads again after a deep reorganisation, and its longest back-off."""
 
 MAX_DELIVERED = 200
@@ -28,7 +28,7 @@ MAX_DELIVERED = 200
 QUICK_TRIES = 6
 """A failed event is tried again after each block this often. Then the pauses double."""
 
-RETRY = (-math.inf, 0)
+RETRY_POSITION = (-math.inf, 0)
 """The position of an event whose call the handler has already read past."""
 
 
@@ -89,13 +89,23 @@ class Handler:
         """
         if (self.events and self.events.id) != (old.events and old.events.id):
             return False
-        now, before = inspect.unwrap(self.function), inspect.unwrap(old.function)
-        if not (inspect.isfunction(now) and inspect.isfunction(before)) or now is before:
-            return bool(now == before)
-        if self.name == "_" and _are_in_one_file(now.__code__, before.__code__):
+        new_function, old_function = inspect.unwrap(self.function), inspect.unwrap(old.function)
+        if (
+            not (inspect.isfunction(new_function) and inspect.isfunction(old_function))
+            or new_function is old_function
+        ):
+            return bool(new_function == old_function)
+        if self.name == "_" and _are_in_one_file(new_function.__code__, old_function.__code__):
             return False
-        is_namesake = (now.__module__, now.__qualname__) == (before.__module__, before.__qualname__)
-        return is_namesake and now.__code__ is not before.__code__ and self.name != "<lambda>"
+        has_same_name = (new_function.__module__, new_function.__qualname__) == (
+            old_function.__module__,
+            old_function.__qualname__,
+        )
+        return (
+            has_same_name
+            and new_function.__code__ is not old_function.__code__
+            and self.name != "<lambda>"
+        )
 
 
 def _are_in_one_file(first: CodeType, second: CodeType) -> bool:
@@ -121,21 +131,25 @@ def warn_of_name_clash(new: Handler, replaced: Sequence[Handler]) -> None:
         warn(UserWarning(message))
 
 
-def name_of(function: object) -> str:
+def get_function_name(function: object) -> str:
     """Return the name of a function, also of a `partial` one."""
     return getattr(getattr(function, "func", function), "__name__", type(function).__name__)
 
 
-def check_function(function: Any, *arguments: str) -> None:
+def check_handler_signature(function: Any, *arguments: str) -> None:
     """Raise `WrongArguments` unless a call with these arguments runs the function's body."""
-    lazy = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
+    laziness_tests = (
+        inspect.iscoroutinefunction,
+        inspect.isgeneratorfunction,
+        inspect.isasyncgenfunction,
+    )
     hint = f"write it as `def handler({', '.join(arguments)}):`, without async or yield"
-    if not callable(function) or any(test(function) for test in lazy):
+    if not callable(function) or any(test(function) for test in laziness_tests):
         raise WrongArguments(f"got {as_given(function, 60)}, expected a plain function", hint=hint)
     try:
         inspect.signature(function).bind(*arguments[:1], **dict.fromkeys(arguments[1:]))
     except TypeError as exc:
-        raise WrongArguments(f"{name_of(function)}: {exc}", hint=hint) from None
+        raise WrongArguments(f"{get_function_name(function)}: {exc}", hint=hint) from None
 
 
 @dataclass(eq=False)
@@ -167,11 +181,11 @@ class Subscription:
 
     @property
     def cursor(self) -> Cursor:
-        """The handler's stored place."""
+        """The handler's stored position in its app's history."""
         return self.backend.progress.state.cursors[self.id]
 
     def begin(self) -> None:
-        """Give a new handler its cursor. An earlier `since` moves an old one with keys back."""
+        """Give a new handler its cursor. An earlier `since` rewinds a keyed handler's cursor."""
         cursors, height = self.backend.progress.state.cursors, self.backend.height
         self._failed.clear()
         if self.since is not None:
@@ -179,19 +193,19 @@ class Subscription:
             if self.keyed and self.since < cursor.start:
                 cursor.start, cursor.height, cursor.call = self.since, self.since, ""
         elif self.id not in cursors:
-            cursors[self.id] = Cursor(height, height, self.feed.newest())
+            cursors[self.id] = Cursor(height, height, self.feed.find_newest_call())
 
-    def key(self, event: str) -> str:
+    def key(self, event_id: str) -> str:
         """Return the idempotency key of an event."""
-        return f"{self.name[:40]}-{sha256(f'{self.id} {event}'.encode()).hexdigest()[:32]}"
+        return f"{self.name[:40]}-{sha256(f'{self.id} {event_id}'.encode()).hexdigest()[:32]}"
 
-    def check_chain(self) -> None:
+    def rewind_after_reorg(self) -> None:
         """Move the cursor back if its call is gone. Raises `Reorganised` if it had been handled."""
         cursor = self.cursor
-        if not cursor.call or self.feed.depth(cursor.call) is not None:
+        if not cursor.call or self.feed.get_confirmations(cursor.call) is not None:
             return
         call, height = cursor.call, cursor.height
-        cursor.call, cursor.height = "", max(cursor.start, height - DAY)
+        cursor.call, cursor.height = "", max(cursor.start, height - BLOCKS_PER_DAY)
         if height > cursor.start:
             raise Reorganised(
                 f"the call {call} of {self.feed.name} was read in block {height:,}, and "
@@ -199,74 +213,86 @@ class Subscription:
                 hint="check what it has paid for undone events, and raise confirmations=",
             )
 
-    def due(self, tip: int) -> Iterator[Delivery]:
+    def iter_due_events(self, tip: int) -> Iterator[Delivery]:
         """Yield the events to handle at the height `tip`: first the repeats, then the new ones."""
         cursor, feed = self.cursor, self.feed
-        self._check_payments()
+        self._reconcile_payments()
         # Blocks may arrive during a round, but all positions must count from the same last call.
         max_height = tip + 1 - self.confirmations
-        unread = feed.after(cursor.call, cursor.height, self.confirmations)
+        unread = feed.list_calls_after(cursor.call, cursor.height, self.confirmations)
         calls = [(call, height) for call, height in unread if height <= max_height]
-        yield from self._ready([*cursor.due], -len(calls) - 1)
+        yield from self._iter_deliveries([*cursor.due], -len(calls) - 1)
         for index, (call, height) in enumerate(calls, -len(calls)):
-            action = feed.action(call)
-            if not feed.depth(call):  # a reorganisation during this round
+            action = feed.load_action(call)
+            if not feed.get_confirmations(call):  # a reorganisation during this round
                 return
             events = enumerate(action.events if action else ())
-            ids = [f"{call}/{at}" for at, event in events if event.name == self.event]
-            new = [each for each in ids if each not in cursor.due and call not in cursor.delivered]
-            if new and not self.keyed:
+            ids = [
+                f"{call}/{event_index}" for event_index, event in events if event.name == self.event
+            ]
+            new_ids = [
+                event_id
+                for event_id in ids
+                if event_id not in cursor.due and call not in cursor.delivered
+            ]
+            if new_ids and not self.keyed:
                 cursor.delivered[call] = height
                 if len(cursor.delivered) > MAX_DELIVERED:
                     oldest = cursor.delivered.pop(next(iter(cursor.delivered)))
                     cursor.start = max(cursor.start, oldest)
-            cursor.due += new
+            cursor.due += new_ids
             cursor.call, cursor.height = call, height
-            yield from self._ready(new, index, action)
+            yield from self._iter_deliveries(new_ids, index, action)
 
-    def _ready(
-        self, ids: list[str], cursor_index: int, known: AppEvent | None = None
+    def _iter_deliveries(
+        self, ids: list[str], cursor_index: int, known_action: AppEvent | None = None
     ) -> Iterator[Delivery]:
-        for event in ids:
-            if self._failed.get(event, (0, 0))[1] > self.backend.height:
+        for event_id in ids:
+            if self._failed.get(event_id, (0, 0))[1] > self.backend.height:
                 continue
-            call, _, at = event.rpartition("/")
-            if (depth := self.feed.depth(call)) is None:
-                self.done(event)
-            elif depth >= self.confirmations and (action := known or self.feed.action(call)):
-                emitted = action.events[int(at)]
-                position = (cursor_index, int(at)) if call == self.cursor.call else RETRY
-                yield Delivery(event, KeeperEvent(emitted.name, emitted.values, action), position)
+            call, _, event_index = event_id.rpartition("/")
+            if (depth := self.feed.get_confirmations(call)) is None:
+                self.done(event_id)
+            elif depth >= self.confirmations and (
+                action := known_action or self.feed.load_action(call)
+            ):
+                emitted = action.events[int(event_index)]
+                position = (
+                    (cursor_index, int(event_index)) if call == self.cursor.call else RETRY_POSITION
+                )
+                yield Delivery(
+                    event_id, KeeperEvent(emitted.name, emitted.values, action), position
+                )
 
-    def is_confirmed(self, event: str) -> bool:
+    def is_confirmed(self, event_id: str) -> bool:
         """Whether an event still has its confirmations."""
-        call = event.rpartition("/")[0]
-        return (self.feed.depth(call) or 0) >= self.confirmations
+        call = event_id.rpartition("/")[0]
+        return (self.feed.get_confirmations(call) or 0) >= self.confirmations
 
-    def _check_payments(self) -> None:
+    def _reconcile_payments(self) -> None:
         """Forget the final payments. An event whose payment was displaced is due again."""
         cursor = self.cursor
-        for event in [each for each in cursor.payments if each not in cursor.due]:
-            keys = cursor.payments[event]
+        for event_id in [event_id for event_id in cursor.payments if event_id not in cursor.due]:
+            keys = cursor.payments[event_id]
             states = {key: self.backend.payment(key, self.confirmations) for key in keys}
             if {"displaced", "dead"} & {*states.values()}:
-                cursor.due.append(event)
+                cursor.due.append(event_id)
             keys[:] = [key for key in keys if states[key] in ("waiting", "displaced")]
             if not keys:
-                del cursor.payments[event]
+                del cursor.payments[event_id]
 
-    def paying(self, event: str, key: str) -> None:
+    def record_payment(self, event_id: str, key: str) -> None:
         """Record that the handler pays for an event under this key."""
-        if key not in (keys := self.cursor.payments.setdefault(event, [])):
+        if key not in (keys := self.cursor.payments.setdefault(event_id, [])):
             keys.append(key)
 
-    def done(self, event: str) -> None:
+    def done(self, event_id: str) -> None:
         """Record that an event is no longer due."""
-        self.cursor.due.remove(event)
-        self._failed.pop(event, None)
+        self.cursor.due.remove(event_id)
+        self._failed.pop(event_id, None)
 
-    def failed(self, event: str) -> None:
-        """Put an event off, because its handler has raised an error."""
-        tries = self._failed.get(event, (0, 0))[0] + 1
-        blocks = 0 if tries <= QUICK_TRIES else min(2 ** (tries - QUICK_TRIES), DAY)
-        self._failed[event] = tries, self.backend.height + blocks
+    def mark_failed(self, event_id: str) -> None:
+        """Postpone an event with back-off, because its handler has raised an error."""
+        tries = self._failed.get(event_id, (0, 0))[0] + 1
+        blocks = 0 if tries <= QUICK_TRIES else min(2 ** (tries - QUICK_TRIES), BLOCKS_PER_DAY)
+        self._failed[event_id] = tries, self.backend.height + blocks

@@ -17,10 +17,16 @@ from grail.calls.sync_calls import StaysHere
 from grail.display import Cell, Html, Listed, Renderable, inside, notebook
 from grail.display.user_input import as_given, limit, whole
 from grail.errors import ChainFull, GrailError, InvalidInput, escaped
-from grail.keeper.backend import Backend, Log, wallet_in_use
+from grail.keeper.backend import Backend, LineCallback, make_wallet_in_use_error
 from grail.keeper.event_queue import EventQueue
-from grail.keeper.failures import Failure, is_outage, longer, place_of
-from grail.keeper.handlers import Handler, Subscription, check_function, name_of, warn_of_name_clash
+from grail.keeper.failures import Failure, compute_next_pause, is_outage, locate_error
+from grail.keeper.handlers import (
+    Handler,
+    Subscription,
+    check_handler_signature,
+    get_function_name,
+    warn_of_name_clash,
+)
 from grail.payments.operation import require_idempotency_keys
 
 F = TypeVar("F", bound=Callable[..., object])
@@ -46,13 +52,13 @@ class Keeper(StaysHere, Renderable):
         self._current = self._itself = Handler("the keeper", self.step)
         self._failures: dict[tuple[str, str], Failure] = {}
         self._rounds, self._outage, self._is_stopped = 0, "", False
-        self._log: Log | None = None  # set while `run` makes the rounds
+        self._log: LineCallback | None = None  # set while `run` makes the rounds
         self._in_round = threading.Lock()
         self._instance = secrets.token_hex(8)
-        if (earlier := backend.hooks.get(wallet.script)) is not None:
+        if (earlier_hook := backend.hooks.get(wallet.script)) is not None:
             if notebook.shell() is None:
-                raise wallet_in_use(wallet.name)
-            earlier.stop()
+                raise make_wallet_in_use_error(wallet.name)
+            earlier_hook.stop()
             notebook.note(f"the earlier keeper of {wallet.name} has stopped")
         with ExitStack() as stack:
             stack.enter_context(backend.lock())
@@ -77,8 +83,8 @@ class Keeper(StaysHere, Renderable):
                 while orders := book(market).fitting:
                     dora.use(market.clear(orders))
         """
-        check_function(function)
-        self._add(Handler(name_of(function), function))
+        check_handler_signature(function)
+        self._add_handler(Handler(get_function_name(function), function))
         return function
 
     def on_event(
@@ -113,17 +119,19 @@ class Keeper(StaysHere, Renderable):
             if not isinstance(text, str) or not text:
                 hint = 'write it as keeper.on_event(bell, "Rang", name="reward")'
                 raise InvalidInput(f"got {as_given(text, 60)}, expected a name", hint=hint)
-        feed = self._backend.feed(app, event)
+        feed = self._backend.open_feed(app, event)
 
-        def add(function: F) -> F:
-            keyed = callable(function) and "once" in inspect.signature(function).parameters
-            check_function(function, "event", *["once"] * keyed)
-            label = name or name_of(function)
-            events = Subscription(self._backend, label, feed, event, confirmations, since, keyed)
-            self._add(Handler(label, function, events))
+        def register_handler(function: F) -> F:
+            takes_key = callable(function) and "once" in inspect.signature(function).parameters
+            check_handler_signature(function, "event", *["once"] * takes_key)
+            label = name or get_function_name(function)
+            events = Subscription(
+                self._backend, label, feed, event, confirmations, since, takes_key
+            )
+            self._add_handler(Handler(label, function, events))
             return function
 
-        return add
+        return register_handler
 
     @contextmanager
     def reporting(self) -> Iterator[None]:
@@ -142,9 +150,9 @@ class Keeper(StaysHere, Renderable):
         except Exception as exc:
             if not self._in_round.locked() or is_outage(exc) or isinstance(exc, ChainFull):
                 raise
-            self._report(self._current, exc)
+            self._record_failure(self._current, exc)
 
-    def _add(self, new: Handler) -> None:
+    def _add_handler(self, new: Handler) -> None:
         self._check_running()
         others = [old for old in self._handlers if not new.redefines(old)]
         warn_of_name_clash(new, [old for old in self._handlers if old not in others])
@@ -157,8 +165,10 @@ class Keeper(StaysHere, Renderable):
             self._backend.refresh()
             new.events.begin()
             self._backend.progress.save()
-        at = next((at for at, old in enumerate(self._handlers) if old not in others), len(others))
-        self._handlers = [*others[:at], new, *others[at:]]
+        index = next(
+            (index for index, old in enumerate(self._handlers) if old not in others), len(others)
+        )
+        self._handlers = [*others[:index], new, *others[index:]]
 
     # ---- starting and stopping
 
@@ -169,7 +179,7 @@ class Keeper(StaysHere, Renderable):
             keeper.step()
         """
         self._check_running()
-        self._round()
+        self._run_round()
 
     def run(self, log: Callable[[str], None] | None = None) -> None:
         """Make a round now, and after each block that others mine, until `stop` or Ctrl-C.
@@ -181,15 +191,15 @@ class Keeper(StaysHere, Renderable):
             keeper.run(log=logging.getLogger("keeper").info)
         """
         self._check_running()
-        self._log, last, pause = log or partial(print, flush=True), None, 0.0
+        self._log, last_tip, pause = log or partial(print, flush=True), None, 0.0
         try:
             while not self._is_stopped:
-                tip = self._backend.poll()
-                if tip is None or tip != last or pause:
-                    last = tip
-                    pause = 0.0 if self._round() else longer(pause)
+                tip = self._backend.poll_tip()
+                if tip is None or tip != last_tip or pause:
+                    last_tip = tip
+                    pause = 0.0 if self._run_round() else compute_next_pause(pause)
                 if pause:
-                    self._note(f"next try in {pause:.0f} s")
+                    self._log_line(f"next try in {pause:.0f} s")
                 for _ in range(max(1, round(pause / POLL_SECONDS))):
                     if not self._is_stopped:
                         time.sleep(POLL_SECONDS)
@@ -219,7 +229,7 @@ class Keeper(StaysHere, Renderable):
 
     def _after_block(self) -> None:
         if self._log is None:
-            self._round()
+            self._run_round()
 
     def _after_revert(self) -> None:
         if self._in_round.locked():  # a handler has tried something in `net.undo()`
@@ -234,151 +244,153 @@ class Keeper(StaysHere, Renderable):
     def _load(self, *, discard: bool = False) -> None:
         self._backend.progress.load(discard=discard)
         if self._backend.progress.state.keeper != self._instance:
-            self._note("stopping: the network has returned to a state without this keeper")
+            self._log_line("stopping: the network has returned to a state without this keeper")
             self.stop()
 
     # ---- a round
 
-    def _round(self) -> bool:
-        """Make a round. Returns False if it should be repeated without a new block."""
+    def _run_round(self) -> bool:
+        """Run one round. Returns False if it should be repeated without a new block."""
         if self._is_stopped or not self._in_round.acquire(blocking=False):
             return True
         try:
-            before, self._outage = self._outage, ""
+            previous_outage, self._outage = self._outage, ""
             with block_hooks.pause_hooks():
-                outcome = self._attempt(self._itself, self._work)
-            if self._outage and (self._log or not before):
-                self._note(f"waiting: {self._outage}", urgent=True)
-            elif before and not self._outage:
-                self._note("the network answers again")
+                outcome = self._run_catching_errors(self._itself, self._run_handlers)
+            if self._outage and (self._log or not previous_outage):
+                self._log_line(f"waiting: {self._outage}", urgent=True)
+            elif previous_outage and not self._outage:
+                self._log_line("the network answers again")
             return outcome == "done" and not self._outage
         finally:
             self._in_round.release()
             if self._is_stopped:
                 self._resources.close()
 
-    def _work(self) -> None:
+    def _run_handlers(self) -> None:
         backend = self._backend
         backend.refresh()
         self._load()
         if self._is_stopped:
             return
         self._rounds += 1
-        for txid in backend.unfinished():
+        for txid in backend.list_pending():
             if not self._outage:
-                self._call(self._itself, partial(backend.finish, txid))
+                self._call_handler(self._itself, partial(backend.finish_pending, txid))
         handlers = self._handlers
-        queues = {each: EventQueue(each, each.events) for each in handlers if each.events}
+        queues = {
+            handler: EventQueue(handler, handler.events) for handler in handlers if handler.events
+        }
         for handler in handlers:
             if self._is_stopped:
                 break
             if handler.events is None:
-                self._call(handler, handler.function)
+                self._call_handler(handler, handler.function)
                 continue
             stream = handler.events.stream
             group = [queue for queue in queues.values() if queue.events.stream == stream]
             if group[0].handler is handler:
                 tip = backend.height
                 for queue in group:
-                    self._attempt(queue.handler, partial(self._open_queue, queue, tip))
-            self._attempt(handler, partial(self._drain_queue, queues[handler], group))
+                    self._run_catching_errors(queue.handler, partial(self._open_queue, queue, tip))
+            self._run_catching_errors(handler, partial(self._drain_queue, queues[handler], group))
         backend.progress.save()
 
     def _open_queue(self, queue: EventQueue, tip: int) -> None:
         if queue.events.id not in self._backend.progress.state.cursors:
             queue.events.begin()
-        self._attempt(queue.handler, queue.events.check_chain)
+        self._run_catching_errors(queue.handler, queue.events.rewind_after_reorg)
         queue.open(tip)
 
-    def _drain_queue(self, own: EventQueue, group: Sequence[EventQueue]) -> None:
+    def _drain_queue(self, own_queue: EventQueue, group: Sequence[EventQueue]) -> None:
         """Deliver one handler's events, each after all earlier events of its group.
 
         The group's later events wait for their handlers' turns, so block handlers keep their place.
         """
-        while not self._is_stopped and not own.is_postponed:
-            own.fill()
-            if own.head is None:
+        while not self._is_stopped and not own_queue.is_postponed:
+            own_queue.read_ahead()
+            if own_queue.head is None:
                 return
             for queue in group:
-                self._attempt(queue.handler, queue.fill)
+                self._run_catching_errors(queue.handler, queue.read_ahead)
             waiting = (queue for queue in group if queue.head is not None)
             self._deliver_next(min(waiting, key=lambda queue: queue.position))
 
     def _deliver_next(self, queue: EventQueue) -> None:
         handler = queue.handler
         events = queue.events
-        id_, event, _ = queue.pop()
-        if not events.is_confirmed(id_):  # a reorganisation since the event was queued
+        event_id, event, _ = queue.pop()
+        if not events.is_confirmed(event_id):  # a reorganisation since the event was queued
             return
-        self._note(f"{handler.name}: got {event!r}")
+        self._log_line(f"{handler.name}: got {event!r}")
         call = partial(handler.function, event)
         if not events.keyed:
-            events.done(id_)
+            events.done(event_id)
             self._backend.progress.save()
-            self._call(handler, call, is_last_try=True)
+            self._call_handler(handler, call, is_last_try=True)
             return
         errors_before = handler.errors
-        call = partial(call, once=events.key(id_))
-        outcome = self._call(handler, call, partial(events.paying, id_))
+        call = partial(call, once=events.key(event_id))
+        outcome = self._call_handler(handler, call, partial(events.record_payment, event_id))
         if outcome == "later":
             queue.is_postponed = True
         elif handler.errors > errors_before:  # raised, or caught by `reporting`
-            events.failed(id_)
+            events.mark_failed(event_id)
         else:
-            events.done(id_)
+            events.done(event_id)
 
-    def _call(
+    def _call_handler(
         self,
         handler: Handler,
         function: Callable[[], object],
-        keyed: Log | None = None,
+        on_key: LineCallback | None = None,
         *,
         is_last_try: bool = False,
     ) -> str:
-        def sent(what: str) -> None:
+        def on_sent(summary: str) -> None:
             handler.sent += 1
-            self._note(f"{handler.name}: sent {what}")
+            self._log_line(f"{handler.name}: sent {summary}")
 
         self._current = handler
         handler.calls += 1
         with (
-            self._backend.sending(sent, keyed),
-            require_idempotency_keys(required=keyed is not None),
+            self._backend.track_transactions(on_sent, on_key),
+            require_idempotency_keys(required=on_key is not None),
         ):
-            return self._attempt(handler, function, is_last_try=is_last_try)
+            return self._run_catching_errors(handler, function, is_last_try=is_last_try)
 
-    def _attempt(
+    def _run_catching_errors(
         self, handler: Handler, function: Callable[[], object], *, is_last_try: bool = False
     ) -> Literal["done", "later", "failed"]:
         try:
             function()
         except Exception as exc:  # noqa: BLE001 -- an error of one handler stops no other
             if is_last_try or not (is_outage(exc) or isinstance(exc, ChainFull)):
-                self._report(handler, exc)
+                self._record_failure(handler, exc)
                 return "failed"
             if isinstance(exc, ChainFull):
-                self._note(f"{handler.name}: waiting for a block: {exc}")
+                self._log_line(f"{handler.name}: waiting for a block: {exc}")
             else:
                 self._outage = str(exc)
             return "later"
         return "done"
 
-    def _report(self, handler: Handler, error: Exception) -> None:
+    def _record_failure(self, handler: Handler, error: Exception) -> None:
         handler.errors += 1
-        failure = Failure(handler.name, self._backend.height, place_of(error), error)
+        failure = Failure(handler.name, self._backend.height, locate_error(error), error)
         key = handler.name, failure.message
-        if (earlier := self._failures.pop(key, None)) is not None:
-            failure.times += earlier.times
+        if (previous := self._failures.pop(key, None)) is not None:
+            failure.times += previous.times
         self._failures[key] = failure
         if len(self._failures) > MAX_ERRORS:
             del self._failures[next(iter(self._failures))]
         hint = f"; hint: {error.hint}" if isinstance(error, GrailError) and error.hint else ""
         # A text that changes with each block would flood a long simulation's output.
-        alike = sum(each.origin == failure.origin for each in self._failures.values())
-        is_new = (earlier is None and alike <= SHOWN_ERRORS) or handler.errors == 1
-        self._note(f"{handler.name} failed: {failure.message}{hint}", urgent=is_new)
+        same_origin_count = sum(other.origin == failure.origin for other in self._failures.values())
+        is_new = (previous is None and same_origin_count <= SHOWN_ERRORS) or handler.errors == 1
+        self._log_line(f"{handler.name} failed: {failure.message}{hint}", urgent=is_new)
 
-    def _note(self, text: str, *, urgent: bool = False) -> None:
+    def _log_line(self, text: str, *, urgent: bool = False) -> None:
         """Log a line. Outside of `run`, only an urgent one is shown."""
         if self._log is not None or urgent:
             line = f"block {self._backend.height:,}: {escaped(' '.join(text.split()))}"
@@ -390,12 +402,12 @@ class Keeper(StaysHere, Renderable):
     @property
     def handlers(self) -> Listed[Handler]:
         """The handlers in their order, each with its `name`, `calls`, `sent` and `errors`."""
-        return Listed("handlers", self._head(), _handler_row, self._handlers)
+        return Listed("handlers", self._head(), _format_handler_row, self._handlers)
 
     @property
     def errors(self) -> Listed[Failure]:
         """The last 100 different errors, the newest last. Each has the exception as `error`."""
-        return _errors("errors", [*self._failures.values()])
+        return _tabulate_errors("errors", [*self._failures.values()])
 
     def _title(self) -> str:
         state = "stopped" if self._is_stopped else "waiting" if self._outage else "running"
@@ -407,24 +419,24 @@ class Keeper(StaysHere, Renderable):
         return ("handler", "runs on", "calls", "transactions", "errors")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [*map(_handler_row, self._handlers)]
+        return [*map(_format_handler_row, self._handlers)]
 
-    def _newest_errors(self) -> list[Listed[Failure]]:
+    def _tabulate_newest_errors(self) -> list[Listed[Failure]]:
         errors = self.errors
         title = "errors" if len(errors) <= SHOWN_ERRORS else "the newest of keeper.errors"
-        return [_errors(title, errors[-SHOWN_ERRORS:])] if errors else []
+        return [_tabulate_errors(title, errors[-SHOWN_ERRORS:])] if errors else []
 
     def __str__(self) -> str:
-        return "\n\n".join([super().__str__(), *map(str, self._newest_errors())])
+        return "\n\n".join([super().__str__(), *map(str, self._tabulate_newest_errors())])
 
-    def _parts(self) -> list[Html]:
-        return [*super()._parts(), *map(inside, self._newest_errors())]
+    def _render_parts(self) -> list[Html]:
+        return [*super()._render_parts(), *map(inside, self._tabulate_newest_errors())]
 
 
-def _handler_row(handler: Handler) -> Sequence[Cell]:
+def _format_handler_row(handler: Handler) -> Sequence[Cell]:
     return handler.name, handler.trigger, handler.calls, handler.sent, handler.errors
 
 
-def _errors(title: str, failures: Sequence[Failure]) -> Listed[Failure]:
+def _tabulate_errors(title: str, failures: Sequence[Failure]) -> Listed[Failure]:
     head = "handler", "block", "times", "error"
     return Listed(title, head, lambda f: (f.handler, f.height, f.times, f.message), failures)

@@ -1,4 +1,4 @@
-"""A keeper's `Backend` on a chain: the ledger is its queue, and the wallet's outbox its log."""
+"""A keeper's `Backend` on a chain: events come from the ledger, payments from the outbox."""
 
 from __future__ import annotations
 
@@ -19,7 +19,12 @@ from grail.client.deployed_app import DeployedApp
 from grail.client.wallet import AsyncWallet
 from grail.display.user_input import as_given
 from grail.errors import CoinsTaken, InvalidInput, NodeError, Refused, Unavailable
-from grail.keeper.backend import Log, PaymentState, unknown_event, wallet_in_use
+from grail.keeper.backend import (
+    LineCallback,
+    PaymentState,
+    make_unknown_event_error,
+    make_wallet_in_use_error,
+)
 from grail.keeper.failures import is_outage
 from grail.keeper.progress import ProgressFile
 from grail.payments import recovery
@@ -36,55 +41,57 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-def _in_loop(method: Callable[P, T]) -> Callable[P, T]:
+def _run_in_event_loop(method: Callable[P, T]) -> Callable[P, T]:
     """Run a method in the event loop of its object's `portal`, where no refresh can interleave."""
 
     @wraps(method)
-    def call(*args: P.args, **kwargs: P.kwargs) -> T:
-        async def run() -> T:
+    def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
+        async def call_method() -> T:
             return method(*args, **kwargs)
 
         portal: Portal = cast(Any, args[0]).portal
-        return portal.call(run)
+        return portal.call(call_method)
 
-    return call
+    return wrapper
 
 
 class ChainFeed:
-    """See `Feed`. The outpoint of the pool after a call stands for that call."""
+    """See `Feed`. A call's id is the outpoint of the app's main UTXO after that call."""
 
     def __init__(self, app: AsyncDeployedApp, portal: Portal) -> None:
         self._app, self._ledger, self.portal = app, app.session.ledger, portal
         self.id, self.name = str(app.contract), app.name
 
-    @_in_loop
-    def after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
-        """See `Feed.after`."""
+    @_run_in_event_loop
+    def list_calls_after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
+        """See `Feed.list_calls_after`."""
         calls = []
-        for at in iter_main_outpoints(self._app):
-            block = self._ledger.confirmed_at(at.txid)
-            if str(at) == call or (not call and block is not None and block <= height):
+        for outpoint in iter_main_outpoints(self._app):
+            block = self._ledger.confirmed_at(outpoint.txid)
+            if str(outpoint) == call or (not call and block is not None and block <= height):
                 break
-            if block is not None and self._ledger.confirmations(at.txid) >= confirmations:
-                calls.append((str(at), block))
+            if block is not None and self._ledger.confirmations(outpoint.txid) >= confirmations:
+                calls.append((str(outpoint), block))
         return calls[::-1]
 
-    @_in_loop
-    def newest(self) -> str:
-        """See `Feed.newest`."""
+    @_run_in_event_loop
+    def find_newest_call(self) -> str:
+        """See `Feed.find_newest_call`."""
         confirmed = (
-            at for at in iter_main_outpoints(self._app) if self._ledger.confirmations(at.txid)
+            outpoint
+            for outpoint in iter_main_outpoints(self._app)
+            if self._ledger.confirmations(outpoint.txid)
         )
         return str(next(confirmed, ""))
 
-    def depth(self, call: str) -> int | None:
-        """See `Feed.depth`."""
+    def get_confirmations(self, call: str) -> int | None:
+        """See `Feed.get_confirmations`."""
         txid = OutPoint.from_text(call).txid
         return self._ledger.confirmations(txid) if self._ledger.is_live(txid) else None
 
-    @_in_loop
-    def action(self, call: str) -> AppEvent | None:
-        """See `Feed.action`."""
+    @_run_in_event_loop
+    def load_action(self, call: str) -> AppEvent | None:
+        """See `Feed.load_action`."""
         return next(iter_actions_at(self._app, [OutPoint.from_text(call)]), None)
 
 
@@ -111,8 +118,8 @@ class OnChain:
         """See `Backend.refresh`."""
         self.portal.call(self._session.refresh)
 
-    def poll(self) -> object:
-        """See `Backend.poll`."""
+    def poll_tip(self) -> object:
+        """See `Backend.poll_tip`."""
         try:
             return self.portal.call(self._session.node.getbestblockhash)
         except Unavailable:
@@ -133,62 +140,68 @@ class OnChain:
             # A killed keeper cannot unlock, so its workers must not inherit the lock.
             os.register_at_fork(after_in_child=file.close)
             try:
-                file_locks.lock(handle, wait=False)
+                file_locks.lock_file(handle, wait=False)
             except BlockingIOError:
-                raise wallet_in_use(self._wallet.account.name) from None
+                raise make_wallet_in_use_error(self._wallet.account.name) from None
             yield
 
-    def feed(self, app: object, event: str) -> ChainFeed:
-        """See `Backend.feed`."""
+    def open_feed(self, app: object, event: str) -> ChainFeed:
+        """See `Backend.open_feed`."""
         if not isinstance(app, DeployedApp):
             raise InvalidInput(
                 f"got {as_given(app, 60)}, expected an app of this network",
                 hint="give the result of deploy() or net.app()",
             )
         journal = app.inner.description.journal
-        names = [] if journal is None else [each.name for each in journal.events]
+        names = [] if journal is None else [shape.name for shape in journal.events]
         if event not in names:
-            raise unknown_event(app.name, event, names)
+            raise make_unknown_event_error(app.name, event, names)
         return ChainFeed(app.inner.for_wallet(self._wallet), self.portal)
 
     @contextmanager
-    def sending(self, sent: Log, keyed: Log | None = None) -> Iterator[None]:
-        """See `Backend.sending`."""
+    def track_transactions(
+        self, on_sent: LineCallback, on_key: LineCallback | None = None
+    ) -> Iterator[None]:
+        """See `Backend.track_transactions`."""
 
-        def storing(job: Outgoing) -> None:
+        def before_store(job: Outgoing) -> None:
             if self._wallet.script in job.accounts:
                 self.progress.state.pending.setdefault(str(job.txid), self.height)
-            if keyed is not None and (key := get_idempotency_key(job.intent)) is not None:
-                keyed(f"{job.accounts[0].hex()} {key}")
+            if on_key is not None and (key := get_idempotency_key(job.intent)) is not None:
+                on_key(f"{job.accounts[0].hex()} {key}")
             self.progress.save()
 
-        def broadcast(job: Outgoing, tx: Tx) -> None:
-            sent(f"{job.what} {tx.txid}")
+        def after_broadcast(job: Outgoing, tx: Tx) -> None:
+            on_sent(f"{job.what} {tx.txid}")
 
-        before = KEEPER_OBSERVER.set(OutboxObserver(storing, broadcast))
+        token = KEEPER_OBSERVER.set(OutboxObserver(before_store, after_broadcast))
         try:
             with open_payments.detach_context():
                 yield
         finally:
-            KEEPER_OBSERVER.reset(before)
+            KEEPER_OBSERVER.reset(token)
 
-    def unfinished(self) -> list[str]:
-        """See `Backend.unfinished`."""
+    def list_pending(self) -> list[str]:
+        """See `Backend.list_pending`."""
         state = self.progress.state
         if state.pending:
-            stored = self._pending()
-            state.pending = {txid: at for txid, at in state.pending.items() if txid in stored}
+            stored = self._read_pending_txids()
+            state.pending = {
+                txid: height for txid, height in state.pending.items() if txid in stored
+            }
         return [*state.pending]
 
-    @_in_loop
-    def _pending(self) -> set[str]:
+    @_run_in_event_loop
+    def _read_pending_txids(self) -> set[str]:
         return {*map(str, self._session.outbox.pending)}
 
-    def finish(self, txid: str) -> None:
-        """See `Backend.finish`."""
-        self.portal.call(self._finish, Txid.from_hex(txid), self.progress.state.pending[txid])
+    def finish_pending(self, txid: str) -> None:
+        """See `Backend.finish_pending`."""
+        self.portal.call(
+            self._finish_or_cancel, Txid.from_hex(txid), self.progress.state.pending[txid]
+        )
 
-    async def _finish(self, txid: Txid, begun_at: int) -> None:
+    async def _finish_or_cancel(self, txid: Txid, start_height: int) -> None:
         session, outbox = self._session, self._session.outbox
         await session.refresh()
         if (job := outbox.pending.get(txid)) is None:
@@ -210,11 +223,11 @@ class OnChain:
             if status.displaced or status.sent:
                 return
             is_outdated = isinstance(exc, Refused) and exc.rule in OUTDATED
-            if not is_outdated and self.height < begun_at + session.network.k:
+            if not is_outdated and self.height < start_height + session.network.k:
                 raise
             await recovery.cancel_pending(session, self._wallet.account, job)
 
-    @_in_loop
+    @_run_in_event_loop
     def payment(self, key: str, confirmations: int) -> PaymentState:
         """See `Backend.payment`."""
         script, _, once = key.partition(" ")

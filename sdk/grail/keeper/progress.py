@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 @dataclass
 class Cursor:
-    """The place of an event handler in its app's history.
+    """The position of an event handler in its app's history.
 
     - `start`: the handler gets the events of the blocks above this height.
     - `call`, `height`: the last call that it has read, and its block. Without a call, the handler
@@ -35,7 +35,7 @@ class Cursor:
 
 
 @dataclass
-class Progress:
+class KeeperProgress:
     """The stored state of a wallet's keeper.
 
     - `keeper`: a random id of the keeper that was started last.
@@ -52,14 +52,14 @@ class Progress:
         return json.dumps({"format": FORMAT, **vars(self)}, default=vars).encode()
 
     @classmethod
-    def parse(cls, raw: bytes, path: str) -> Progress:
+    def parse(cls, raw: bytes, path: str) -> KeeperProgress:
         """Decode the file at `path`. Raises `DecodeError` or `TooNew`."""
         try:
             body = json.loads(raw)
             TooNew.check(path, body["format"], FORMAT)
-            pending = {txid: _typed(n, int) for txid, n in body["pending"].items()}
-            cursors = {name: _cursor(each) for name, each in body["cursors"].items()}
-            return cls(_typed(body["keeper"], str), pending, cursors)
+            pending = {txid: _require_type(height, int) for txid, height in body["pending"].items()}
+            cursors = {name: _parse_cursor(fields) for name, fields in body["cursors"].items()}
+            return cls(_require_type(body["keeper"], str), pending, cursors)
         except TooNew:
             raise
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as exc:
@@ -70,34 +70,41 @@ class Progress:
             ) from exc
 
 
-def _cursor(body: dict[str, Any]) -> Cursor:
-    start, height = _typed(body["start"], int), _typed(body["height"], int)
-    payments = {event: _texts(keys) for event, keys in body["payments"].items()}
-    delivered = {call: _typed(n, int) for call, n in body["delivered"].items()}
+def _parse_cursor(body: dict[str, Any]) -> Cursor:
+    start, height = _require_type(body["start"], int), _require_type(body["height"], int)
+    payments = {event: _require_strings(keys) for event, keys in body["payments"].items()}
+    delivered = {
+        call: _require_type(call_height, int) for call, call_height in body["delivered"].items()
+    }
     return Cursor(
-        start, height, _typed(body["call"], str), _texts(body["due"]), payments, delivered
+        start,
+        height,
+        _require_type(body["call"], str),
+        _require_strings(body["due"]),
+        payments,
+        delivered,
     )
 
 
-def _texts(values: object) -> list[str]:
-    return [_typed(each, str) for each in _typed(values, list)]
+def _require_strings(values: object) -> list[str]:
+    return [_require_type(value, str) for value in _require_type(values, list)]
 
 
-def _typed(value: object, kind: type[T]) -> T:
+def _require_type(value: object, kind: type[T]) -> T:
     if not isinstance(value, kind):
         raise TypeError(kind.__name__)
     return value
 
 
 class ProgressFile:
-    """Reads and writes a `Progress`, and skips the work if nothing has changed."""
+    """Reads and writes a `KeeperProgress`, and skips the work if nothing has changed."""
 
     def __init__(
         self, path: str, read: Callable[[], bytes | None], write: Callable[[bytes], None]
     ) -> None:
         self._path, self._read, self._write = path, read, write
         self._raw: bytes | None = None
-        self.state = Progress()
+        self.state = KeeperProgress()
 
     def load(self, *, discard: bool = False) -> None:
         """Read the file again, because a revert may have replaced it.
@@ -105,7 +112,7 @@ class ProgressFile:
         With `discard`, unsaved changes are dropped even if the file is the same.
         """
         if (raw := self._read()) != self._raw or discard:
-            self.state = Progress() if raw is None else Progress.parse(raw, self._path)
+            self.state = KeeperProgress() if raw is None else KeeperProgress.parse(raw, self._path)
             self._raw = raw
 
     def save(self) -> None:

@@ -27,18 +27,18 @@ MAX_BYTES: Final = 404_000
 Cluster = Annotated[tuple[bytes, ...], Max(MAX_COUNT)]
 
 
-def ask(txid: Txid) -> bytes:
+def encode_cluster_request(txid: Txid) -> bytes:
     """Return the body of a request for a transaction's cluster."""
     return codec.encode(bytes(txid))
 
 
-async def answer(node: Node, body: bytes) -> bytes:
+async def serve_cluster_request(node: Node, body: bytes) -> bytes:
     """Return the cluster, parents first. It is empty if the mempool lacks the transaction.
 
     Raises `DecodeError` or `Unavailable`.
     """
     txids = [read(Txid, codec.decode(body, max_bytes=64), PATH)]
-    found, size = list[tuple[int, bytes]](), 0
+    cluster, size = list[tuple[int, bytes]](), 0
     for txid in txids:
         try:
             entry, raw = await node.getmempoolentry(txid), await node.getrawtransaction(txid)
@@ -46,21 +46,23 @@ async def answer(node: Node, body: bytes) -> bytes:
             if exc.code != NOT_FOUND:
                 raise
             continue
-        if len(found) == MAX_COUNT or (size := size + len(raw)) > MAX_BYTES:
+        if len(cluster) == MAX_COUNT or (size := size + len(raw)) > MAX_BYTES:
             break
-        found.append((entry.ancestors, raw))
-        txids += [each for each in (*entry.depends, *entry.spent_by) if each not in txids]
-    return codec.encode([raw for _, raw in sorted(found)])
+        cluster.append((entry.ancestors, raw))
+        txids += [
+            relative for relative in (*entry.depends, *entry.spent_by) if relative not in txids
+        ]
+    return codec.encode([raw for _, raw in sorted(cluster)])
 
 
-async def take(node: Node, body: bytes) -> None:
+async def submit_cluster(node: Node, body: bytes) -> None:
     """Submit a host's answer to a node, but replace no transaction of its mempool.
 
     Raises `DecodeError` or `Unavailable`.
     """
-    said = codec.decode(body, max_bytes=MAX_BYTES + 1_000)
-    for raw in read(Cluster, said, PATH):
-        spent = [txin.outpoint for txin in Tx.parse(raw).inputs]
-        if all(await node.gettxouts(spent)):
+    payload = codec.decode(body, max_bytes=MAX_BYTES + 1_000)
+    for raw in read(Cluster, payload, PATH):
+        outpoints = [txin.outpoint for txin in Tx.parse(raw).inputs]
+        if all(await node.gettxouts(outpoints)):
             with contextlib.suppress(NodeError):
                 await node.submitpackage([raw])

@@ -49,6 +49,6 @@ def says(said: object, meaning: str) -> bool:
 
 
 def least_fee(said: object) -> int | None:
-    """The minimum fee in sats, if the node refused a fee as too low. Otherwise None."""
-    found = (w.text.search(str(said)) for w in WORDINGS if w.meaning == TOO_LITTLE)
-    return next((int(each[2]) for each in found if each), None)
+    """The minimum fee in sats, if the node rejected a fee as too low. Otherwise None."""
+    matches = (w.text.search(str(said)) for w in WORDINGS if w.meaning == TOO_LITTLE)
+    return next((int(match[2]) for match in matches if match), None)

@@ -33,13 +33,13 @@ NO_MINING = "no-mining"
 
 MINE_YOURSELF = "mine on your node: bitcoin-cli -regtest generatetoaddress 1 ADDRESS"
 
-OLDEST = 30
+MIN_CORE_VERSION = 30
 """Oldest suitable version of Bitcoin Core. Older ones relay no OP_RETURN above 83 bytes."""
 
 SPELL_BYTES = 65_536
 """Size of the OP_RETURN that a node must relay: the largest spell. Most have below 1,000 bytes."""
 
-CLUSTER = {"limitclustercount": 25, "limitclustersize": 101_000}
+MIN_CLUSTER_LIMITS = {"limitclustercount": 25, "limitclustersize": 101_000}
 """Minimum limits of a cluster: a transaction with 24 unconfirmed ancestors, and its size in vB."""
 
 BLOCKS_BEHIND = 2
@@ -54,7 +54,7 @@ WALLET_CALLS = (
 OPERATOR_CALLS = (*WALLET_CALLS, "gettxspendingprevout")
 """The RPC calls that `-rpcwhitelist` must allow."""
 
-ESTIMATE = "estimatesmartfee"
+FEE_ESTIMATE_CALL = "estimatesmartfee"
 """The call that `-rpcwhitelist` should allow too. Without it, wallets pay a fixed fee rate."""
 
 
@@ -71,14 +71,14 @@ class NodeChain:
 
 
 @dataclass(frozen=True, slots=True)
-class _Lack:
+class _NodeProblem:
     """Why a node is unfit, and the remedy."""
 
-    what: str
+    description: str
     remedy: str
 
 
-async def examine(
+async def check_node_requirements(
     node: Node,
     expected: NodeChain | None = None,
     *,
@@ -91,30 +91,32 @@ async def examine(
     needs. Raises `NodeUnfit`, which names all options that the node lacks, and `Unavailable` if
     the node cannot be reached or refuses the login.
     """
-    blocks = await _first_answer(node)
+    chain_info = await _fetch_chain_info(node)
     try:
-        found = _chain_of(blocks, expected)
+        node_chain = _identify_chain(chain_info, expected)
     except NodeUnfit as exc:
         raise NodeUnfit(f"node {node.url}: {exc}", hint=exc.hint) from None
-    lacks = await _forbidden(node, (*(OPERATOR_CALLS if operator else WALLET_CALLS), *calls))
-    if not lacks:
+    problems = await _find_whitelist_problems(
+        node, (*(OPERATOR_CALLS if operator else WALLET_CALLS), *calls)
+    )
+    if not problems:
         network = Fields("getnetworkinfo", await node.call("getnetworkinfo"))
-        lacks = _of_version(network) or [
-            *_of_blocks(blocks, found.chain),
-            *await _of_index(node, blocks),
-            *await _of_mempool(node, network),
+        problems = _find_version_problems(network) or [
+            *_find_sync_problems(chain_info, node_chain.chain),
+            *await _find_txindex_problems(node, chain_info),
+            *await _find_mempool_problems(node, network),
         ]
-    if lacks:
+    if problems:
         raise NodeUnfit(
-            f"node {node.url}: {'; '.join(lack.what for lack in lacks)}",
-            hint="; ".join(lack.remedy for lack in lacks),
+            f"node {node.url}: {'; '.join(problem.description for problem in problems)}",
+            hint="; ".join(problem.remedy for problem in problems),
         )
-    return found
+    return node_chain
 
 
-async def _first_answer(node: Node) -> Fields:
+async def _fetch_chain_info(node: Node) -> Fields:
     """Return the answer to `getblockchaininfo`. Errors get a hint for a node that is new to us."""
-    port = "give the node's RPC port (-rpcport): 18443 on regtest, 38332 on a signet"
+    port_hint = "give the node's RPC port (-rpcport): 18443 on regtest, 38332 on a signet"
     try:
         return Fields("getblockchaininfo", await node.call("getblockchaininfo"))
     except NodeError as exc:
@@ -122,109 +124,129 @@ async def _first_answer(node: Node) -> Fields:
             raise
         raise NodeUnfit(f"node {node.url}: it is still starting", hint="try again soon") from exc
     except DecodeError as exc:
-        raise NodeUnfit(f"node {node.url}: this server is no Bitcoin node", hint=port) from exc
+        raise NodeUnfit(f"node {node.url}: this server is no Bitcoin node", hint=port_hint) from exc
     except Unavailable as exc:
         if exc.__cause__ is not None:  # the connection has failed
-            exc.hint = f"is the node up, with -server? Then {port}"
+            exc.hint = f"is the node up, with -server? Then {port_hint}"
         raise
 
 
-def _chain_of(blocks: Fields, expected: NodeChain | None) -> NodeChain:
-    name = blocks.text("chain")
+def _identify_chain(chain_info: Fields, expected: NodeChain | None) -> NodeChain:
+    name = chain_info.text("chain")
     if name not in CHAINS:
         raise NodeUnfit(
             f"it is on the chain {name[:20]!r}, expected {expected or 'regtest or a signet'}",
             hint="start a node with -regtest or -signet: networks run on no other chain",
         )
-    found = NodeChain(CHAINS[name], blocks.bytes("signet_challenge") if name == "signet" else b"")
-    if expected is None or expected in (found, NodeChain(found.chain)):
-        return found
+    actual = NodeChain(
+        CHAINS[name], chain_info.bytes("signet_challenge") if name == "signet" else b""
+    )
+    if expected is None or expected in (actual, NodeChain(actual.chain)):
+        return actual
     challenge = f" -signetchallenge={expected.challenge.hex()}" if expected.challenge else ""
     raise NodeUnfit(
-        f"it is on {found}, expected {expected}",
+        f"it is on {actual}, expected {expected}",
         hint=f"start a node with -{expected.chain.name}{challenge}, in a folder of its own",
     )
 
 
-async def _forbidden(node: Node, calls: tuple[str, ...]) -> list[_Lack]:
+async def _find_whitelist_problems(node: Node, calls: tuple[str, ...]) -> list[_NodeProblem]:
     """Try each call with more arguments than it takes, so that the node executes none of them."""
-    refused = []
-    for method in (*calls, ESTIMATE):
+    forbidden_calls = []
+    for method in (*calls, FEE_ESTIMATE_CALL):
         try:
             with contextlib.suppress(NodeError):
                 await node.call(method, *[None] * 9)
         except NodeUnfit:
-            refused.append(method)
-    if refused in ([], [ESTIMATE]):
+            forbidden_calls.append(method)
+    if forbidden_calls in ([], [FEE_ESTIMATE_CALL]):
         return []
-    return [_Lack("this user may not make all calls", f"add {','.join(refused)} to -rpcwhitelist")]
+    return [
+        _NodeProblem(
+            "this user may not make all calls", f"add {','.join(forbidden_calls)} to -rpcwhitelist"
+        )
+    ]
 
 
-def _of_version(network: Fields) -> list[_Lack]:
+def _find_version_problems(network: Fields) -> list[_NodeProblem]:
     version = network.uint("version") // 10_000
-    if version >= OLDEST:
+    if version >= MIN_CORE_VERSION:
         return []
-    return [_Lack(f"it has version {version}", f"use Bitcoin Core {OLDEST} or newer")]
+    return [
+        _NodeProblem(f"it has version {version}", f"use Bitcoin Core {MIN_CORE_VERSION} or newer")
+    ]
 
 
-def _of_blocks(blocks: Fields, chain: Chain) -> list[_Lack]:
-    lacks = []
-    if blocks.has("pruned") and blocks.flag("pruned"):
-        lacks.append(_Lack("it deletes old blocks", "start it once with -prune=0 -reindex"))
-    have, known = blocks.uint("blocks"), blocks.uint("headers")
-    if known - have > BLOCKS_BEHIND:
-        lacks.append(_Lack(f"it is still syncing, at block {have:,} of {known:,}", "wait for it"))
-    elif chain != REGTEST and blocks.flag("initialblockdownload"):
+def _find_sync_problems(chain_info: Fields, chain: Chain) -> list[_NodeProblem]:
+    problems = []
+    if chain_info.has("pruned") and chain_info.flag("pruned"):
+        problems.append(
+            _NodeProblem("it deletes old blocks", "start it once with -prune=0 -reindex")
+        )
+    height, headers = chain_info.uint("blocks"), chain_info.uint("headers")
+    if headers - height > BLOCKS_BEHIND:
+        problems.append(
+            _NodeProblem(f"it is still syncing, at block {height:,} of {headers:,}", "wait for it")
+        )
+    elif chain != REGTEST and chain_info.flag("initialblockdownload"):
         # Such a node ignores the transactions of its peers. On regtest, the next block ends this.
-        lacks.append(
-            _Lack(
-                f"it is still syncing: its last block, {have:,}, is more than a day old",
+        problems.append(
+            _NodeProblem(
+                f"it is still syncing: its last block, {height:,}, is more than a day old",
                 "give it a peer with -addnode, or have the signet's miner make a block",
             )
         )
-    return lacks
+    return problems
 
 
-async def _of_index(node: Node, blocks: Fields) -> list[_Lack]:
+async def _find_txindex_problems(node: Node, chain_info: Fields) -> list[_NodeProblem]:
     indexes = Fields("getindexinfo", await node.call("getindexinfo"))
     if not indexes.has("txindex"):
-        return [_Lack("it has no index of transactions", "start it with -txindex=1")]
+        return [_NodeProblem("it has no index of transactions", "start it with -txindex=1")]
     index = Fields("getindexinfo", indexes.get("txindex"))
-    have, known = index.uint("best_block_height"), blocks.uint("blocks")
-    if index.flag("synced") or have >= known:
+    index_height, tip = index.uint("best_block_height"), chain_info.uint("blocks")
+    if index.flag("synced") or index_height >= tip:
         return []
-    return [_Lack(f"its index is at block {have:,} of {known:,}", "wait until -txindex is built")]
+    return [
+        _NodeProblem(
+            f"its index is at block {index_height:,} of {tip:,}", "wait until -txindex is built"
+        )
+    ]
 
 
-async def _of_mempool(node: Node, network: Fields) -> list[_Lack]:
-    lacks = []
+async def _find_mempool_problems(node: Node, network: Fields) -> list[_NodeProblem]:
+    problems = []
     if not network.flag("localrelay"):
-        lacks.append(_Lack("it takes no transactions from peers", "start it with -blocksonly=0"))
+        problems.append(
+            _NodeProblem("it takes no transactions from peers", "start it with -blocksonly=0")
+        )
     mempool = Fields("getmempoolinfo", await node.call("getmempoolinfo"))
-    for limit, least in CLUSTER.items():
-        if mempool.has(limit) and mempool.uint(limit) < least:
-            what = f"its {limit} is {mempool.uint(limit):,}, expected at least {least:,}"
-            lacks.append(_Lack(what, f"start it without -{limit}"))
+    for limit, minimum in MIN_CLUSTER_LIMITS.items():
+        if mempool.has(limit) and mempool.uint(limit) < minimum:
+            problem = f"its {limit} is {mempool.uint(limit):,}, expected at least {minimum:,}"
+            problems.append(_NodeProblem(problem, f"start it without -{limit}"))
     script = b"\x51\x20" + bytes(range(32))
-    if await _is_refused(node, TxOut(0, op_return(bytes(SPELL_BYTES))), TxOut(100_000, script)):
-        lacks.append(
-            _Lack(
+    if await _is_rejected_by_policy(
+        node, TxOut(0, op_return(bytes(SPELL_BYTES))), TxOut(100_000, script)
+    ):
+        problems.append(
+            _NodeProblem(
                 f"it relays no OP_RETURN of {SPELL_BYTES:,} bytes",
                 "use Bitcoin Core with -datacarrier=1 -datacarriersize=100000",
             )
         )
     # Two such outputs, because a node accepts one below its dust limit at this step.
-    if await _is_refused(node, *[TxOut(dust_limit(script), script)] * 2):
-        what = f"it relays no output of {dust_limit(script)} sats"
-        lacks.append(_Lack(what, "start it without -dustrelayfee"))
-    return lacks
+    if await _is_rejected_by_policy(node, *[TxOut(dust_limit(script), script)] * 2):
+        problem = f"it relays no output of {dust_limit(script)} sats"
+        problems.append(_NodeProblem(problem, "start it without -dustrelayfee"))
+    return problems
 
 
-async def _is_refused(node: Node, *outputs: TxOut) -> bool:
-    """Whether the node's policy refuses these outputs. A node checks them before the inputs."""
+async def _is_rejected_by_policy(node: Node, *outputs: TxOut) -> bool:
+    """Whether the node's policy rejects these outputs. It checks them before the inputs."""
     probe = Tx(2, (TxIn(OutPoint(Txid(bytes(range(32))), 0)),), outputs)
-    (answer,) = await node.testmempoolaccept([probe.serialize()])
-    return answer.reason != "missing-inputs"
+    (acceptance,) = await node.testmempoolaccept([probe.serialize()])
+    return acceptance.reason != "missing-inputs"
 
 
 def is_on_own_node(folder: Path) -> bool:
@@ -242,13 +264,13 @@ def check_may_mine(folder: Path) -> None:
         )
 
 
-def keep_login(url: str, cookie: Path | str | None, file: Path) -> tuple[str, Path]:
+def move_login_to_file(url: str, cookie: Path | str | None, file: Path) -> tuple[str, Path]:
     """Return a node's URL without a password, and the absolute path of a file with its login.
 
     If the URL has a name and a password, they are written to `file` (mode 0600). So settings and
     command lines can name the node without a secret. Raises `InvalidInput`.
     """
-    from grail.node.http_line import LOGIN_FILE, split_login  # only here: it imports httpx
+    from grail.node.http_line import LOGIN_FILE_HINT, split_login  # only here: it imports httpx
 
     address, login = split_login(url)
     if login:
@@ -257,12 +279,12 @@ def keep_login(url: str, cookie: Path | str | None, file: Path) -> tuple[str, Pa
     if not cookie:
         raise InvalidInput(
             f"node {address}: got no cookie",
-            hint=f"give DATADIR/regtest/.cookie or DATADIR/signet/.cookie, or {LOGIN_FILE}",
+            hint=f"give DATADIR/regtest/.cookie or DATADIR/signet/.cookie, or {LOGIN_FILE_HINT}",
         )
     return address, Path(cookie).expanduser().absolute()
 
 
-async def pinned_header(node: Node, chain: Chain, coin: OutPoint) -> PinnedHeader:
+async def find_pinned_header(node: Node, chain: Chain, coin: OutPoint) -> PinnedHeader:
     """Return the header from which the enclaves of a network with this grail coin start.
 
     Enclaves must check the coin's transaction, so the header is below its block. On a chain that

@@ -56,23 +56,23 @@ def read_bytes(what: str, value: object) -> builtins.bytes:
         raise DecodeError(f"{what}: got {value[:40]!r}, expected hexadecimal text") from exc
 
 
-def _identifier(what: str, value: object, kind: type[F]) -> F:
+def _read_reversed_hash(label: str, value: object, kind: type[F]) -> F:
     try:
-        return kind(read_bytes(what, value)[::-1])
+        return kind(read_bytes(label, value)[::-1])
     except DecodeError:
         raise
     except InvalidInput as exc:
-        raise DecodeError(f"{what}: {exc}") from exc
+        raise DecodeError(f"{label}: {exc}") from exc
 
 
 def read_txid(what: str, value: object) -> Txid:
     """Read a txid. Raises `DecodeError`."""
-    return _identifier(what, value, Txid)
+    return _read_reversed_hash(what, value, Txid)
 
 
 def read_block_hash(what: str, value: object) -> BlockHash:
     """Read a block hash. Raises `DecodeError`."""
-    return _identifier(what, value, BlockHash)
+    return _read_reversed_hash(what, value, BlockHash)
 
 
 def read_block_hashes(what: str, value: object) -> list[BlockHash]:
@@ -88,7 +88,7 @@ class Fields:
     def __init__(self, what: str, value: object) -> None:
         if not isinstance(value, dict):
             raise DecodeError(f"{what}: got {type(value).__name__}, expected an object")
-        self._what = what
+        self._label = what
         self._value: dict[str, Any] = value
 
     def has(self, key: str) -> bool:
@@ -98,46 +98,46 @@ class Fields:
     def get(self, key: str) -> Any:
         """A field of any type."""
         if key not in self._value:
-            raise DecodeError(f"{self._what}: the field {key!r} is missing")
+            raise DecodeError(f"{self._label}: the field {key!r} is missing")
         return self._value[key]
 
-    def _typed(self, key: str, kind: type[T]) -> T:
+    def _get_typed_field(self, key: str, kind: type[T]) -> T:
         value = self.get(key)
         if not isinstance(value, kind):
             name = type(value).__name__
-            raise DecodeError(f"{self._what}: {key!r} is {name}, expected {kind.__name__}")
+            raise DecodeError(f"{self._label}: {key!r} is {name}, expected {kind.__name__}")
         return value
 
     def text(self, key: str) -> str:
-        """A text."""
-        return self._typed(key, str)
+        """A string."""
+        return self._get_typed_field(key, str)
 
     def flag(self, key: str) -> bool:
         """A boolean."""
-        return self._typed(key, bool)
+        return self._get_typed_field(key, bool)
 
     def list(self, key: str) -> Sequence[Any]:
         """A list."""
-        return self._typed(key, builtins.list)
+        return self._get_typed_field(key, builtins.list)
 
     def map(self, key: str) -> dict[str, Any]:
         """An object."""
-        return self._typed(key, dict)
+        return self._get_typed_field(key, dict)
 
     def int(self, key: str) -> builtins.int:
         """An integer."""
         value = self.get(key)
         if isinstance(value, bool) or not isinstance(value, int):
-            raise DecodeError(f"{self._what}: {key!r} is not a whole number")
+            raise DecodeError(f"{self._label}: {key!r} is not a whole number")
         return value
 
     def uint(self, key: str) -> builtins.int:
         """An integer that is not negative."""
-        return read_uint(f"{self._what}: {key}", self.get(key))
+        return read_uint(f"{self._label}: {key}", self.get(key))
 
     def bytes(self, key: str) -> builtins.bytes:
         """Hexadecimal text, returned as bytes."""
-        return read_bytes(f"{self._what}: {key}", self.get(key))
+        return read_bytes(f"{self._label}: {key}", self.get(key))
 
     def hex_uint(self, key: str) -> builtins.int:
         """Hexadecimal text, returned as an integer."""
@@ -145,11 +145,11 @@ class Fields:
 
     def txid(self, key: str) -> Txid:
         """A txid."""
-        return read_txid(f"{self._what}: {key}", self.get(key))
+        return read_txid(f"{self._label}: {key}", self.get(key))
 
     def block_hash(self, key: str) -> BlockHash:
         """A block hash."""
-        return read_block_hash(f"{self._what}: {key}", self.get(key))
+        return read_block_hash(f"{self._label}: {key}", self.get(key))
 
     def sats(self, key: str) -> Sats:
         """An amount in BTC, returned in sats."""

@@ -1,1 +1,1 @@
-"""The views of the browser page that shows a network. `grail.web` serves them."""
+"""The views of a network's web UI. `grail.web` serves them."""

@@ -1,4 +1,4 @@
-"""Makes a form for each action and question of an app, from the app's description."""
+"""Renders a form for each action and view method of an app, from its description."""
 
 from __future__ import annotations
 
@@ -14,175 +14,244 @@ from grail.contract.abi.types import Scalar
 from grail.display import Html, amount, tag, unit
 from grail.page.api.apps import App, Coin, Method
 from grail.page.api.arguments import Parameter
-from grail.page.api.units import own_tokens
-from grail.page.api.words import shown
+from grail.page.api.units import list_app_token_names
+from grail.page.api.words import format_app_value
 from grail.page.forms import (
-    amount_field,
-    choice,
-    form,
-    hidden,
-    labelled,
-    payee_field,
-    prose,
-    slippage_field,
+    render_amount_field,
+    render_docstring,
+    render_form,
+    render_hidden_field,
+    render_labelled_field,
+    render_payee_field,
+    render_select,
+    render_slippage_field,
 )
-from grail.page.names import short
+from grail.page.names import abbreviate_id
 from grail.web.site import section
 
-OPEN = 3
+MAX_OPEN_FORMS = 3
 """If an app has at most this many forms of a kind, they are all open. Otherwise the first is."""
 
-TOKENS = "tokens"
+TOKEN_LIST_ID = "tokens"
 """The id of the list of tokens that a field suggests."""
 
-FOR_THE_FILLER = 1_500
+DEFAULT_FILLER_SATS = 1_500
 """The sats that the form puts into an order by default. They pay for its part of a clearing."""
 
 
-def action_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin], *first: Html) -> Html:
-    """A section with the forms `first`, and a form with a preview for each action."""
-    found = [*first]
+def render_action_forms(
+    app: AsyncDeployedApp, api_app: App, coins: Sequence[Coin], *leading_forms: Html
+) -> Html:
+    """Render a section with `leading_forms`, then a form with a preview for each action."""
+    forms = [*leading_forms]
     trades = app.description.trades
-    for method in about.actions:
-        is_plain = all(each.default is None for each in method.parameters)
-        if first and trades and method.name in trades.actions and is_plain:
+    for method in api_app.actions:
+        has_no_defaults = all(parameter.default is None for parameter in method.parameters)
+        if leading_forms and trades and method.name in trades.actions and has_no_defaults:
             continue  # the swap form does all that it does
-        fields = [_field(each, coins) for each in method.parameters]
-        fields.append(slippage_field(is_shown=False))
-        use, preview = (_path(about.id, step, method.name) for step in ("use", "preview"))
-        made = form(f"use-{method.name}", use, "Preview", *fields, preview=preview, as_chosen=True)
-        is_open = not found or (not first and len(about.actions) <= OPEN)
-        found.append(_folded(method, made, is_open=is_open))
+        fields = [_render_parameter_field(parameter, coins) for parameter in method.parameters]
+        fields.append(render_slippage_field(is_visible=False))
+        use_path, preview_path = (
+            _build_app_path(api_app.id, step, method.name) for step in ("use", "preview")
+        )
+        form_html = render_form(
+            f"use-{method.name}",
+            use_path,
+            "Preview",
+            *fields,
+            preview=preview_path,
+            sends_wallet=True,
+        )
+        is_open = not forms or (not leading_forms and len(api_app.actions) <= MAX_OPEN_FORMS)
+        forms.append(_render_collapsible_form(method, form_html, is_open=is_open))
     return section(
-        "actions", *found, *_escrow_forms(app, about, coins), _suggested(app), title="Actions"
+        "actions",
+        *forms,
+        *_render_escrow_forms(app, api_app, coins),
+        _render_token_datalist(app),
+        title="Actions",
     )
 
 
-def question_forms(about: App, coins: Sequence[Coin]) -> Iterator[Html]:
-    """A section with a form for each question, if the app has any."""
-    found = []
-    for method in about.questions:
-        fields = (_field(each, coins) for each in method.parameters)
-        path = _path(about.id, "ask", method.name)
-        own = any(each.kind == "note" for each in method.parameters)
-        made = form(f"ask-{method.name}", path, "Ask", *fields, answer="answer", as_chosen=own)
-        found.append(_folded(method, made, is_open=len(about.questions) <= 1))
-    if found:
-        free = tag("p", "Asking costs nothing, and changes nothing.", class_="soft")
-        yield section("questions", free, *found, title="Questions")
+def render_view_forms(api_app: App, coins: Sequence[Coin]) -> Iterator[Html]:
+    """Yield a section with a form for each view method, if the app has any."""
+    forms = []
+    for method in api_app.questions:
+        fields = (_render_parameter_field(parameter, coins) for parameter in method.parameters)
+        path = _build_app_path(api_app.id, "ask", method.name)
+        needs_wallet = any(parameter.kind == "note" for parameter in method.parameters)
+        form_html = render_form(
+            f"ask-{method.name}", path, "Ask", *fields, answer="answer", sends_wallet=needs_wallet
+        )
+        forms.append(
+            _render_collapsible_form(method, form_html, is_open=len(api_app.questions) <= 1)
+        )
+    if forms:
+        notice = tag("p", "Asking costs nothing, and changes nothing.", class_="soft")
+        yield section("questions", notice, *forms, title="Questions")
 
 
-def swap_form(pool: str, names: tuple[str, ...]) -> Html:
+def render_swap_form(pool: str, token_names: tuple[str, ...]) -> Html:
     """A form that swaps in one pool, after a quote."""
-    ways = [
-        (json.dumps({"give": give, "get": get}), f"{short(give)} for {short(get)}")
-        for give, get in permutations(names, 2)
+    directions = [
+        (json.dumps({"give": give, "get": get}), f"{abbreviate_id(give)} for {abbreviate_id(get)}")
+        for give, get in permutations(token_names, 2)
     ]
     fields = (
-        choice("way", "Give", ways, data_fields=""),
-        amount_field("amount", "Amount to give"),
-        hidden("pool", pool),
-        slippage_field(),
+        render_select("way", "Give", directions, data_fields=""),
+        render_amount_field("amount", "Amount to give"),
+        render_hidden_field("pool", pool),
+        render_slippage_field(),
     )
-    made = form("swap", "swap", "Get a quote", *fields, preview="quote", as_chosen=True)
-    return _folded(Method("swap", "Give one token for the other.", []), made, is_open=True)
+    form_html = render_form(
+        "swap", "swap", "Get a quote", *fields, preview="quote", sends_wallet=True
+    )
+    return _render_collapsible_form(
+        Method("swap", "Give one token for the other.", []), form_html, is_open=True
+    )
 
 
-def theft_form(app: str) -> Html:
+def render_theft_form(app: str) -> Html:
     """A folded form that tries to steal what the operators guard."""
-    made = form("steal", _path(app, "steal"), "Try to steal", answer="theft", as_chosen=True)
-    about = "Ask the operators to sign a theft, and see which of their checks refuses it."
-    return section("theft", _folded(Method("A theft", about, []), made, is_open=False))
+    form_html = render_form(
+        "steal", _build_app_path(app, "steal"), "Try to steal", answer="theft", sends_wallet=True
+    )
+    description = "Ask the operators to sign a theft, and see which of their checks refuses it."
+    return section(
+        "theft",
+        _render_collapsible_form(Method("A theft", description, []), form_html, is_open=False),
+    )
 
 
-def _escrow_forms(app: AsyncDeployedApp, about: App, coins: Sequence[Coin]) -> Iterator[Html]:
+def _render_escrow_forms(
+    app: AsyncDeployedApp, api_app: App, coins: Sequence[Coin]
+) -> Iterator[Html]:
     escrow = app.description.escrow
     if escrow is None:
         return
     is_order = LIMIT in dict(escrow.fields)
-    tip = ("for whoever fills it", f"{FOR_THE_FILLER:,}") if is_order else ("beside the token", "0")
-    fields = (
-        choice("token", "Token", ((each, short(each)) for each in own_tokens(app))),
-        amount_field("amount", "Amount"),
-        *(amount_field(f"fields.{name}", name) for name, _ in escrow.fields[1:]),
-        amount_field("sats", "Sats", tip[0], value=tip[1]),
+    tip = (
+        ("for whoever fills it", f"{DEFAULT_FILLER_SATS:,}")
+        if is_order
+        else ("beside the token", "0")
     )
-    made = form("place", _path(about.id, "place"), "Place", *fields, as_chosen=True)
-    said = "Leave tokens for the app. One of its actions settles them later."
-    yield _folded(Method(f"Place: {escrow.name}", said, []), made, is_open=False)
-    which = choice("escrow", escrow.name, _offered(coins, escrow.name), required="")
-    made = form("take-back", _path(about.id, "take-back"), "Take back", which, as_chosen=True)
-    said = "Its owner can do this from the block take_back_at on."
-    yield _folded(Method(f"Take back: {escrow.name}", said, []), made, is_open=False)
+    fields = (
+        render_select(
+            "token", "Token", ((token, abbreviate_id(token)) for token in list_app_token_names(app))
+        ),
+        render_amount_field("amount", "Amount"),
+        *(render_amount_field(f"fields.{name}", name) for name, _ in escrow.fields[1:]),
+        render_amount_field("sats", "Sats", tip[0], value=tip[1]),
+    )
+    form_html = render_form(
+        "place", _build_app_path(api_app.id, "place"), "Place", *fields, sends_wallet=True
+    )
+    description = "Leave tokens for the app. One of its actions settles them later."
+    yield _render_collapsible_form(
+        Method(f"Place: {escrow.name}", description, []), form_html, is_open=False
+    )
+    escrow_select = render_select(
+        "escrow", escrow.name, _iter_coin_options(coins, escrow.name), required=""
+    )
+    form_html = render_form(
+        "take-back",
+        _build_app_path(api_app.id, "take-back"),
+        "Take back",
+        escrow_select,
+        sends_wallet=True,
+    )
+    description = "Its owner can do this from the block take_back_at on."
+    yield _render_collapsible_form(
+        Method(f"Take back: {escrow.name}", description, []), form_html, is_open=False
+    )
 
 
-def _suggested(app: AsyncDeployedApp) -> Html:
+def _render_token_datalist(app: AsyncDeployedApp) -> Html:
     """The suggestions for a field that takes any token. The app's tokens come first."""
-    names = dict.fromkeys([*own_tokens(app), *app.labels.names])
-    return tag("datalist", *(tag("option", name, value=name) for name in names), id=TOKENS)
+    names = dict.fromkeys([*list_app_token_names(app), *app.labels.names])
+    return tag("datalist", *(tag("option", name, value=name) for name in names), id=TOKEN_LIST_ID)
 
 
-def _path(app: str, *parts: str) -> str:
+def _build_app_path(app: str, *parts: str) -> str:
     return "/".join(["apps", *(quote(part, safe=":") for part in (app, *parts))])
 
 
-def _folded(method: Method, made: Html, *, is_open: bool) -> Html:
-    summary = tag("summary", tag("b", method.name), " ", tag("small", prose(method.about)))
-    return tag("details", summary, made, class_="card", **({"open": ""} if is_open else {}))
+def _render_collapsible_form(method: Method, form_html: Html, *, is_open: bool) -> Html:
+    summary = tag(
+        "summary", tag("b", method.name), " ", tag("small", render_docstring(method.about))
+    )
+    return tag("details", summary, form_html, class_="card", **({"open": ""} if is_open else {}))
 
 
-def _offered(coins: Sequence[Coin], kind: str) -> Iterator[tuple[str, str]]:
+def _iter_coin_options(coins: Sequence[Coin], kind: str) -> Iterator[tuple[str, str]]:
     for coin in coins:
         if coin.kind == kind:
-            owner = f" of {shown(coin.fields['owner'])}" if "owner" in coin.fields else ""
-            held = ", ".join(amount(int(n), short(token)) for token, n in coin.holds.items())
-            called = f"{kind} {coin.id}" if coin.id.isdecimal() else kind
-            yield coin.id, f"{called}{owner}{': ' if held else ''}{held}"
+            owner = (
+                f" of {format_app_value(coin.fields['owner'])}" if "owner" in coin.fields else ""
+            )
+            holdings = ", ".join(
+                amount(int(n), abbreviate_id(token)) for token, n in coin.holds.items()
+            )
+            label = f"{kind} {coin.id}" if coin.id.isdecimal() else kind
+            yield coin.id, f"{label}{owner}{': ' if holdings else ''}{holdings}"
 
 
-def _field(parameter: Parameter, coins: Sequence[Coin]) -> Html:
+def _render_parameter_field(parameter: Parameter, coins: Sequence[Coin]) -> Html:
     name, label, kind = f"arguments.{parameter.name}", parameter.name, parameter.kind
     default = {} if parameter.default is None else {"value": str(parameter.default)}
     if kind in ("coin", "escrow"):
-        several = {"multiple": ""} if parameter.list else {}
-        return choice(name, label, _offered(coins, parameter.type), required="", **several)
+        select_attributes = {"multiple": ""} if parameter.list else {}
+        return render_select(
+            name, label, _iter_coin_options(coins, parameter.type), required="", **select_attributes
+        )
     if parameter.length:
-        return _list_field(name, parameter)
+        return _render_list_field(name, parameter)
     if parameter.list:
-        return labelled(label, tag("input", name=name), "a list, with commas")
+        return render_labelled_field(label, tag("input", name=name), "a list, with commas")
     if kind == "number":
-        return amount_field(name, label, parameter.unit and unit(short(parameter.unit)), **default)
+        return render_amount_field(
+            name, label, parameter.unit and unit(abbreviate_id(parameter.unit)), **default
+        )
     if kind == "boolean":
-        ticked = {"checked": ""} if parameter.default else {}
+        checkbox_attributes = {"checked": ""} if parameter.default else {}
         return tag(
-            "label", tag("input", type="checkbox", name=name, **ticked), label, class_="tick"
+            "label",
+            tag("input", type="checkbox", name=name, **checkbox_attributes),
+            label,
+            class_="tick",
         )
     if kind == "note":
-        return amount_field(name, label, "which of the wallet's notes: 0, 1, ..")
+        return render_amount_field(name, label, "which of the wallet's notes: 0, 1, ..")
     if kind == "owner":
-        return payee_field(name, label)
+        return render_payee_field(name, label)
     if parameter.choices:
-        offered = sorted(parameter.choices, key=lambda each: each != parameter.default)
-        return choice(name, label, ((each, short(each)) for each in offered))
-    if how := parameter.type.partition(": ")[2]:  # a type that the app defines
-        return labelled(label, tag("input", name=name, spellcheck="false", **default), how)
+        options = sorted(parameter.choices, key=lambda option: option != parameter.default)
+        return render_select(name, label, ((option, abbreviate_id(option)) for option in options))
+    if format_hint := parameter.type.partition(": ")[2]:  # a type that the app defines
+        return render_labelled_field(
+            label, tag("input", name=name, spellcheck="false", **default), format_hint
+        )
     if kind == "token":
         control = tag(
-            "input", name=name, required="", list=TOKENS, spellcheck="false", data_token=""
+            "input", name=name, required="", list=TOKEN_LIST_ID, spellcheck="false", data_token=""
         )
-        return labelled(label, control, "a token's name or id")
+        return render_labelled_field(label, control, "a token's name or id")
     type_ = parse_parameter_type(parameter.type)
     if kind == "text" and not isinstance(type_, Scalar):
-        return labelled(label, tag("input", name=name, required=""), "paste the signed message")
+        return render_labelled_field(
+            label, tag("input", name=name, required=""), "paste the signed message"
+        )
     if kind == "text":
-        return labelled(label, tag("input", name=name, **default), "text")
-    return labelled(label, tag("input", name=name, required="", spellcheck="false"), type_.pasted)
+        return render_labelled_field(label, tag("input", name=name, **default), "text")
+    return render_labelled_field(
+        label, tag("input", name=name, required="", spellcheck="false"), type_.pasted
+    )
 
 
-def _list_field(name: str, parameter: Parameter) -> Html:
+def _render_list_field(name: str, parameter: Parameter) -> Html:
     """A box with one item on each line, so that a comma can separate thousands."""
-    kinds = [parse_parameter_type(each).kind for each in parameter.type.split(":")]
-    example = ": ".join(ITEMS.get(kind, kind) for kind in kinds)
+    kinds = [parse_parameter_type(type_name).kind for type_name in parameter.type.split(":")]
+    example = ": ".join(ITEM_PLACEHOLDERS.get(kind, kind) for kind in kinds)
     control = tag(
         "textarea",
         name=name,
@@ -191,8 +260,8 @@ def _list_field(name: str, parameter: Parameter) -> Html:
         spellcheck="false",
         data_items=" ".join(kinds),
     )
-    return labelled(parameter.name, control, f"{parameter.length}, one on each line")
+    return render_labelled_field(parameter.name, control, f"{parameter.length}, one on each line")
 
 
-ITEMS = {"owner": "wallet or address", "boolean": "yes or no"}
+ITEM_PLACEHOLDERS = {"owner": "wallet or address", "boolean": "yes or no"}
 """How an empty list's box describes a part of an item, if not by its kind."""

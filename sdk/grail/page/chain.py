@@ -1,4 +1,4 @@
-"""The browser page's views of the chain: the newest blocks, and each block's transactions."""
+"""The web UI's views of the chain: the newest blocks, and each block's transactions."""
 
 from __future__ import annotations
 
@@ -8,15 +8,15 @@ from collections.abc import Iterator, Sequence
 from grail.bitcoin.tx import Tx
 from grail.display import Html, tag
 from grail.errors import InvalidInput
-from grail.page.transactions import cards
+from grail.page.transactions import render_tx_cards
 from grail.payments.session import Session
 from grail.types import Txid
 from grail.web.site import PageRequest, PageResponse, facts, link, section, whole
 
-BLOCKS = 12
+MAX_BLOCKS = 12
 """Number of the newest blocks that are shown."""
 
-MARKS = 24
+MAX_MARKS = 24
 """Maximum number of coloured marks in a block's tile. Each mark stands for a transaction."""
 
 LEGEND = tag(
@@ -29,17 +29,19 @@ LEGEND = tag(
 )
 
 
-async def chain(visit: PageRequest) -> PageResponse:
+async def render_chain_page(request: PageRequest) -> PageResponse:
     """The newest blocks, the waiting transactions, and the newest transactions."""
-    session = visit.session
+    session = request.session
     await session.refresh()
     ledger = session.ledger
-    heights = range(ledger.height, max(ledger.first - 1, ledger.height - BLOCKS), -1)
-    times = await _times(session, heights[-1], heights[0])
-    tiles = [_tile(session, "next block", ledger.waiting, "")]
+    heights = range(ledger.height, max(ledger.first - 1, ledger.height - MAX_BLOCKS), -1)
+    times = await _fetch_block_times(session, heights[-1], heights[0])
+    tiles = [_render_block_tile(session, "next block", ledger.waiting, "")]
     for height in heights:
         txids = ledger.block(height)[1]
-        tile = _tile(session, link(f"{height:,}", "blocks", str(height)), txids, times[height])
+        tile = _render_block_tile(
+            session, link(f"{height:,}", "blocks", str(height)), txids, times[height]
+        )
         tiles.append(tile)
     return PageResponse(
         "Chain",
@@ -55,34 +57,37 @@ async def chain(visit: PageRequest) -> PageResponse:
                 ),
                 LEGEND,
             ),
-            cards(visit, ledger.newest(), "newest", "Transactions"),
+            render_tx_cards(request, ledger.newest(), "newest", "Transactions"),
         ],
     )
 
 
-async def _times(session: Session, first: int, last: int) -> dict[int, str]:
+async def _fetch_block_times(session: Session, first: int, last: int) -> dict[int, str]:
     """The time of each block in this machine's time zone, by height."""
     headers = await session.node.headers(first, last)
-    found = (int.from_bytes(header[68:72], "little") for header in headers)
-    return {first + at: time.strftime("%H:%M", time.localtime(t)) for at, t in enumerate(found)}
+    timestamps = (int.from_bytes(header[68:72], "little") for header in headers)
+    return {
+        first + offset: time.strftime("%H:%M", time.localtime(t))
+        for offset, t in enumerate(timestamps)
+    }
 
 
-def _tile(session: Session, name: str, txids: Sequence[Txid], when: str) -> Html:
+def _render_block_tile(session: Session, name: str, txids: Sequence[Txid], block_time: str) -> Html:
     """A block in the row of blocks, with a mark for each transaction, coloured by who signed."""
-    marks = [tag("i", class_=_look(session, txid)) for txid in txids[:MARKS]]
+    marks = [tag("i", class_=_choose_mark_class(session, txid)) for txid in txids[:MAX_MARKS]]
     count = f"{len(txids):,} transaction{'' if len(txids) == 1 else 's'}"
-    waits = {} if when else {"class_": "waits"}
+    attributes = {} if block_time else {"class_": "waits"}
     return tag(
         "li",
         tag("b", name),
         tag("span", *marks, class_="marks", aria_hidden="true"),
         tag("small", count),
-        tag("small", when or "waiting"),
-        **waits,
+        tag("small", block_time or "waiting"),
+        **attributes,
     )
 
 
-def _look(session: Session, txid: Txid) -> str:
+def _choose_mark_class(session: Session, txid: Txid) -> str:
     """The CSS class of a transaction's mark: operators signed, only owners signed, or coinbase."""
     verdict = session.ledger.verdict(txid)
     if verdict is not None and (
@@ -90,36 +95,40 @@ def _look(session: Session, txid: Txid) -> str:
     ):
         return "kept"
     height = session.ledger.confirmed_at(txid)
-    mined = height is not None and session.ledger.block(height)[1][0] == txid
-    return "fee" if mined else "own"
+    is_coinbase = height is not None and session.ledger.block(height)[1][0] == txid
+    return "fee" if is_coinbase else "own"
 
 
-async def block(visit: PageRequest) -> PageResponse:
+async def render_block_page(request: PageRequest) -> PageResponse:
     """A block and its transactions."""
-    session = visit.session
+    session = request.session
     await session.refresh()
-    number = visit.named["height"]
-    if not number.isdecimal() or len(number) > 9:
+    height_text = request.named["height"]
+    if not height_text.isdecimal() or len(height_text) > 9:
         raise InvalidInput("this is not a block height", hint="give a whole number, from 0")
-    height = int(number)
-    name, txids = session.ledger.block(height)
-    [when] = (await _times(session, height, height)).values()
+    height = int(height_text)
+    block_hash, txids = session.ledger.block(height)
+    [block_time] = (await _fetch_block_times(session, height, height)).values()
     is_first = height == session.ledger.first
-    beside = [] if is_first else [link("Earlier block", "blocks", str(height - 1))]
-    beside += (
+    neighbor_links = [] if is_first else [link("Earlier block", "blocks", str(height - 1))]
+    neighbor_links += (
         [link("Later block", "blocks", str(height + 1))] if height < session.ledger.height else []
     )
-    about = facts(("hash", whole(name)), ("mined", when), ("transactions", f"{len(txids):,}"))
+    summary = facts(
+        ("hash", whole(block_hash)), ("mined", block_time), ("transactions", f"{len(txids):,}")
+    )
     return PageResponse(
         f"Block {height:,}",
         [
-            section("about", about, tag("nav", *beside, class_="pages")),
-            cards(visit, _of(session, txids), "transactions", "Transactions"),
+            section("about", summary, tag("nav", *neighbor_links, class_="pages")),
+            render_tx_cards(
+                request, _iter_block_transactions(session, txids), "transactions", "Transactions"
+            ),
         ],
     )
 
 
-def _of(session: Session, txids: Sequence[Txid]) -> Iterator[Tx]:
+def _iter_block_transactions(session: Session, txids: Sequence[Txid]) -> Iterator[Tx]:
     """The transactions of a block. The coinbase comes last."""
-    found = (session.ledger.ever_seen(txid) for txid in (*txids[1:], txids[0]))
-    return (tx for tx in found if tx is not None)
+    txs = (session.ledger.ever_seen(txid) for txid in (*txids[1:], txids[0]))
+    return (tx for tx in txs if tx is not None)

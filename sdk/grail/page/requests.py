@@ -1,4 +1,4 @@
-"""The browser page's views of the operators, and of their answers to each signing request."""
+"""The web UI's views of the operators, and of their answers to each signing request."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from urllib.parse import quote
 from grail.display import Html, html_table, inside, tag
 from grail.errors import InvalidInput, Unavailable
 from grail.page import forms
-from grail.page.api.network import answering, switches
-from grail.page.forms import form
+from grail.page.api.network import get_operator_controls, probe_operators
+from grail.page.forms import render_form
 from grail.payments.flow import squares
 from grail.payments.request_log import NOT_NEEDED, YES, LoggedRequest
 from grail.payments.session import Session
@@ -20,61 +20,76 @@ from grail.views.roster_picture import NetworkGraph
 from grail.views.roster_view import RosterView, roster_view, said_of
 from grail.web.site import PageRequest, PageResponse, facts, link, paged, section
 
-ROWS = 20
+REQUESTS_PER_PAGE = 20
 """Number of requests on a page."""
 
 
-async def operators(visit: PageRequest) -> PageResponse:
+async def render_operators_page(request: PageRequest) -> PageResponse:
     """The roster with its zones, and the newest requests."""
-    session = visit.session
+    session = request.session
     await session.refresh()
-    answers = await answering(session)
+    reachable = await probe_operators(session)
     try:
         roster = await roster_view(session)
     except Unavailable:
         roster = None
-    more = []
+    extra_sections = []
     if roster is not None:
-        folded = tag("details", tag("summary", "Builds, zones and attestations"), inside(roster))
-        more = [
-            section("details", folded),
+        details = tag("details", tag("summary", "Builds, zones and attestations"), inside(roster))
+        extra_sections = [
+            section("details", details),
             section("links", NetworkGraph(roster).picture(), title="Links"),
         ]
-    return PageResponse("Operators", [_roster(visit, answers, roster), _requests(visit), *more])
+    return PageResponse(
+        "Operators",
+        [_render_roster(request, reachable, roster), _render_request_log(request), *extra_sections],
+    )
 
 
-def _roster(visit: PageRequest, answers: Mapping[str, bool], roster: RosterView | None) -> Html:
+def _render_roster(
+    request: PageRequest, reachable: Mapping[str, bool], roster: RosterView | None
+) -> Html:
     """Whether the operators can sign now, and each one's status, with a button on a devnet."""
-    quorum = visit.session.context().roster.quorum
-    members = {each.name: each for each in roster.members} if roster else {}
-    can_switch, rows, ready = switches(visit.network) is not None, list[list[str]](), 0
-    for name, is_up in answers.items():
+    quorum = request.session.context().roster.quorum
+    members = {member.name: member for member in roster.members} if roster else {}
+    can_switch, rows, signer_count = (
+        get_operator_controls(request.network) is not None,
+        list[list[str]](),
+        0,
+    )
+    for name, is_up in reachable.items():
         member = members.get(name)
-        signs = is_up and not (member and (member.cut_off or member.guilty))
-        ready += signs
-        said = (said_of(member) if member else "running") if is_up else "no answer"
-        rows.append([name, tag("span", said, class_="good" if signs else "bad")])
+        can_sign = is_up and not (member and (member.cut_off or member.guilty))
+        signer_count += can_sign
+        status = (said_of(member) if member else "running") if is_up else "no answer"
+        rows.append([name, tag("span", status, class_="good" if can_sign else "bad")])
         if can_switch:
-            verb = "stop" if is_up else "start"
-            path = f"operators/{quote(name, safe='')}/{verb}"
-            button = form(f"switch-{name}", path, verb.title(), answer="nothing", output="switched")
+            command = "stop" if is_up else "start"
+            path = f"operators/{quote(name, safe='')}/{command}"
+            button = render_form(
+                f"switch-{name}", path, command.title(), answer="nothing", output="switched"
+            )
             rows[-1].append(button)
-    count = f"{ready} of {len(rows)} operators can sign, and it takes {quorum}."
+    count = f"{signer_count} of {len(rows)} operators can sign, and it takes {quorum}."
     state = tag("p", count)
-    if ready < quorum:
-        stuck = " Payments between wallets still work. Pegs, swaps and apps wait."
-        state = tag("p", tag("b", "Nothing is signed now. "), count, stuck, class_="alarm")
+    if signer_count < quorum:
+        outage_note = " Payments between wallets still work. Pegs, swaps and apps wait."
+        state = tag("p", tag("b", "Nothing is signed now. "), count, outage_note, class_="alarm")
     table = html_table(("operator", "status", *[""] * can_switch), rows)
-    return section("roster", state, forms.answers(id="switched"), table)
+    return section("roster", state, forms.render_form_output(id="switched"), table)
 
 
-def _requests(visit: PageRequest) -> Html:
-    names, pages = paged(visit, visit.session.request_log.names(), ROWS)
-    found = ((name, visit.session.request_log.get(name)) for name in names)
+def _render_request_log(request: PageRequest) -> Html:
+    names, pages = paged(request, request.session.request_log.names(), REQUESTS_PER_PAGE)
+    entries = ((name, request.session.request_log.get(name)) for name in names)
     rows = [
-        (_clock(asked.at), link(asked.what or "a request", "requests", name), _outcome(asked))
-        for name, asked in found
-        if asked is not None
+        (
+            _format_time(entry.at),
+            link(entry.what or "a request", "requests", name),
+            _render_outcome(entry),
+        )
+        for name, entry in entries
+        if entry is not None
     ]
     if not rows:
         return section(
@@ -87,80 +102,88 @@ def _requests(visit: PageRequest) -> Html:
     )
 
 
-def _outcome(asked: LoggedRequest) -> str:
-    signers = sum(said == YES for said in asked.signatures.values())
-    if not asked.outcome:
-        return f"signed by {signers}\N{NO-BREAK SPACE}of\N{NO-BREAK SPACE}{len(asked.votes)}"
-    rules = dict.fromkeys(said.partition(":")[0] for said in asked.refusals.values())
-    return tag("span", f"refused: {', '.join(rules)}" if rules else asked.outcome, class_="bad")
+def _render_outcome(entry: LoggedRequest) -> str:
+    signers = sum(answer == YES for answer in entry.signatures.values())
+    if not entry.outcome:
+        return f"signed by {signers}\N{NO-BREAK SPACE}of\N{NO-BREAK SPACE}{len(entry.votes)}"
+    rules = dict.fromkeys(answer.partition(":")[0] for answer in entry.refusals.values())
+    return tag("span", f"refused: {', '.join(rules)}" if rules else entry.outcome, class_="bad")
 
 
-async def request(visit: PageRequest) -> PageResponse:
-    """One request: who voted, who signed, and who refused by which rule."""
-    session = visit.session
-    asked = session.request_log.get(visit.named["name"])
-    if asked is None:
+async def render_request_page(request: PageRequest) -> PageResponse:
+    """Render one signing request: who voted, who signed, and who rejected it by which rule."""
+    session = request.session
+    entry = session.request_log.get(request.named["name"])
+    if entry is None:
         raise InvalidInput(
             "this request is not stored any more", hint="choose one of the newest 200 requests"
         )
-    what = (
-        [("transaction", link(asked.txid, "transactions", asked.txid, class_="code"))]
-        if asked.txid and not asked.outcome
+    tx_rows = (
+        [("transaction", link(entry.txid, "transactions", entry.txid, class_="code"))]
+        if entry.txid and not entry.outcome
         else []
     )
-    about = facts(
-        ("at", _clock(asked.at)), ("outcome", _outcome(asked)), *what, ("why", asked.outcome)
+    summary = facts(
+        ("at", _format_time(entry.at)),
+        ("outcome", _render_outcome(entry)),
+        *tx_rows,
+        ("why", entry.outcome),
     )
-    refused = ": refused" if asked.outcome and asked.refusals else ""
+    title_suffix = ": refused" if entry.outcome and entry.refusals else ""
     return PageResponse(
-        f"{asked.what or 'Request'}{refused}",
+        f"{entry.what or 'Request'}{title_suffix}",
         [
-            section("about", about),
-            *_checks(asked),
-            section("answers", _answers(session, asked), title="Operators"),
+            section("about", summary),
+            *_render_checks(entry),
+            section("answers", _render_operator_answers(session, entry), title="Operators"),
         ],
     )
 
 
-def _checks(asked: LoggedRequest) -> Iterator[Html]:
-    """The row of checks that a refused request passed, up to the one that failed."""
-    failed = (gates.gate_of(said.partition(":")[0]) for said in asked.refusals.values())
-    stopped = next((each for each in failed if each is not None), None)
-    if asked.outcome and stopped is not None:
-        asks = facts(("failed check", gates.GATES[stopped].asks))
-        yield section("checks", gates.draw(stopped), asks, title="Checks")
+def _render_checks(entry: LoggedRequest) -> Iterator[Html]:
+    """Yield the row of checks that a rejected request passed, up to the one that failed."""
+    failed_indexes = (
+        gates.find_gate_index(reason.partition(":")[0]) for reason in entry.refusals.values()
+    )
+    failed_index = next((index for index in failed_indexes if index is not None), None)
+    if entry.outcome and failed_index is not None:
+        explanation = facts(("failed check", gates.GATES[failed_index].asks))
+        yield section("checks", gates.render_gates(failed_index), explanation, title="Checks")
 
 
-def answers_of(session: Session, txid: str) -> Iterator[Html]:
+def render_signers_section(session: Session, txid: str) -> Iterator[Html]:
     """A section with the signers of a transaction, if its request is still stored."""
-    if asked := session.request_log.about(txid):
-        yield section("answers", _answers(session, asked), title="Operators")
+    if entry := session.request_log.about(txid):
+        yield section("answers", _render_operator_answers(session, entry), title="Operators")
 
 
-def _answers(session: Session, asked: LoggedRequest) -> Html:
-    """The operators that voted, signed or refused, with the rules of the refusals."""
-    names = sorted({*asked.votes, *asked.signatures})
+def _render_operator_answers(session: Session, entry: LoggedRequest) -> Html:
+    """Render the operators that voted, signed or rejected, with each rejection's rule."""
+    names = sorted({*entry.votes, *entry.signatures})
     rows = [
-        (stage, squares({name: said.get(name) == YES for name in names}), "")
-        for stage, said in (("voted", asked.votes), ("signed", asked.signatures))
-        if YES in said.values()
+        (stage, squares({name: answers.get(name) == YES for name in names}), "")
+        for stage, answers in (("voted", entry.votes), ("signed", entry.signatures))
+        if YES in answers.values()
     ]
-    amiss: dict[tuple[str, str], dict[str, bool]] = defaultdict(dict)
+    by_failure: dict[tuple[str, str], dict[str, bool]] = defaultdict(dict)
     for name in names:
-        said = {asked.votes.get(name), asked.signatures.get(name)} - {YES, NOT_NEEDED, None}
-        for each in said:
-            why = session.labels.named(asked.refusals.get(name, ""))
-            amiss["refused" if why else str(each), why][name] = False
-    for (word, why), who in amiss.items():
-        rows.append((tag("span", word, class_="bad"), tag("span", squares(who), class_="bad"), why))
-    hollow = tag("p", "Hollow: the operator was not needed, or did not agree.", class_="soft")
-    spare = any(said != YES for said in asked.signatures.values()) or len(asked.signatures) < len(
-        names
-    )
+        failures = {entry.votes.get(name), entry.signatures.get(name)} - {YES, NOT_NEEDED, None}
+        for failure in failures:
+            reason = session.labels.named(entry.refusals.get(name, ""))
+            by_failure["refused" if reason else str(failure), reason][name] = False
+    for (word, reason), group in by_failure.items():
+        rows.append(
+            (tag("span", word, class_="bad"), tag("span", squares(group), class_="bad"), reason)
+        )
+    legend = tag("p", "Hollow: the operator was not needed, or did not agree.", class_="soft")
+    has_nonsigners = any(answer != YES for answer in entry.signatures.values()) or len(
+        entry.signatures
+    ) < len(names)
     return Html(
-        html_table(("", "operators", ""), rows) + (hollow if spare and asked.signatures else "")
+        html_table(("", "operators", ""), rows)
+        + (legend if has_nonsigners and entry.signatures else "")
     )
 
 
-def _clock(at: float) -> str:
-    return time.strftime("%H:%M:%S", time.localtime(at))
+def _format_time(timestamp: float) -> str:
+    return time.strftime("%H:%M:%S", time.localtime(timestamp))

@@ -1,4 +1,4 @@
-"""All views and form handlers of the browser page. `grail.web.site` explains how to add one."""
+"""All views and form handlers of the web UI. `grail.web.site` explains how to add one."""
 
 from __future__ import annotations
 
@@ -8,73 +8,84 @@ from dataclasses import replace
 from grail.display import tag
 from grail.page import names
 from grail.page.api.routes import ROUTES
-from grail.page.apps import app, apps
-from grail.page.backups import backup, cancel, passkey, restore
-from grail.page.chain import block, chain
-from grail.page.classroom import classroom, set_mining
-from grail.page.forms import toolbar
-from grail.page.requests import operators, request
-from grail.page.traces import trace
-from grail.page.transactions import transaction
-from grail.page.wallets import address, wallet, wallets
+from grail.page.apps import render_app_page, render_apps_page
+from grail.page.backups import (
+    cancel_passkey_call,
+    render_passkey_progress,
+    start_backup,
+    start_restore,
+)
+from grail.page.chain import render_block_page, render_chain_page
+from grail.page.classroom import render_class_page, set_mining_permission
+from grail.page.forms import render_toolbar
+from grail.page.requests import render_operators_page, render_request_page
+from grail.page.traces import render_trace_page
+from grail.page.transactions import render_transaction_page
+from grail.page.wallets import render_address_page, render_wallet_page, render_wallets_page
 from grail.storage import class_list
 from grail.web.api import Endpoint, Stream
 from grail.web.site import Action, PageRequest, PageResponse, View, section
 
-FINDS = (
+SEARCH_HELP = (
     "Search finds a txid or its beginning, an address, a block by its number or hash, and wallets, "
     "tokens and apps by name."
 )
 
 
-async def search(visit: PageRequest) -> PageResponse | str:
+async def handle_search(request: PageRequest) -> PageResponse | str:
     """Redirect to the view that was searched for, or explain what can be found."""
-    await visit.session.refresh()
-    text = str(visit.asked.get("q", ""))
-    if text.strip() and (found := names.search(visit.session, text)):
-        return found
+    await request.session.refresh()
+    text = str(request.asked.get("q", ""))
+    if text.strip() and (path := names.resolve_search(request.session, text)):
+        return path
     return PageResponse(
         f"Nothing here is called {text[:80]}" if text.strip() else "Search",
-        [section("found", tag("p", FINDS))],
+        [section("found", tag("p", SEARCH_HELP))],
     )
 
 
-def _with_toolbar(view: View) -> View:
-    async def make(visit: PageRequest) -> PageResponse | str:
-        made = await view.make(visit)
-        if isinstance(made, str):
-            return made
-        menu = [replace(_CLASS, menu="Class")] if class_list.is_shared(visit.session.store) else []
-        return replace(made, toolbar=made.toolbar or [toolbar(visit.session)], menu=menu)
+def _add_toolbar(view: View) -> View:
+    async def render_with_toolbar(request: PageRequest) -> PageResponse | str:
+        response = await view.make(request)
+        if isinstance(response, str):
+            return response
+        menu = (
+            [replace(_CLASS_VIEW, menu="Class")]
+            if class_list.is_shared_with_class(request.session.store)
+            else []
+        )
+        return replace(
+            response, toolbar=response.toolbar or [render_toolbar(request.session)], menu=menu
+        )
 
-    return replace(view, make=make)
+    return replace(view, make=render_with_toolbar)
 
 
-_CLASS = View("/class", classroom)
+_CLASS_VIEW = View("/class", render_class_page)
 
 _VIEWS = (
-    View("/", chain, menu="Chain"),
-    View("/blocks/{height}", block),
-    View("/transactions/{txid}", transaction),
-    View("/traces/{txid}", trace),
-    View("/apps", apps, menu="Apps"),
-    View("/apps/{name:path}", app),
-    View("/operators", operators, menu="Operators", seconds=2.0),
-    View("/requests/{name}", request),
-    View("/wallets", wallets, menu="Wallets"),
-    View("/wallets/{name}", wallet),
-    View("/addresses/{address}", address),
-    View("/passkeys/{name}", passkey, seconds=0.5),
-    View("/search", search),
-    _CLASS,
+    View("/", render_chain_page, menu="Chain"),
+    View("/blocks/{height}", render_block_page),
+    View("/transactions/{txid}", render_transaction_page),
+    View("/traces/{txid}", render_trace_page),
+    View("/apps", render_apps_page, menu="Apps"),
+    View("/apps/{name:path}", render_app_page),
+    View("/operators", render_operators_page, menu="Operators", seconds=2.0),
+    View("/requests/{name}", render_request_page),
+    View("/wallets", render_wallets_page, menu="Wallets"),
+    View("/wallets/{name}", render_wallet_page),
+    View("/addresses/{address}", render_address_page),
+    View("/passkeys/{name}", render_passkey_progress, seconds=0.5),
+    View("/search", handle_search),
+    _CLASS_VIEW,
 )
 
-VIEWS: Sequence[View] = tuple(map(_with_toolbar, _VIEWS))
+VIEWS: Sequence[View] = tuple(map(_add_toolbar, _VIEWS))
 
 ACTIONS: Sequence[Action | Endpoint | Stream] = (
-    Action("/backup", backup),
-    Action("/restore", restore),
-    Action("/passkeys/{name}/cancel", cancel),
-    Action("/class/mining", set_mining),
+    Action("/backup", start_backup),
+    Action("/restore", start_restore),
+    Action("/passkeys/{name}/cancel", cancel_passkey_call),
+    Action("/class/mining", set_mining_permission),
     *ROUTES,
 )

@@ -10,152 +10,198 @@ from grail.bitcoin.tx import Tx
 from grail.client.exchanges.on_chain import list_markets
 from grail.client.wallet import AsyncWallet
 from grail.display import Html, amount, html_table, inside, tag, unit
-from grail.page.api.values import own_wallet
-from grail.page.api.wallets import Deposit, Wallet, described
-from grail.page.backups import backup_form, restore_form
+from grail.page.api.values import open_local_wallet
+from grail.page.api.wallets import Deposit, Wallet, to_api_wallet
+from grail.page.backups import render_backup_form, render_restore_form
 from grail.page.forms import (
-    amount_field,
-    answers,
-    card,
-    choice,
-    form,
-    hidden,
-    labelled,
-    mine_button,
-    payee_field,
-    slippage_field,
-    toolbar,
+    render_amount_field,
+    render_card,
+    render_form,
+    render_form_output,
+    render_hidden_field,
+    render_labelled_field,
+    render_mine_button,
+    render_payee_field,
+    render_select,
+    render_slippage_field,
+    render_toolbar,
 )
-from grail.page.names import short
-from grail.page.transactions import cards, coin_table
+from grail.page.names import abbreviate_id
+from grail.page.transactions import render_coin_table, render_tx_cards
 from grail.payments.session import Session
 from grail.protocol.charms.app import App
 from grail.wallet.payee import all_names, learn_owners, namesakes
 from grail.web.site import PageRequest, PageResponse, facts, link, section, whole
 
 
-async def wallets(visit: PageRequest) -> PageResponse:
+async def render_wallets_page(request: PageRequest) -> PageResponse:
     """All wallets and their balances."""
-    session = visit.session
+    session = request.session
     await session.refresh()
-    found = namesakes(session.store, session.network.chain).values()
+    account_groups = namesakes(session.store, session.network.chain).values()
     rows = []
-    for first, *others in found:
-        held = await AsyncWallet(session, first, shown=False).balance()
-        sats, _carriers, *tokens = held.held().items()
-        units = ", ".join(amount(n, short(what)) for what, n in tokens)
-        called = all_names(first.name, [each.name for each in others])
-        rows.append((link(called, "wallets", first.name), sats[1], units))
+    for account, *aliases in account_groups:
+        holdings = await AsyncWallet(session, account, shown=False).balance()
+        sats, _carriers, *tokens = holdings.held().items()
+        units = ", ".join(amount(n, abbreviate_id(token)) for token, n in tokens)
+        label = all_names(account.name, [alias.name for alias in aliases])
+        rows.append((link(label, "wallets", account.name), sats[1], units))
     table = html_table(("wallet", "sats", "tokens"), rows)
     name = tag("input", name="name", required="", maxlength=32, autocapitalize="none")
-    field = labelled("Name", name, "lower case")
-    new = form("new-wallet", "wallets", "Make the wallet", field, answer="wallet")
+    field = render_labelled_field("Name", name, "lower case")
+    new_wallet_form = render_form(
+        "new-wallet", "wallets", "Make the wallet", field, answer="wallet"
+    )
     return PageResponse(
         "Wallets",
         [
-            section("wallets", table if found else tag("p", "None yet.")),
-            section("new", new, title="A new wallet"),
-            restore_form(),
+            section("wallets", table if account_groups else tag("p", "None yet.")),
+            section("new", new_wallet_form, title="A new wallet"),
+            render_restore_form(),
         ],
     )
 
 
-async def wallet(visit: PageRequest) -> PageResponse:
+async def render_wallet_page(request: PageRequest) -> PageResponse:
     """One wallet: its address, its balance, and its transactions."""
-    session, name = visit.session, visit.named["name"]
+    session, name = request.session, request.named["name"]
     await session.refresh()
-    found = own_wallet(session, name)
-    held = await found.balance()
-    names = {app: short(label) for app, label in held.labels.items()}
-    traded = {token for market in await list_markets(session) for token in market.pair}
-    forms = _forms(session, await described(found), traded)
+    local_wallet = open_local_wallet(session, name)
+    holdings = await local_wallet.balance()
+    names = {app: abbreviate_id(label) for app, label in holdings.labels.items()}
+    traded_tokens = {token for market in await list_markets(session) for token in market.pair}
+    forms = _render_wallet_forms(session, await to_api_wallet(local_wallet), traded_tokens)
     return PageResponse(
         name,
         [
-            section("about", facts(("address", whole(found.account.address)))),
-            section("balance", inside(replace(held, labels=names), titled=False)),
+            section("about", facts(("address", whole(local_wallet.account.address)))),
+            section("balance", inside(replace(holdings, labels=names), titled=False)),
             section("forms", tag("div", *forms, class_="cards")),
-            backup_form(name),
-            *_held(visit, found.script),
+            render_backup_form(name),
+            *_render_coins_and_history(request, local_wallet.script),
         ],
-        [toolbar(session, viewed=name)],
+        [render_toolbar(session, viewed_wallet=name)],
     )
 
 
-def _forms(session: Session, held: Wallet, traded: Iterable[App]) -> Iterator[Html]:
+def _render_wallet_forms(
+    session: Session, api_wallet: Wallet, traded_tokens: Iterable[App]
+) -> Iterator[Html]:
     """The forms by which this wallet gets and spends money."""
-    own, sats = hidden("wallet", held.name), amount_field("sats", "Amount", "sats")
-    tokens = [(each.id, unit(short(each.name))) for each in held.tokens]
-    if session.mines:
-        made = form("faucet", "faucet", "Get sats", hidden("to", held.name), sats)
-        yield card("Faucet", made, about="Play money. The faucet also mines a block.")
-    what = choice("token", "Of", [("", "sats"), *tokens], data_optional="")
-    fields = amount_field("amount", "Amount"), what, payee_field("to", "To")
-    yield card("Pay", form("pay", "pay", "Pay", own, *fields))
-    needed = session.network.k
-    yield card(
-        "Peg in",
-        form("deposit", "deposit", "Deposit", own, sats, output="pegged"),
-        answers(id="pegged"),
-        tag("div", *(_deposit(session, own, each) for each in held.deposits), id="deposits"),
-        about=f"Turns sats into zkBTC: deposit them, wait for {needed} blocks, then peg in.",
+    wallet_field, sats_field = (
+        render_hidden_field("wallet", api_wallet.name),
+        render_amount_field("sats", "Amount", "sats"),
     )
-    units = amount_field("sats", "Amount", "sats of zkBTC")
-    made = form("peg-out", "peg-out", "Peg out", own, units)
-    yield card("Peg out", made, about="Turns zkBTC back into sats, less the miners' fee.")
-    offered = sorted((str(each), short(session.labels.show(each))) for each in traded)
-    offered.sort(key=lambda each: each[1].lower())
-    if offered:
-        pair = choice("give", "Of", offered), choice("get", "For", [*offered[1:], offered[0]])
-        much = amount_field("amount", "Give")
-        made = form(
-            "swap", "swap", "Get a quote", own, much, *pair, slippage_field(), preview="quote"
+    tokens = [(holding.id, unit(abbreviate_id(holding.name))) for holding in api_wallet.tokens]
+    if session.mines:
+        form_html = render_form(
+            "faucet", "faucet", "Get sats", render_hidden_field("to", api_wallet.name), sats_field
         )
-        yield card("Swap", made, about="On the best route through the network's exchanges.")
+        yield render_card(
+            "Faucet", form_html, description="Play money. The faucet also mines a block."
+        )
+    token_select = render_select("token", "Of", [("", "sats"), *tokens], data_optional="")
+    fields = render_amount_field("amount", "Amount"), token_select, render_payee_field("to", "To")
+    yield render_card("Pay", render_form("pay", "pay", "Pay", wallet_field, *fields))
+    final_depth = session.network.k
+    yield render_card(
+        "Peg in",
+        render_form("deposit", "deposit", "Deposit", wallet_field, sats_field, output="pegged"),
+        render_form_output(id="pegged"),
+        tag(
+            "div",
+            *(
+                _render_pending_deposit(session, wallet_field, deposit)
+                for deposit in api_wallet.deposits
+            ),
+            id="deposits",
+        ),
+        description=f"Turns sats into zkBTC: deposit them, wait for {final_depth} blocks, then peg in.",
+    )
+    units_field = render_amount_field("sats", "Amount", "sats of zkBTC")
+    form_html = render_form("peg-out", "peg-out", "Peg out", wallet_field, units_field)
+    yield render_card(
+        "Peg out", form_html, description="Turns zkBTC back into sats, less the miners' fee."
+    )
+    options = sorted(
+        (str(token), abbreviate_id(session.labels.show(token))) for token in traded_tokens
+    )
+    options.sort(key=lambda option: option[1].lower())
+    if options:
+        pair = (
+            render_select("give", "Of", options),
+            render_select("get", "For", [*options[1:], options[0]]),
+        )
+        give_field = render_amount_field("amount", "Give")
+        form_html = render_form(
+            "swap",
+            "swap",
+            "Get a quote",
+            wallet_field,
+            give_field,
+            *pair,
+            render_slippage_field(),
+            preview="quote",
+        )
+        yield render_card(
+            "Swap", form_html, description="On the best route through the network's exchanges."
+        )
 
 
-def _deposit(session: Session, own: Html, deposit: Deposit) -> Html:
+def _render_pending_deposit(session: Session, wallet_field: Html, deposit: Deposit) -> Html:
     """A deposit that waits, with a button for its next step."""
-    name, which = deposit.outpoint, hidden("deposit", deposit.outpoint)
+    name, deposit_field = deposit.outpoint, render_hidden_field("deposit", deposit.outpoint)
     if deposit.blocks_needed:
-        said = f"{deposit.confirmations} of {session.network.k} blocks deep"
-        step = mine_button(f"mine-{name}", deposit.blocks_needed, "pegged")
+        status = f"{deposit.confirmations} of {session.network.k} blocks deep"
+        step = render_mine_button(f"mine-{name}", deposit.blocks_needed, "pegged")
         step = step if session.mines else Html("")
     elif (deposit.recoverable_at or 0) <= session.ledger.height + 1:
-        said = "too old for a peg-in"
-        step = form(f"recover-{name}", "recover", "Take back", own, which, output="pegged")
+        status = "too old for a peg-in"
+        step = render_form(
+            f"recover-{name}", "recover", "Take back", wallet_field, deposit_field, output="pegged"
+        )
     else:
-        said = "ready"
-        step = form(f"peg-in-{name}", "peg-in", "Peg in", own, which, output="pegged")
-    text = tag("span", f"Deposit of {amount(int(deposit.sats))}: {said}")
+        status = "ready"
+        step = render_form(
+            f"peg-in-{name}", "peg-in", "Peg in", wallet_field, deposit_field, output="pegged"
+        )
+    text = tag("span", f"Deposit of {amount(int(deposit.sats))}: {status}")
     return tag("div", text, step, id=f"deposit-{name}", class_="step")
 
 
-async def address(visit: PageRequest) -> PageResponse:
+async def render_address_page(request: PageRequest) -> PageResponse:
     """An address: its coins and transactions."""
-    session, text = visit.session, visit.named["address"]
+    session, text = request.session, request.named["address"]
     await session.refresh()
     script = addresses.from_address(text, session.network.chain.hrp)
     learn_owners(session.labels, session.network.chain)
-    whose = session.labels.owners.get(script, "Address")
+    owner = session.labels.owners.get(script, "Address")
     return PageResponse(
-        whose, [section("about", facts(("address", whole(text)))), *_held(visit, script)]
+        owner,
+        [
+            section("about", facts(("address", whole(text)))),
+            *_render_coins_and_history(request, script),
+        ],
     )
 
 
-def _held(visit: PageRequest, script: bytes) -> Iterator[Html]:
+def _render_coins_and_history(request: PageRequest, script: bytes) -> Iterator[Html]:
     """The coins at a script, and the transactions that paid it or spent from it."""
-    coins, none = visit.session.ledger.coins(script), "None now."
-    if not visit.session.ledger.is_watched(script):
-        none = "None with tokens."
-        said = "This address may have more: the page skips strangers' plain payments in blocks."
-        yield section("skipped", tag("p", said))
-    yield coin_table(visit.session, coins, "Coins", none)
-    used = (tx for tx in visit.session.ledger.newest() if _touches(visit.session, tx, script))
-    yield cards(visit, used, "history", "Transactions")
+    coins, empty_text = request.session.ledger.coins(script), "None now."
+    if not request.session.ledger.is_watched(script):
+        empty_text = "None with tokens."
+        notice = "This address may have more: the page skips strangers' plain payments in blocks."
+        yield section("skipped", tag("p", notice))
+    yield render_coin_table(request.session, coins, "Coins", empty_text)
+    txs = (
+        tx
+        for tx in request.session.ledger.newest()
+        if _is_script_involved(request.session, tx, script)
+    )
+    yield render_tx_cards(request, txs, "history", "Transactions")
 
 
-def _touches(session: Session, tx: Tx, script: bytes) -> bool:
+def _is_script_involved(session: Session, tx: Tx, script: bytes) -> bool:
     if any(output.script == script for output in tx.outputs):
         return True
     for txin in tx.inputs:

@@ -13,7 +13,7 @@ from grail.bitcoin import addresses
 from grail.bitcoin.script import Op
 from grail.bitcoin.tx import Tx
 from grail.display import Cell, Html, amount, tag, transfers
-from grail.display.coin_bands import Strand, draw
+from grail.display.coin_bands import CoinBand, draw_coin_bands
 from grail.display.transfers import CREATED, DESTROYED, MINER, SATS, Transfer
 from grail.draft.draft import CARRIER
 from grail.errors import InvalidInput
@@ -22,9 +22,9 @@ from grail.protocol.charms.anchor import spent_by_quorum
 from grail.protocol.charms.app import TOKEN, App, Contract, Data
 from grail.protocol.charms.history import COINBASE
 from grail.protocol.charms.state import kind_of
-from grail.storage.pickles import with_new_fields
+from grail.storage.pickles import allow_missing_pickled_fields
 from grail.types import OutPoint, TxOut
-from grail.wallet.app_addresses import receiving_apps
+from grail.wallet.app_addresses import find_payable_apps
 from grail.wallet.ledger import Ledger
 from grail.wallet.names import DEPOSIT_OF, Labels
 from grail.wallet.payee import learn_owners
@@ -42,7 +42,7 @@ QUORUM = "the operators"
 """The label for the signers if it is unknown which operators signed."""
 
 
-@with_new_fields
+@allow_missing_pickled_fields
 @dataclass(frozen=True, slots=True)
 class Part:
     """One input or output of the transaction.
@@ -221,12 +221,12 @@ class Flow:
             for transfer in self._list_token_transfers(token, net)
         ]
         carrier_note = "tied to the tokens" if all_transfers else "tied to the app's state"
-        for transfer in transfers.matched(SATS, sats):
+        for transfer in transfers.infer_transfers(SATS, sats):
             is_carrier = transfer.units in {carriers[transfer.taker], -carriers[transfer.giver]}
             all_transfers.append(
                 replace(transfer, note=carrier_note, minor=True) if is_carrier else transfer
             )
-        return transfers.in_order([*all_transfers, *fees], self.owners)
+        return transfers.order_transfers([*all_transfers, *fees], self.owners)
 
     def _list_token_transfers(self, token: str, nets: Counter[str]) -> list[Transfer]:
         """The transfers of one token. New units come from the token's app, if that takes part."""
@@ -235,7 +235,7 @@ class Flow:
         names = (VAULT,) if token == "zkBTC" else (token, f"app {token}")  # noqa: S105
         issuer = next((name for name in names if name in parties), "")
         supply_party, token_transfers = CREATED if supply_change > 0 else DESTROYED, []
-        for transfer in transfers.matched(token, {**nets, supply_party: -supply_change}):
+        for transfer in transfers.infer_transfers(token, {**nets, supply_party: -supply_change}):
             if transfer.giver == supply_party and issuer not in {"", transfer.taker}:
                 token_transfers.append(replace(transfer, giver=issuer, note=CREATED))
             elif transfer.taker == supply_party and issuer not in {"", transfer.giver}:
@@ -292,13 +292,13 @@ class Flow:
         not help. `to` returns the URL that a coin and its owner link to.
         """
         fee = sum(part.sats for part in self.spent) - sum(part.sats for part in self.made)
-        fee_strands = [Strand("fee", [amount(fee)], fee, "fee")] if fee > 0 else []
+        fee_strands = [CoinBand("fee", [amount(fee)], fee, "fee")] if fee > 0 else []
         outputs = [part for part in self.made if part.whose != NOBODY]
         change = self.change
         coins = tag(
             "details",
             tag("summary", f"all coins: {len(self.spent):,} spent, {len(outputs):,} new"),
-            draw(
+            draw_coin_bands(
                 _build_strands(self.spent, (), to),
                 [*_build_strands(outputs, change, to), *fee_strands],
             ),
@@ -306,7 +306,7 @@ class Flow:
             **({"open": ""} if unfolded else {}),
         )
         parts = {part.whose: part for part in (*self.spent, *outputs)}
-        diagram = transfers.draw(
+        diagram = transfers.draw_transfers(
             self.transfers, lambda owner: to(parts[owner]) if owner in parts else ""
         )
         unsigned = {name for name, signed in self.operators.items() if not signed}
@@ -392,10 +392,10 @@ def _format_marker(part: Part, change: Collection[OutPoint]) -> str:
 
 def _build_strands(
     parts: Sequence[Part], change: Collection[OutPoint], get_url: Callable[[Part], str]
-) -> list[Strand]:
+) -> list[CoinBand]:
     """Return the coins of one side. If there are too many to draw, the last ones are combined."""
     strands = [
-        Strand(
+        CoinBand(
             part.whose + _format_marker(part, change),
             _format_coin_label(part),
             part.sats,
@@ -408,7 +408,7 @@ def _build_strands(
     if len(parts) > MOST:
         remaining_sats = sum(part.sats for part in parts[MOST:])
         strands.append(
-            Strand(f"{len(parts) - MOST:,} more", [amount(remaining_sats)], remaining_sats, "own")
+            CoinBand(f"{len(parts) - MOST:,} more", [amount(remaining_sats)], remaining_sats, "own")
         )
     return strands
 
@@ -508,7 +508,7 @@ class Outputs:
 
     @cached_property
     def _receiving_apps(self) -> Mapping[bytes, Contract]:
-        return receiving_apps(self._ledger)
+        return find_payable_apps(self._ledger)
 
     def _format_app_name(self, contract: Contract) -> str:
         """Return an app's name in a form that no wallet has, since both may have the same name."""

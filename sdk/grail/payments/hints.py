@@ -136,7 +136,7 @@ def notify_of_dropped_conflicts(session: SendContext, script: bytes, assembled: 
                 f"the node has dropped an earlier {dropped.what}, {dropped.txid}, and does not take it "
                 "again. The present call spends its coins, so only one of the two can confirm. "
                 'Repeat the earlier call if net.fate(receipt) then says "lost"',
-                progress.say,
+                progress.print_status_line,
             )
 
 
@@ -203,7 +203,7 @@ def make_must_wait_error(earlier_status: TxStatus) -> Unavailable:
 
 def format_missing_bundles_hint(session: SendContext, scripts: Iterable[bytes]) -> str:
     """Return a hint if missing bundles hide coins at these scripts, else an empty string."""
-    if not (vks := sorted(session.ledger.missing_at(scripts))):
+    if not (vks := sorted(session.ledger.find_missing_bundles_for_scripts(scripts))):
         return ""
     suffix = f" and {len(vks) - 3} more" * (len(vks) > 3)
     return (

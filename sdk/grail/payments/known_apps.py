@@ -25,7 +25,7 @@ from grail.protocol.charms.spell import vks
 from grail.protocol.requests import apps
 from grail.quorum.app_uploads import AppFiles, Uploader
 from grail.quorum.transport import HostTransport
-from grail.storage.hashed_files import user_files
+from grail.storage.hashed_files import open_download_cache
 from grail.storage.store import APPS, Store
 from grail.types import Txid
 from grail.wallet.ledger import Ledger
@@ -255,7 +255,9 @@ class KnownApps:
     def _read_file(self, file: apps.File) -> bytes | None:
         if file.room == apps.BUNDLES:
             return bundle.serialize() if (bundle := self.get_bundle(file.name)) else None
-        return (user_files().get if file.room == apps.KEYS else self.get_description)(file.name)
+        return (open_download_cache().get if file.room == apps.KEYS else self.get_description)(
+            file.name
+        )
 
 
 async def _fetch_from_hosts(

@@ -97,7 +97,7 @@ async def _load_known_chain(psbt: Psbt, ledger: Ledger, *, of_change: bool) -> K
     while absent := evidence.missing(psbt, chain):
         fetched |= {txid: await ledger.transaction(txid) for txid in absent}
         for txid in filter(ledger.is_skipped, absent):
-            proofs[txid] = await ledger.skipped_inclusion(txid)
+            proofs[txid] = await ledger.fetch_inclusion_proof(txid)
     return chain
 
 

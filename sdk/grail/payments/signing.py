@@ -190,9 +190,9 @@ async def _fetch_conflicting_tx(
     ]
     for operator in reporters[: scope.spare + 1]:
         with contextlib.suppress(GrailError), anyio.move_on_after(session.limits.opener):
-            body = clusters.ask(Txid.from_hex(txid))
+            body = clusters.encode_cluster_request(Txid.from_hex(txid))
             response = session.ranked(scope.keys).post(operator, clusters.PATH, body)
-            await clusters.take(session.node, await response)
+            await clusters.submit_cluster(session.node, await response)
 
 
 def _get_retry_seconds(session: SendContext, rule: str) -> float:

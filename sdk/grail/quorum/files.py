@@ -16,12 +16,12 @@ from time import monotonic
 
 import anyio
 
-from grail.display.progress import Transferred, transferring
+from grail.display.progress import TransferCallback, show_transfer_progress
 from grail.errors import GrailError, Incorrect, TooLarge, Unavailable
 from grail.protocol.requests import files
 from grail.protocol.requests.files import MAX_FILE, PIECE, UPLOAD_ID, Upload
 from grail.quorum.transport import HostTransport
-from grail.storage.hashed_files import HashedFiles, user_files
+from grail.storage.hashed_files import HashedFiles, open_download_cache
 
 PIECE_TIMEOUTS = (3.0, 30.0)
 """Timeout for a host's piece, at first and after it has timed out once. The second serves a user
@@ -64,13 +64,13 @@ async def download_file(
     and in the progress bar, which `shown` turns on. The file is stored in `cache`, by default the
     user's, unless that cannot be written. Raises `Unavailable` with each host's fault.
     """
-    cache = cache or user_files()
+    cache = cache or open_download_cache()
     if (raw := await anyio.to_thread.run_sync(cache.get, digest)) is not None:
         return raw
     downloads = [_Download(host) for host in range(len(hosts.hosts))]
     SystemRandom().shuffle(downloads)  # spreads the load
     errors: dict[int, str] = {}
-    with transferring(what, shown=shown) as progress:
+    with show_transfer_progress(what, visible=shown) as progress:
         while downloads:
             # Chosen anew for each piece, since a host may send every piece just in time.
             download = min(downloads, key=lambda candidate: candidate.seconds_left)
@@ -105,7 +105,7 @@ async def _download_next_piece(
     hosts: HostTransport,
     *,
     max_bytes: int,
-    progress: Transferred,
+    progress: TransferCallback,
 ) -> bytes | None:
     """Get one more piece from a host. Returns the checked file once it is complete."""
     data, started = download.data, monotonic()

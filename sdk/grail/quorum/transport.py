@@ -178,11 +178,11 @@ class HttpTransport:
 
 
 def _get_tls_context(host: Host) -> ssl.SSLContext | None:
-    from grail.http import pinned, unchecked
+    from grail.http import get_pinned_ssl_context, get_unverified_ssl_context
 
     if host.certificate:
-        return pinned(host.certificate)
-    return unchecked() if host.is_unchecked else None
+        return get_pinned_ssl_context(host.certificate)
+    return get_unverified_ssl_context() if host.is_unchecked else None
 
 
 def host_refusal(url: str, status: int, raw: bytes) -> GrailError:

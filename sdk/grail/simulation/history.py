@@ -35,7 +35,7 @@ from grail.contract.debug.trace import (
     make_no_trace_error,
 )
 from grail.contract.plain.coins import Coin
-from grail.display.frames import Columns, columns_of
+from grail.display.frames import Columns, rows_to_columns
 from grail.errors import InvalidInput, Unsatisfied
 from grail.payments.receipt import Receipts
 from grail.protocol.charms.app import Contract
@@ -250,7 +250,7 @@ class LoggedRows:
             published.append(Published(wrote=wrote, events=events)._journal_as_dict())  # noqa: SLF001
             counts.append(Counter(f"emits {event.name}" for event in events) if events else {})
             cells.append(flatten_events(events) if events else {})
-        return columns_of(published), columns_of(counts, 0) | columns_of(cells)
+        return rows_to_columns(published), rows_to_columns(counts, 0) | rows_to_columns(cells)
 
 
 class LogBookmark(NamedTuple):

@@ -32,7 +32,7 @@ from grail.contract.own_tokens.fields import list_own_token_fields, make_token_n
 from grail.contract.plain.coins import ESCROW, Coin, compute_escrow_mark
 from grail.contract.plain.maps import Stored
 from grail.display import Cell, amount
-from grail.display.user_input import as_given, payment, whole
+from grail.display.user_input import as_given, parse_payment, whole
 from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, check_delay
 from grail.errors import InvalidInput
 from grail.keeper.keeper import Keeper
@@ -248,7 +248,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     ) -> Any:
         """Pay sats to somebody, or pay a `bitcoin:` link. Raises `InsufficientFunds`."""
         check_ignored_options(options, "pay")
-        sats, to = payment(sats, to)
+        sats, to = parse_payment(sats, to)
         dust = dust_limit(self._world.script(to)) if _is_address(self._world, to) else WALLET_DUST
         if sats < dust:
             raise InvalidInput(f"output of {amount(sats)}, expected at least {dust:,}")

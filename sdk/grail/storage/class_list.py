@@ -48,12 +48,12 @@ class Student(msgspec.Struct):
         return self.names[-1]
 
 
-def is_shared(store: Store) -> bool:
+def is_shared_with_class(store: Store) -> bool:
     """Whether this network has been shared with a class."""
     return store.read(FILE) is not None
 
 
-def read(store: Store) -> dict[str, Student]:
+def read_students(store: Store) -> dict[str, Student]:
     """The students by their ids. Raises `DecodeError`."""
     try:
         return msgspec.json.decode(store.read(FILE) or b"{}", type=dict[str, Student])
@@ -62,17 +62,17 @@ def read(store: Store) -> dict[str, Student]:
         raise DecodeError(f"{store.shown(FILE)}: not a list of students", hint=hint) from exc
 
 
-def serialize(students: Mapping[str, Student]) -> bytes:
+def serialize_students(students: Mapping[str, Student]) -> bytes:
     """The content of the file."""
     return msgspec.json.encode(students)
 
 
-def may_mine(store: Store) -> bool:
+def can_students_mine(store: Store) -> bool:
     """Whether students may mine. The teacher always may."""
     return store.read(NO_MINING) is None
 
 
-def allow_mining(store: Store, *, allowed: bool) -> None:
+def set_student_mining(store: Store, *, allowed: bool) -> None:
     """Set whether students may mine. It applies to their next call."""
     if allowed:
         store.remove(NO_MINING)

@@ -18,7 +18,7 @@ def require_posix() -> None:
         )
 
 
-def lock(handle: int, *, wait: bool = True) -> None:
+def lock_file(handle: int, *, wait: bool = True) -> None:
     """Lock an open file until it is closed. Without `wait`, raises `BlockingIOError` if it is."""
     require_posix()
     import fcntl

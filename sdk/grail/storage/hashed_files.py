@@ -36,10 +36,10 @@ class HashedFiles:
 
     def get(self, digest: bytes) -> bytes | None:
         """Return the file with this SHA-256, or None if it is missing or damaged."""
-        raw = self.piece(digest, 0, self.size(digest) or 0)
+        raw = self.read_range(digest, 0, self.get_size(digest) or 0)
         return raw if raw is not None and hashlib.sha256(raw).digest() == digest else None
 
-    def piece(self, digest: bytes, offset: int, length: int) -> bytes | None:
+    def read_range(self, digest: bytes, offset: int, length: int) -> bytes | None:
         """Return up to `length` bytes of a file, unchecked, or None if the file is missing."""
         if self.folder is None:
             raw = self._memory.get(digest)
@@ -49,7 +49,7 @@ class HashedFiles:
             return file.read(length)
         return None
 
-    def size(self, digest: bytes) -> int | None:
+    def get_size(self, digest: bytes) -> int | None:
         """Return a file's number of bytes, or None if the file is missing."""
         if self.folder is None:
             return len(self._memory[digest]) if digest in self._memory else None
@@ -57,17 +57,19 @@ class HashedFiles:
             return (self.folder / digest.hex()).stat().st_size
         return None
 
-    def sizes(self) -> dict[bytes, int]:
+    def list_sizes(self) -> dict[bytes, int]:
         """Return the size of each file by its hash, the oldest file first."""
         if self.folder is None:
             return {digest: len(raw) for digest, raw in list(self._memory.items())}
-        found = []
+        entries = []
         for path in self.folder.glob("*"):
             if re.fullmatch("[0-9a-f]{64}", path.name):
                 with contextlib.suppress(OSError):
-                    state = path.stat()
-                    found.append((state.st_mtime_ns, bytes.fromhex(path.name), state.st_size))
-        return {digest: size for _, digest, size in sorted(found)}
+                    file_stat = path.stat()
+                    entries.append(
+                        (file_stat.st_mtime_ns, bytes.fromhex(path.name), file_stat.st_size)
+                    )
+        return {digest: size for _, digest, size in sorted(entries)}
 
     def remove(self, digest: bytes) -> None:
         """Delete a file, if it exists."""
@@ -77,6 +79,6 @@ class HashedFiles:
                 (self.folder / digest.hex()).unlink()
 
 
-def user_files() -> HashedFiles:
+def open_download_cache() -> HashedFiles:
     """Return the user's cache of downloaded files. It may be deleted at any time."""
     return HashedFiles(cache_root() / "files")

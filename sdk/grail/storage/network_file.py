@@ -22,7 +22,7 @@ from grail.storage.private_files import check_private, private_folder, state_roo
 from grail.types import XOnlyKey
 
 FILE = "network.json"
-JOINED = "networks"
+JOINED_FOLDER = "networks"
 """The folder of the networks that were joined by an invite."""
 
 FORMAT = 1
@@ -102,11 +102,11 @@ class NetworkFile:
 
     def operator(self, name: str) -> Operator:
         """The operator with this name. Raises `InvalidInput`."""
-        known = {each.name: each for each in self.operators}
-        if name not in known:
-            names = ", ".join(sorted(known))
+        by_name = {operator.name: operator for operator in self.operators}
+        if name not in by_name:
+            names = ", ".join(sorted(by_name))
             raise InvalidInput(f"no operator is called {name[:60]!r}", hint=f"there are: {names}")
-        return known[name]
+        return by_name[name]
 
     def name_of(self, key: XOnlyKey) -> str:
         """The name of the operator with this key. If there is none, returns the key."""
@@ -115,11 +115,11 @@ class NetworkFile:
     def named(self, text: str, keys: Sequence[XOnlyKey]) -> str:
         """Replace operators' numbers in a text by names: operator 3 has the key `keys[3]`."""
 
-        def named(found: re.Match[str]) -> str:
-            rank = int(found[1])
-            return self.name_of(keys[rank]) if rank < len(keys) else found[0]
+        def replace_rank(match: re.Match[str]) -> str:
+            rank = int(match[1])
+            return self.name_of(keys[rank]) if rank < len(keys) else match[0]
 
-        return re.sub(r"\boperator (\d+)\b", named, text)
+        return re.sub(r"\boperator (\d+)\b", replace_rank, text)
 
     def save(self) -> None:
         """Write the file into the network's folder. Only the user can read the file."""
@@ -144,11 +144,11 @@ class NetworkFile:
             "token": self.token,
         }
         if self.bundles:
-            body |= {"format": KEYED_FORMAT, "bundles": [each.hex() for each in self.bundles]}
+            body |= {"format": KEYED_FORMAT, "bundles": [bundle.hex() for bundle in self.bundles]}
         if self.charter is not None:
             body |= {"format": KEYED_FORMAT, "charter": str(self.charter)}
-            for listed, operator in zip(body["operators"], self.operators, strict=True):
-                listed["certificate"] = operator.certificate.hex()
+            for entry, operator in zip(body["operators"], self.operators, strict=True):
+                entry["certificate"] = operator.certificate.hex()
         write_private(self.folder / FILE, json.dumps(body, indent=1).encode())
 
 
@@ -157,15 +157,19 @@ def networks_folder() -> Path:
     return private_folder(private_folder(state_root()) / "devnet")
 
 
-def joined_folder() -> Path:
+def get_joined_folder() -> Path:
     """The folder that contains one folder for each network that was joined by an invite."""
-    return private_folder(private_folder(state_root()) / JOINED)
+    return private_folder(private_folder(state_root()) / JOINED_FOLDER)
 
 
-def joined_names() -> list[str]:
+def list_joined_networks() -> list[str]:
     """The names of the networks that were joined by an invite, sorted."""
-    folders = sorted(joined_folder().iterdir())
-    return [each.name for each in folders if NAME.fullmatch(each.name) and (each / FILE).exists()]
+    folders = sorted(get_joined_folder().iterdir())
+    return [
+        folder.name
+        for folder in folders
+        if NAME.fullmatch(folder.name) and (folder / FILE).exists()
+    ]
 
 
 def check_name(name: str) -> None:
@@ -204,13 +208,13 @@ def load(folder: Path) -> NetworkFile:
     if len(raw) > MAX_FILE:
         raise DecodeError(f"{path}: more than {MAX_FILE} bytes")
     try:
-        return _parse(folder, json.loads(raw))
+        return _parse_network_file(folder, json.loads(raw))
     except TooNew:
         raise
     except (ValueError, KeyError, TypeError, OverflowError, RecursionError, GrailError) as exc:
-        hint = "join again: that keeps your wallets" if folder.parent.name == JOINED else ""
-        said = f"{path}: not the file of a network ({type(exc).__name__})"
-        raise DecodeError(said, hint=hint) from exc
+        hint = "join again: that keeps your wallets" if folder.parent.name == JOINED_FOLDER else ""
+        message = f"{path}: not the file of a network ({type(exc).__name__})"
+        raise DecodeError(message, hint=hint) from exc
 
 
 def find(name: str | None = None) -> NetworkFile:
@@ -222,84 +226,94 @@ def find(name: str | None = None) -> NetworkFile:
     """
     if name is not None:
         folder = folder_of(name)
-        found = load(folder) if folder.exists() else None
-        if found is None or not found.running:
-            hint = f"start it: grail devnet up --name {name}" if found is None else _after(name)
+        named_network = load(folder) if folder.exists() else None
+        if named_network is None or not named_network.running:
+            hint = (
+                f"start it: grail devnet up --name {name}"
+                if named_network is None
+                else _format_stopped_hint(name)
+            )
             raise Unavailable(f"devnet {name!r} is not running", hint=hint)
-        return found
-    known, newer = _files()
-    alive = [network for network in known if network.running]
-    for network in alive:
+        return named_network
+    networks, too_new_errors = _load_all_devnets()
+    running_networks = [network for network in networks if network.running]
+    for network in running_networks:
         if network.name == "default":
             return network
-    if not alive:
-        if newer:
-            raise newer[0]
-        hint = _after(known[0].name) if len(known) == 1 else "start one: grail devnet up"
+    if not running_networks:
+        if too_new_errors:
+            raise too_new_errors[0]
+        hint = (
+            _format_stopped_hint(networks[0].name)
+            if len(networks) == 1
+            else "start one: grail devnet up"
+        )
         raise Unavailable("no devnet is running", hint=hint)
-    if len(alive) > 1:
-        names = ", ".join(network.name for network in alive)
+    if len(running_networks) > 1:
+        names = ", ".join(network.name for network in running_networks)
         raise InvalidInput(f"several devnets are running: {names}", hint="name one of them")
-    return alive[0]
+    return running_networks[0]
 
 
-def find_any(name: str | None = None) -> NetworkFile:
+def find_devnet_or_joined(name: str | None = None) -> NetworkFile:
     """Find a running devnet, or a network that was joined by an invite. Raises as `find` does.
 
     Without a name, a joined network is taken only if this machine has no other network, not even a
     stopped devnet. So a script for a devnet never spends the coins of a joined network.
     """
-    joined = joined_names()
-    if name in joined:
+    joined_networks = list_joined_networks()
+    if name in joined_networks:
         if (networks_folder() / name / FILE).exists():
             raise InvalidInput(
                 f"a devnet and a joined network are both called {name!r}",
-                hint=f"give the joined network another name: rename {joined_folder() / name}",
+                hint=f"give the joined network another name: rename {get_joined_folder() / name}",
             )
-        return load(joined_folder() / name)
-    if not joined:
+        return load(get_joined_folder() / name)
+    if not joined_networks:
         return find(name)
-    choose = f'name the network, as in --network {joined[0]} or grail.connect("{joined[0]}")'
-    if name is None and not any(_files()):
-        if len(joined) > 1:
-            raise InvalidInput(f"several networks are joined: {', '.join(joined)}", hint=choose)
-        return load(joined_folder() / joined[0])
+    naming_hint = f'name the network, as in --network {joined_networks[0]} or grail.connect("{joined_networks[0]}")'
+    if name is None and not any(_load_all_devnets()):
+        if len(joined_networks) > 1:
+            raise InvalidInput(
+                f"several networks are joined: {', '.join(joined_networks)}", hint=naming_hint
+            )
+        return load(get_joined_folder() / joined_networks[0])
     if name is not None and not folder_of(name).exists():
-        names = ", ".join([*joined, *(each.name for each in running())])
+        names = ", ".join([*joined_networks, *(network.name for network in running())])
         raise Unavailable(f"no network is called {name!r}", hint=f"there are: {names}")
     try:
         return find(name)
     except Unavailable as exc:
         if name is None:
-            exc.hint = f"for a joined network, {choose}. {exc.hint}"
+            exc.hint = f"for a joined network, {naming_hint}. {exc.hint}"
         raise
 
 
-def _after(name: str) -> str:
+def _format_stopped_hint(name: str) -> str:
     """The hint for a network that is not running, but whose folder still exists."""
-    which = "" if name == "default" else f" --name {name}"
+    name_option = "" if name == "default" else f" --name {name}"
     return (
-        f"{name!r} has ended: grail devnet start{which} resumes it; grail devnet salvage{which} "
-        f"keeps only its chain and wallets; grail devnet down{which} deletes it"
+        f"{name!r} has ended: grail devnet start{name_option} resumes it; grail devnet salvage{name_option} "
+        f"keeps only its chain and wallets; grail devnet down{name_option} deletes it"
     )
 
 
 def running() -> list[NetworkFile]:
     """The networks that are running, sorted by name. Damaged files are ignored."""
-    return [network for network in _files()[0] if network.running]
+    return [network for network in _load_all_devnets()[0] if network.running]
 
 
-def _files() -> tuple[list[NetworkFile], list[TooNew]]:
+def _load_all_devnets() -> tuple[list[NetworkFile], list[TooNew]]:
     """All networks that can be read, and an error for each one that a newer version has created."""
-    found, newer = list[NetworkFile](), list[TooNew]()
+    networks, too_new_errors = list[NetworkFile](), list[TooNew]()
     for folder in sorted(networks_folder().iterdir()):
         try:
-            found.append(load(folder))
+            networks.append(load(folder))
         except TooNew as exc:
-            newer.append(exc)
+            too_new_errors.append(exc)
         except GrailError:
             continue
-    return found, newer
+    return networks, too_new_errors
 
 
 def start_time(pid: int) -> int | None:
@@ -309,7 +323,7 @@ def start_time(pid: int) -> int | None:
     process.
     """
     if sys.platform != "linux":
-        return 0 if pid > 0 and _lives(pid) else None
+        return 0 if pid > 0 and _is_process_alive(pid) else None
     try:
         stat = Path(f"/proc/{pid}/stat").read_text()
     except OSError:
@@ -319,7 +333,7 @@ def start_time(pid: int) -> int | None:
     return None if fields[0] in "ZX" else int(fields[19])
 
 
-def _lives(pid: int) -> bool:
+def _is_process_alive(pid: int) -> bool:
     try:
         os.kill(pid, 0)
     except ProcessLookupError:
@@ -337,44 +351,48 @@ def place_of(folder: Path) -> int:
     return folder.stat().st_ino
 
 
-def _parse(folder: Path, body: dict[str, Any]) -> NetworkFile:
+def _parse_network_file(folder: Path, body: dict[str, Any]) -> NetworkFile:
     TooNew.check(f"network {folder.name!r}", body["format"], KEYED_FORMAT)
     if body["format"] not in (FORMAT, KEYED_FORMAT):
         raise DecodeError(f"format {body['format']}, expected {FORMAT} or {KEYED_FORMAT}")
     bundles = tuple(map(bytes.fromhex, body.get("bundles", ())))
-    joined = body["format"] == KEYED_FORMAT and not bundles
-    old = Path(body["configuration"]).parent
+    is_joined = body["format"] == KEYED_FORMAT and not bundles
+    original_folder = Path(body["configuration"]).parent
 
-    def place(text: str) -> Path:
+    def relocate_path(text: str) -> Path:
         """The current path of a file, since the network's folder may have been moved or copied."""
         path = Path(text)
-        return folder / path.relative_to(old) if path.is_relative_to(old) else path
+        return (
+            folder / path.relative_to(original_folder)
+            if path.is_relative_to(original_folder)
+            else path
+        )
 
     manager = int(body["manager"]["pid"]), int(body["manager"]["start_time"])
-    known = (body.get("place"),) if manager == ELSEWHERE else (None, place_of(folder))
+    valid_inodes = (body.get("place"),) if manager == ELSEWHERE else (None, place_of(folder))
 
     return NetworkFile(
-        name=folder.name if joined else str(body["name"]),
+        name=folder.name if is_joined else str(body["name"]),
         folder=folder,
         chain=str(body["chain"]),
         node_url=str(body["node"]["url"]),
-        node_cookie=place(body["node"]["cookie"]),
-        configuration=place(body["configuration"]),
+        node_cookie=relocate_path(body["node"]["cookie"]),
+        configuration=relocate_path(body["configuration"]),
         operators=tuple(
             Operator(
                 str(o["name"]),
                 XOnlyKey.from_hex(o["key"]),
                 str(o["url"]),
-                place(o["socket"]),
+                relocate_path(o["socket"]),
                 tuple(map(str, o.get("zones", ()))),
-                bytes.fromhex(o["certificate"]) if joined else b"",
+                bytes.fromhex(o["certificate"]) if is_joined else b"",
             )
             for o in body["operators"]
         ),
         # A copied folder has no manager, since the manager that its file names runs the original
         # network.
-        manager=manager if body.get("place") in known else ENDED,
+        manager=manager if body.get("place") in valid_inodes else ENDED,
         token=str(body["token"]),
-        charter=place(body["charter"]) if joined else None,
+        charter=relocate_path(body["charter"]) if is_joined else None,
         bundles=bundles,
     )

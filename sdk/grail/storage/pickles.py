@@ -45,23 +45,23 @@ def _load(_version: _Version, make: Callable[..., object], arguments: tuple[Any,
     return make(*arguments)
 
 
-def _restore(thing: Any, state: Any) -> None:
+def _restore_attributes(instance: Any, state: Any) -> None:
     """Set a loaded object's attributes. Fields that the pickle lacks get their defaults."""
-    declared = fields(thing) if is_dataclass(thing) else ()
+    declared_fields = fields(instance) if is_dataclass(instance) else ()
     if isinstance(state, list):  # a frozen dataclass with slots pickles its fields in order
-        state = {field.name: value for field, value in zip(declared, state, strict=False)}
+        state = {field.name: value for field, value in zip(declared_fields, state, strict=False)}
     attributes, slots = state if isinstance(state, tuple) else (state, {})
     values = {**(attributes or {}), **slots}
-    for field in declared:
+    for field in declared_fields:
         if field.name not in values and field.default_factory is not MISSING:
             values[field.name] = field.default_factory()
         elif field.name not in values and field.default is not MISSING:
             values[field.name] = field.default
     for name, value in values.items():
-        if isinstance(getattr(type(thing), name, None), MemberDescriptorType):
-            object.__setattr__(thing, name, value)  # a slot
+        if isinstance(getattr(type(instance), name, None), MemberDescriptorType):
+            object.__setattr__(instance, name, value)  # a slot
         else:
-            vars(thing)[name] = value  # also where the class now has a property of this name
+            vars(instance)[name] = value  # also where the class now has a property of this name
 
 
 class Versioned:
@@ -70,14 +70,14 @@ class Versioned:
     __slots__ = ()
 
     def __reduce_ex__(self, protocol: SupportsIndex) -> Any:
-        make, arguments, *rest = cast("tuple[Any, ...]", super().__reduce_ex__(protocol))
-        return _load, (_VERSION, make, arguments), *rest
+        factory, arguments, *rest = cast("tuple[Any, ...]", super().__reduce_ex__(protocol))
+        return _load, (_VERSION, factory, arguments), *rest
 
     def __setstate__(self, state: Any) -> None:
-        _restore(self, state)
+        _restore_attributes(self, state)
 
 
-def with_new_fields(kind: C) -> C:
+def allow_missing_pickled_fields(cls: C) -> C:
     """Let a dataclass load pickles that lack its last fields. `Versioned` does so by itself."""
-    type.__setattr__(kind, "__setstate__", _restore)
-    return kind
+    type.__setattr__(cls, "__setstate__", _restore_attributes)
+    return cls

@@ -26,15 +26,15 @@ HALF = re.compile(r"\..+\.(\d{1,10})\.[0-9a-f]{8}")
 
 def state_root() -> Path:
     """The folder for running networks and wallets: XDG_STATE_HOME/grail-pro."""
-    return _root("XDG_STATE_HOME", ".local/state")
+    return _resolve_xdg_folder("XDG_STATE_HOME", ".local/state")
 
 
 def cache_root() -> Path:
     """The folder for files that can be downloaded or made again: XDG_CACHE_HOME/grail-pro."""
-    return _root("XDG_CACHE_HOME", ".cache")
+    return _resolve_xdg_folder("XDG_CACHE_HOME", ".cache")
 
 
-def _root(variable: str, default: str) -> Path:
+def _resolve_xdg_folder(variable: str, default: str) -> Path:
     value = os.environ.get(variable, "")
     if value.startswith("/"):  # the XDG specification says to ignore relative paths
         return Path(value) / NAME
@@ -68,16 +68,16 @@ def check_private(path: Path) -> None:
     """Raise `InvalidInput` unless this is a folder of the user that nobody else can enter."""
     file_locks.require_posix()
     try:
-        found = path.lstat()
+        info = path.lstat()
     except OSError as exc:
         raise InvalidInput(f"folder {path}: {exc.strerror}") from exc
-    if not stat.S_ISDIR(found.st_mode):
+    if not stat.S_ISDIR(info.st_mode):
         raise InvalidInput(f"folder {path}: it is a link or a file, expected a folder")
-    if found.st_uid != os.geteuid():
-        raise InvalidInput(f"folder {path}: it belongs to user {found.st_uid}, not to you")
-    if found.st_mode & 0o077:
+    if info.st_uid != os.geteuid():
+        raise InvalidInput(f"folder {path}: it belongs to user {info.st_uid}, not to you")
+    if info.st_mode & 0o077:
         raise InvalidInput(
-            f"folder {path}: mode {stat.S_IMODE(found.st_mode):04o}, expected 0700",
+            f"folder {path}: mode {stat.S_IMODE(info.st_mode):04o}, expected 0700",
             hint=f"chmod 700 {path}",
         )
 
@@ -89,11 +89,11 @@ def read_private(path: Path, *, secret: bool = False) -> bytes | None:
     have read.
     """
 
-    def opened(name: str, flags: int) -> int:
+    def open_descriptor(name: str, flags: int) -> int:
         return os.open(name, flags | (os.O_NOFOLLOW if secret else 0))
 
     try:
-        with open(path, "rb", opener=opened) as file:
+        with open(path, "rb", opener=open_descriptor) as file:
             mode = stat.S_IMODE(os.fstat(file.fileno()).st_mode)
             if secret and mode & 0o077:
                 raise InvalidInput(
@@ -115,8 +115,8 @@ def write_private(path: Path, data: bytes, *, lasting: bool = False) -> None:
     written. The old content is then unchanged.
     """
     try:
-        with _written_beside(path, data, lasting=lasting) as beside:
-            beside.replace(path)
+        with _write_temp_file(path, data, durable=lasting) as temp_path:
+            temp_path.replace(path)
         if lasting:
             _sync_folder(path.parent)
     except OSError as exc:
@@ -129,8 +129,8 @@ def create_private(path: Path, data: bytes) -> None:
     Raises `FileExistsError` if the file exists, and `Unavailable` if it cannot be written.
     """
     try:
-        with _written_beside(path, data, lasting=True) as beside:
-            os.link(beside, path)
+        with _write_temp_file(path, data, durable=True) as temp_path:
+            os.link(temp_path, path)
         _sync_folder(path.parent)
     except FileExistsError:
         raise
@@ -139,29 +139,29 @@ def create_private(path: Path, data: bytes) -> None:
 
 
 @contextlib.contextmanager
-def _written_beside(path: Path, data: bytes, *, lasting: bool = False) -> Iterator[Path]:
+def _write_temp_file(path: Path, data: bytes, *, durable: bool = False) -> Iterator[Path]:
     """Write the data to a temporary file next to `path`, which exists during the `with` block."""
-    beside, handle = _half(path)
+    temp_path, handle = _create_locked_temp_file(path)
     try:
         with os.fdopen(handle, "wb") as file:
             file.write(data)
             file.flush()
-            if lasting:
+            if durable:
                 os.fsync(file.fileno())
-            yield beside
+            yield temp_path
     finally:
-        beside.unlink(missing_ok=True)
+        temp_path.unlink(missing_ok=True)
 
 
-def _half(path: Path) -> tuple[Path, int]:
+def _create_locked_temp_file(path: Path) -> tuple[Path, int]:
     file_locks.require_posix()
     while True:
-        beside = path.with_name(f".{path.name}.{os.getpid()}.{secrets.token_hex(4)}")
-        handle = os.open(beside, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600)
+        temp_path = path.with_name(f".{path.name}.{os.getpid()}.{secrets.token_hex(4)}")
+        handle = os.open(temp_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600)
         with contextlib.suppress(OSError):  # some file systems have no locks
-            file_locks.lock(handle)
+            file_locks.lock_file(handle)
         if os.fstat(handle).st_nlink:
-            return beside, handle
+            return temp_path, handle
         os.close(handle)  # `sweep` in another container deleted the file before it was locked
 
 
@@ -182,13 +182,13 @@ def sweep(folder: Path) -> None:
     not visible here.
     """
     for path in folder.glob(".*"):
-        found = HALF.fullmatch(path.name)
-        if found is None or Path(f"/proc/{found[1]}").exists():
+        match = HALF.fullmatch(path.name)
+        if match is None or Path(f"/proc/{match[1]}").exists():
             continue
         with contextlib.suppress(OSError):
             handle = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
             try:
-                file_locks.lock(handle, wait=False)
+                file_locks.lock_file(handle, wait=False)
                 path.unlink(missing_ok=True)
             finally:
                 os.close(handle)
@@ -201,8 +201,10 @@ def unreadable(path: Path, error: OSError) -> InvalidInput:
 
 def unwritable(path: Path, error: OSError) -> Unavailable:
     """The error for a file that cannot be written."""
-    full = error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
+    is_disk_full = error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
     return Unavailable(
         f"{path}: cannot be written: {error.strerror}",
-        hint="make room on the disk, then do the same again" if full else "check the folder",
+        hint="make room on the disk, then do the same again"
+        if is_disk_full
+        else "check the folder",
     )

@@ -8,7 +8,7 @@ from contextlib import suppress
 from grail.errors import InvalidInput
 
 
-def number(name: str, default: float) -> float:
+def read_env_number(name: str, default: float) -> float:
     """Return an environment variable's number, which may be `inf`. Raises `InvalidInput`."""
     if not (text := os.environ.get(name)):
         return default

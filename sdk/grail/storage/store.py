@@ -154,7 +154,7 @@ class DiskStore:
         except OSError as exc:
             raise unwritable(folder, exc) from exc
         try:
-            file_locks.lock(handle)
+            file_locks.lock_file(handle)
             with file_locks.unlocking(handle):
                 yield
         finally:
@@ -174,9 +174,9 @@ class MemoryStore:
 
     def copy(self) -> MemoryStore:
         """A new store with the same files."""
-        made = MemoryStore()
-        made.restore(self)
-        return made
+        clone = MemoryStore()
+        clone.restore(self)
+        return clone
 
     def restore(self, copy: MemoryStore) -> None:
         """Replace all files by the files of another store."""
@@ -188,13 +188,13 @@ class MemoryStore:
     def read(self, name: str, *, secret: bool = False) -> bytes | None:  # noqa: ARG002
         """See `Store.read`. Other users cannot read these files."""
         with self._lock:
-            files, file = self._place(name)
+            files, file = self._locate_file(name)
             return files.get(file)
 
     def write(self, name: str, data: bytes, *, lasting: bool = False) -> None:  # noqa: ARG002
         """See `Store.write`. All files are lost when the process ends."""
         with self._lock:
-            files, file = self._place(name)
+            files, file = self._locate_file(name)
             files[file] = data
 
     def create(self, name: str, data: bytes) -> None:
@@ -207,7 +207,7 @@ class MemoryStore:
     def remove(self, name: str) -> None:
         """See `Store.remove`."""
         with self._lock:
-            files, file = self._place(name)
+            files, file = self._locate_file(name)
             files.pop(file, None)
 
     def names(self, folder: str) -> list[str]:
@@ -215,7 +215,7 @@ class MemoryStore:
         with self._lock:
             return sorted(self._folders.get(folder, ()))
 
-    def _place(self, name: str) -> tuple[dict[str, bytes], str]:
+    def _locate_file(self, name: str) -> tuple[dict[str, bytes], str]:
         folder, _, file = name.rpartition("/")
         return self._folders.setdefault(folder, {}), file
 

@@ -1,4 +1,4 @@
-"""Thefts as single requests, each with the name of the rule by which operators must refuse it.
+"""Thefts as single requests, each with the rule by which operators must reject it.
 
 The demo and the tests send them past the hosts, straight to the enclaves. `transactions` forges
 their transactions.
@@ -25,7 +25,7 @@ from grail.protocol.requests.key_frames import commit_frame
 from grail.protocol.rounds.messages import Refusal, Vote
 from grail.quorum.transport import Transport
 from grail.thefts import transactions
-from grail.thefts.refusals import ask_all, settled
+from grail.thefts.refusals import poll_operators, request_until_synced
 from grail.wallet.account import Account
 
 
@@ -43,31 +43,31 @@ class Attack:
         return cls(title, rule, vote_frame(request))
 
 
-def _purse(session: Session, account: Account) -> Purse:
+def _make_funding(session: Session, account: Account) -> Purse:
     return Purse(session.usable(account.script), account.script, session.rate)
 
 
-async def _swap(
+async def _build_honest_swap(
     session: Session, account: Account, pool: Contract, give: App, amount: int
 ) -> Assembled:
     app = await find_exchange(session, pool)
     call = build_swap_call(app, build_current_market(app).side(give), give, amount)
-    planned = app.plan(*call, _purse(session, account))
-    return await _proven(session, planned.built)
+    plan = app.plan(*call, _make_funding(session, account))
+    return await _prove_transaction(session, plan.built)
 
 
-async def _proven(session: Session, built: Assembled) -> Assembled:
-    await files.load_proving_keys(session, built.acts)
-    return await anyio.to_thread.run_sync(built.prove)
+async def _prove_transaction(session: Session, assembled: Assembled) -> Assembled:
+    await files.load_proving_keys(session, assembled.acts)
+    return await anyio.to_thread.run_sync(assembled.prove)
 
 
 async def greedy_swap(
     session: Session, thief: Account, pool: Contract, give: App, amount: int
 ) -> Attack:
     """Return a swap that takes one unit too much, with the proof of an honest swap."""
-    honest = await _swap(session, thief, pool, give, amount)
-    bought = build_current_market(await find_exchange(session, pool)).other(give)
-    forged = transactions.greedy_swap(honest, pool, bought)
+    honest = await _build_honest_swap(session, thief, pool, give, amount)
+    output_token = build_current_market(await find_exchange(session, pool)).other(give)
+    forged = transactions.inflate_swap_output(honest, pool, output_token)
     request = await session.request(forged, thief)
     return Attack.voted("a swap that takes one unit too much", "ProofInvalid", request)
 
@@ -76,38 +76,44 @@ async def replayed_proof(
     session: Session, thief: Account, pool: Contract, give: App, amount: int
 ) -> Attack:
     """Return an honest swap with the proof of another swap, which has another amount."""
-    first = await _swap(session, thief, pool, give, amount)
-    second = await _swap(session, thief, pool, give, amount + 1)
+    first = await _build_honest_swap(session, thief, pool, give, amount)
+    second = await _build_honest_swap(session, thief, pool, give, amount + 1)
     forged = second.with_proofs(first.spell.proofs if first.spell else ())
     request = await session.request(forged, thief)
     return Attack.voted("a proof replayed on another transaction", "ProofInvalid", request)
 
 
-async def _peg_in(session: Session, pending: PendingDeposit) -> Assembled:
+async def _build_honest_peg_in(session: Session, pending: PendingDeposit) -> Assembled:
     await session.refresh()
     coin = session.ledger.coin(pending.coin.outpoint) or pending.coin
-    built = draft_peg_in(session.context(), session.apps.zkbtc, pending.deposit, coin, session.rate)
-    return await _proven(session, built)
+    assembled = draft_peg_in(
+        session.context(), session.apps.zkbtc, pending.deposit, coin, session.rate
+    )
+    return await _prove_transaction(session, assembled)
 
 
 async def inflated_mint(session: Session, pending: PendingDeposit) -> Attack:
     """Return a peg-in that mints more than was deposited, with the proof of an honest peg-in."""
-    forged = transactions.inflated_mint(await _peg_in(session, pending))
+    forged = transactions.inflate_mint(await _build_honest_peg_in(session, pending))
     request = await session.request(forged)
     return Attack.voted("a mint larger than the deposit", "TurnstileBroken", request)
 
 
 async def diverted_mint(session: Session, pending: PendingDeposit, thief: Account) -> Attack:
     """Return a peg-in that pays a thief, although its row names the depositor."""
-    honest = await _peg_in(session, pending)
-    request = await session.request(transactions.diverted(honest, pending.deposit, thief.script))
+    honest = await _build_honest_peg_in(session, pending)
+    request = await session.request(
+        transactions.divert_peg_in(honest, pending.deposit, thief.script)
+    )
     return Attack.voted("a mint to somebody other than the depositor", "RowPayee", request)
 
 
 async def claimed_mint(session: Session, pending: PendingDeposit, thief: Account) -> Attack:
     """Return a peg-in whose row names the thief, and so does not match the deposit's address."""
-    honest = await _peg_in(session, pending)
-    request = await session.request(transactions.claimed(honest, pending.deposit, thief.script))
+    honest = await _build_honest_peg_in(session, pending)
+    request = await session.request(
+        transactions.forge_depositor(honest, pending.deposit, thief.script)
+    )
     return Attack.voted("a mint with a row that names the thief", "UnknownGuard", request)
 
 
@@ -117,8 +123,8 @@ async def unproven_move(session: Session, thief: Account, pool: Contract) -> Att
     Charms in a wallet may move like this without a proof, but those of an app may not.
     """
     await session.refresh()
-    coin, purse = pool_port(session, pool).coin, _purse(session, thief)
-    forged = transactions.moved_app(session.context(), pool, coin, purse)
+    coin, funding = pool_port(session, pool).coin, _make_funding(session, thief)
+    forged = transactions.draft_unproven_move(session.context(), pool, coin, funding)
     request = await session.request(forged, thief)
     return Attack.voted("moving the pool's tokens out unchanged", "ProofMissing", request)
 
@@ -132,15 +138,19 @@ async def undecided(session: Session, request: bytes, transport: Transport) -> A
     keys = session.context().roster.keys
     votes: list[Vote] = []
 
-    async def one(operator: int) -> None:
-        reply = await settled(transport, operator, vote_frame(request))
+    async def collect_vote(operator: int) -> None:
+        reply = await request_until_synced(transport, operator, vote_frame(request))
         votes.append(Vote.parse(reply.unwrap()))
 
     async with anyio.create_task_group() as group:
         for operator in range(len(keys)):
-            group.start_soon(one, operator)
-    few = votes[: session.scope().quorum - 1]
-    return Attack(f"a certificate of {len(few)} votes", "NotDecided", commit_frame(few, request))
+            group.start_soon(collect_vote, operator)
+    too_few_votes = votes[: session.scope().quorum - 1]
+    return Attack(
+        f"a certificate of {len(too_few_votes)} votes",
+        "NotDecided",
+        commit_frame(too_few_votes, request),
+    )
 
 
 @dataclass(frozen=True)
@@ -166,6 +176,9 @@ async def ask(session: Session, attack: Attack, transport: Transport, operators:
 
     The signature of each refusal is verified.
     """
-    found = await ask_all(session, attack.frame, transport, operators, attack.title)
-    others = {**found.failed, **{at: f"operator {at} did not refuse" for at in found.agreed}}
-    return Verdict(attack, found.refusals, dict(sorted(others.items())))
+    answers = await poll_operators(session, attack.frame, transport, operators, attack.title)
+    others = {
+        **answers.failed,
+        **{rank: f"operator {rank} did not refuse" for rank in answers.agreed},
+    }
+    return Verdict(attack, answers.refusals, dict(sorted(others.items())))

@@ -26,7 +26,7 @@ from grail.protocol.charms.app import Contract
 from grail.protocol.requests.frames import vote_frame
 from grail.thefts import gates, transactions
 from grail.thefts.gates import SILENT
-from grail.thefts.refusals import ask_all
+from grail.thefts.refusals import poll_operators
 from grail.wallet.account import Account
 from grail.wallet.names import Pool
 from grail.wallet.payee import HasScript
@@ -81,46 +81,52 @@ class Theft(Renderable):
     def _title(self) -> str:
         if BITCOIN in self.answers:
             return f"{self.what}: refused by every Bitcoin node, before any operator is asked"
-        count, refused = len(self.answers), len(self.refused_by)
+        count, rejections = len(self.answers), len(self.refused_by)
         if self.succeeded:
-            agreed = sum(not rule for rule in self.answers.values())
-            return f"{self.what}: it worked. {agreed} of {count} operators agreed"
-        return f"{self.what}: refused by {refused} of {count} operators ({self.quorum} must sign)"
+            approvals = sum(not rule for rule in self.answers.values())
+            return f"{self.what}: it worked. {approvals} of {count} operators agreed"
+        return (
+            f"{self.what}: refused by {rejections} of {count} operators ({self.quorum} must sign)"
+        )
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         if not self.rule:
             return []
         rows: list[Sequence[Cell]] = [("check", self.rule)]
-        told = (("why", self.why), ("got", self.got), ("expected", self.expected))
-        rows += [(name, said) for name, said in told if said]
+        details = (("why", self.why), ("got", self.got), ("expected", self.expected))
+        rows += [(name, text) for name, text in details if text]
         return rows
 
     def _describe_picture(self) -> Sequence[Sequence[Cell]]:
-        stopped = gates.gate_of(self.rule)
-        passed = [gate.name for gate in gates.GATES[:stopped]]
-        rows: list[Sequence[Cell]] = [("passed", ", ".join(passed) or "nothing")]
-        if stopped is not None:
-            who = "honest ones asked" if self.succeeded else "stopped at"
-            rows.append((who, gates.GATES[stopped].asks))
+        failed_index = gates.find_gate_index(self.rule)
+        passed_names = [gate.name for gate in gates.GATES[:failed_index]]
+        rows: list[Sequence[Cell]] = [("passed", ", ".join(passed_names) or "nothing")]
+        if failed_index is not None:
+            label = "honest ones asked" if self.succeeded else "stopped at"
+            rows.append((label, gates.GATES[failed_index].asks))
         return rows
 
     def _picture(self) -> Html:
-        stopped = gates.gate_of(self.rule)
-        parts = [gates.draw(stopped)]
-        if stopped is not None:
-            asks = gates.GATES[stopped].asks
-            parts.append(tag("div", f"The honest ones asked: {asks}" if self.succeeded else asks))
+        failed_index = gates.find_gate_index(self.rule)
+        parts = [gates.render_gates(failed_index)]
+        if failed_index is not None:
+            criterion = gates.GATES[failed_index].asks
+            parts.append(
+                tag("div", f"The honest ones asked: {criterion}" if self.succeeded else criterion)
+            )
         if BITCOIN not in self.answers:
-            parts += [gates.lamps(self.answers), tag("div", self._count)]
+            parts += [gates.render_vote_lamps(self.answers), tag("div", self._vote_caption)]
         return Html("".join(parts))
 
     @property
-    def _count(self) -> str:
-        agreed = sum(not rule for rule in self.answers.values())
+    def _vote_caption(self) -> str:
+        approvals = sum(not rule for rule in self.answers.values())
         if self.succeeded:
-            return f"full: refused; hollow: agreed. {agreed} agreed, and {self.quorum} are enough."
-        if agreed:
-            return f"full: refused; hollow: agreed. {agreed} agreed, and it takes {self.quorum}."
+            return (
+                f"full: refused; hollow: agreed. {approvals} agreed, and {self.quorum} are enough."
+            )
+        if approvals:
+            return f"full: refused; hollow: agreed. {approvals} agreed, and it takes {self.quorum}."
         if SILENT in self.answers.values():
             return "Nobody agreed. Those that are crossed out did not answer."
         return "All refused, each after its own check."
@@ -132,97 +138,111 @@ async def steal(session: Session, thief: Account, loot: Loot, how: str = "") -> 
         raise InvalidInput("thefts can be tried only on networks of play money")
     await session.refresh()
     await files.load_proving_key(session, session.apps.zkbtc, SETTLE)
-    purse = Purse(session.usable(thief.script), thief.script, session.rate)
+    funding = Purse(session.usable(thief.script), thief.script, session.rate)
     if isinstance(loot, PendingDeposit):
-        what, built = _deposit(session, loot, purse, how)
+        title, assembled = _draft_deposit_theft(session, loot, funding, how)
     elif isinstance(loot, HasScript):
-        _check_way(how, ())
-        return await _coins(session, thief, loot, purse)
+        _check_variant(how, ())
+        return await _attempt_unsigned_spend(session, thief, loot, funding)
     else:
-        what, built = _guarded(session, session.labels.contract(loot), purse, how)
-    return await _ask(session, thief, f"{thief.name} {what}", built)
+        title, assembled = _draft_app_or_vault_theft(
+            session, session.labels.contract(loot), funding, how
+        )
+    return await _submit_theft_to_operators(session, thief, f"{thief.name} {title}", assembled)
 
 
-def _guarded(session: Session, contract: Contract, purse: Purse, how: str) -> tuple[str, Assembled]:
+def _draft_app_or_vault_theft(
+    session: Session, contract: Contract, funding: Purse, variant: str
+) -> tuple[str, Assembled]:
     context = session.context()
     if contract == session.zkbtc:
-        _check_way(how, ())
-        built = transactions.emptied_vault(context, session.apps.zkbtc, session.vault(), purse)
-        return "takes the bitcoin in the vault, and gives no zkBTC back for it", built
-    _check_way(how, (NO_PROOF,))
-    found = session.ledger.holders(contract.nft)
-    if not found:
+        _check_variant(variant, ())
+        assembled = transactions.draft_vault_drain(
+            context, session.apps.zkbtc, session.vault(), funding
+        )
+        return "takes the bitcoin in the vault, and gives no zkBTC back for it", assembled
+    _check_variant(variant, (NO_PROOF,))
+    app_coins = session.ledger.holders(contract.nft)
+    if not app_coins:
         raise InvalidInput(
             "no such app is on this network", hint="give a pool or an app: mallory.steal(pool)"
         )
     name = session.labels.show(contract.token)
-    built = transactions.emptied_app(context, contract, found[0], purse, proof=how != NO_PROOF)
-    worth = "a worthless proof" if built.spell and built.spell.proofs else "no proof"
-    return f"takes all that lies at {name}, with {worth}", built
+    assembled = transactions.draft_app_drain(
+        context, contract, app_coins[0], funding, proof=variant != NO_PROOF
+    )
+    proof_text = "a worthless proof" if assembled.spell and assembled.spell.proofs else "no proof"
+    return f"takes all that lies at {name}, with {proof_text}", assembled
 
 
-def _deposit(
-    session: Session, pending: PendingDeposit, purse: Purse, how: str
+def _draft_deposit_theft(
+    session: Session, pending: PendingDeposit, funding: Purse, variant: str
 ) -> tuple[str, Assembled]:
-    _check_way(how, (HALF,))
+    _check_variant(variant, (HALF,))
     context, app, deposit = session.context(), session.apps.zkbtc, pending.deposit
     coin = session.ledger.coin(pending.coin.outpoint)
     if coin is None:
         raise InvalidInput("this deposit is gone: it became zkBTC, or its owner took it back")
-    if how == HALF:
-        built = transactions.halved_deposit(context, app, deposit, coin, purse)
-        return "pegs in a deposit, and keeps half of its zkBTC", built
-    built = transactions.diverted_deposit(context, app, deposit, coin, purse)
-    return "pegs in a deposit, and has its zkBTC paid to himself", built
+    if variant == HALF:
+        assembled = transactions.draft_skimmed_peg_in(context, app, deposit, coin, funding)
+        return "pegs in a deposit, and keeps half of its zkBTC", assembled
+    assembled = transactions.draft_diverted_peg_in(context, app, deposit, coin, funding)
+    return "pegs in a deposit, and has its zkBTC paid to himself", assembled
 
 
-def _check_way(how: str, known: Sequence[str]) -> None:
-    if how and how not in known:
-        ways = " or ".join(repr(way) for way in known)
+def _check_variant(variant: str, allowed: Sequence[str]) -> None:
+    if variant and variant not in allowed:
+        choices = " or ".join(repr(choice) for choice in allowed)
         raise InvalidInput(
-            f"how: got {as_given(how, 60)}, expected {ways or 'nothing'}",
+            f"how: got {as_given(variant, 60)}, expected {choices or 'nothing'}",
             hint="leave out `how` to try the default theft",
         )
 
 
-async def _ask(session: Session, thief: Account, what: str, built: Assembled) -> Theft:
+async def _submit_theft_to_operators(
+    session: Session, thief: Account, title: str, assembled: Assembled
+) -> Theft:
     """Ask each operator for its vote. If a quorum agrees, have the theft signed and published."""
     scope = session.scope()
-    request = await session.request(built, thief)
+    request = await session.request(assembled, thief)
     transport = session.ranked(scope.keys)
-    found = await ask_all(session, vote_frame(request), transport, len(scope.keys), what)
+    replies = await poll_operators(session, vote_frame(request), transport, len(scope.keys), title)
     names = [session.file.name_of(key) for key in scope.keys]
     answers = dict.fromkeys(sorted(names), "")
-    answers |= {names[at]: refusal.rule for at, refusal in found.refusals.items()}
-    answers |= dict.fromkeys((names[at] for at in found.failed), SILENT)
+    answers |= {names[rank]: rejection.rule for rank, rejection in replies.refusals.items()}
+    answers |= dict.fromkeys((names[rank] for rank in replies.failed), SILENT)
     receipt = None
-    if len(found.agreed) >= scope.quorum:
-        job = Outgoing("theft", request, built.fee, built.constraints, accounts=(thief.script,))
+    if len(replies.agreed) >= scope.quorum:
+        job = Outgoing(
+            "theft", request, assembled.fee, assembled.constraints, accounts=(thief.script,)
+        )
         receipt = await session.submit(job)
-    first = next(iter(found.refusals.values()), None)
+    first = next(iter(replies.refusals.values()), None)
     if first is None:
-        return Theft(what, answers, scope.quorum, receipt=receipt)
-    why, got, expected = map(session.labels.named, (first.message, first.got, first.expected))
-    return Theft(what, answers, scope.quorum, why, got, expected, receipt)
+        return Theft(title, answers, scope.quorum, receipt=receipt)
+    reason, got, expected = map(session.labels.named, (first.message, first.got, first.expected))
+    return Theft(title, answers, scope.quorum, reason, got, expected, receipt)
 
 
-async def _coins(session: Session, thief: Account, owner: HasScript, purse: Purse) -> Theft:
+async def _attempt_unsigned_spend(
+    session: Session, thief: Account, owner: HasScript, funding: Purse
+) -> Theft:
     """Spend a coin of somebody's wallet without the owner's signature.
 
     Raises `NodeError` if the node fails, or rejects the transaction for another reason.
     """
-    found = [coin for coin in session.usable(owner.script) if not coin.charms]
-    if not found:
+    plain_coins = [coin for coin in session.usable(owner.script) if not coin.charms]
+    if not plain_coins:
         raise InvalidInput("there is nothing to take: this wallet has no coin without tokens")
-    built = transactions.unsigned_payment(session.context(), found[0], purse)
+    assembled = transactions.draft_unsigned_spend(session.context(), plain_coins[0], funding)
     name = getattr(owner, "name", "somebody")
-    what = f"{thief.name} spends a coin of {name}'s without the signature for it"
+    title = f"{thief.name} spends a coin of {name}'s without the signature for it"
     quorum = session.scope().quorum
     try:
-        await session.node.sendrawtransaction(built.signed_by(thief).serialize())
+        await session.node.sendrawtransaction(assembled.signed_by(thief).serialize())
     except NodeError as exc:
         # Bitcoin Core has one code for all rejections, and names the reason only in its message.
         if exc.code != VERIFY_REJECTED or not any(reason in str(exc) for reason in BAD_WITNESS):
             raise
-        return Theft(what, {BITCOIN: "WitnessInvalid"}, quorum)
+        return Theft(title, {BITCOIN: "WitnessInvalid"}, quorum)
     raise AssertionError("a Bitcoin node took a coin without its owner's signature")

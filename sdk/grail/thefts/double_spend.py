@@ -28,14 +28,14 @@ from grail.payments.session import Session
 from grail.protocol.requests.frames import Frame, vote_frame
 from grail.protocol.rounds.messages import Scope
 from grail.quorum.transport import Transport
-from grail.thefts.refusals import ask_all, settled, to_each
+from grail.thefts.refusals import poll_operators, request_until_synced, run_for_each_operator
 from grail.types import Txid
 from grail.wallet.account import Account
 
 
 @dataclass(frozen=True)
 class Rival:
-    """One of two transactions that spend the same coin: the zkBTC that it makes, and its votes."""
+    """One of two conflicting transactions: the zkBTC that it mints, and its votes."""
 
     txid: Txid
     units: int
@@ -44,7 +44,7 @@ class Rival:
 
 @dataclass(frozen=True, repr=False)
 class DoubleSpend(Renderable):
-    """The result of a double-spend. The first rival was signed, and `receipt` is its receipt.
+    """The result of a double-spend. `receipt` is for the first transaction, which was signed.
 
     - `refusals`: for each operator, the rule by which it refused the second rival afterwards
     - `dishonest`: operators that voted for both rivals. With enough of them, both rivals get the
@@ -58,13 +58,15 @@ class DoubleSpend(Renderable):
     quorum: int = 0
 
     def _title(self) -> str:
-        if self.dishonest and all(sum(r.votes.values()) >= self.quorum for r in self.rivals):
+        if self.dishonest and all(
+            sum(conflict.votes.values()) >= self.quorum for conflict in self.rivals
+        ):
             return (
                 f"one coin, spent twice: with {len(self.dishonest)} dishonest operators both got "
                 "the votes of a quorum. A block takes only one"
             )
-        refused = f"{len(self.refusals)} of {len(self.rivals[0].votes)} operators refused"
-        return f"one coin, spent twice: the first was signed, then {refused} the second"
+        rejection_text = f"{len(self.refusals)} of {len(self.rivals[0].votes)} operators refused"
+        return f"one coin, spent twice: the first was signed, then {rejection_text} the second"
 
     def _head(self) -> Sequence[str]:
         return ("", "first", "second")
@@ -73,32 +75,41 @@ class DoubleSpend(Renderable):
         return ()
 
     def _describe_picture(self) -> Sequence[Sequence[Cell]]:
-        votes = (f"{sum(each.votes.values())} of {len(each.votes)}" for each in self.rivals)
-        signed = ("signed by", f"{self.receipt.signers} operators", "nobody")
-        return [self._made, ("voted for it", *votes), signed, self._afterwards]
+        votes = (
+            f"{sum(conflict.votes.values())} of {len(conflict.votes)}" for conflict in self.rivals
+        )
+        signers_row = ("signed by", f"{self.receipt.signers} operators", "nobody")
+        return [self._minted_row, ("voted for it", *votes), signers_row, self._outcome_row]
 
     def _picture(self) -> Html:
         assert self.receipt.flow is not None  # the first rival was signed a moment ago
-        votes = (_narrow(squares(r.votes, "voted for it", "did not")) for r in self.rivals)
-        signed = ("signed by", _narrow(squares(self.receipt.flow.operators)), "nobody")
-        rows = [self._made, ("voted for it", *votes), signed, self._afterwards]
+        votes = (
+            _wrap_in_narrow_box(squares(conflict.votes, "voted for it", "did not"))
+            for conflict in self.rivals
+        )
+        signers_row = (
+            "signed by",
+            _wrap_in_narrow_box(squares(self.receipt.flow.operators)),
+            "nobody",
+        )
+        rows = [self._minted_row, ("voted for it", *votes), signers_row, self._outcome_row]
         return html_table(self._head(), rows)
 
     @property
-    def _made(self) -> Sequence[Cell]:
-        return ("makes", *(amount(each.units, "zkBTC") for each in self.rivals))
+    def _minted_row(self) -> Sequence[Cell]:
+        return ("makes", *(amount(conflict.units, "zkBTC") for conflict in self.rivals))
 
     @property
-    def _afterwards(self) -> Sequence[Cell]:
+    def _outcome_row(self) -> Sequence[Cell]:
         rules = ", ".join(dict.fromkeys(self.refusals.values()))
-        said = [f"refused: {rules}"] if rules else []
-        said += [f"agreed to by {len(self.dishonest)}"] if self.dishonest else []
-        return ("in the end", "in the next block", "; ".join(said))
+        phrases = [f"refused: {rules}"] if rules else []
+        phrases += [f"agreed to by {len(self.dishonest)}"] if self.dishonest else []
+        return ("in the end", "in the next block", "; ".join(phrases))
 
 
-def _narrow(shown: Html) -> Html:
-    """Put the operators in two rows, so that both rivals fit side by side."""
-    return tag("div", shown, style="width:240px;white-space:normal")
+def _wrap_in_narrow_box(content: Html) -> Html:
+    """Put the operators in two rows, so that both transactions fit side by side."""
+    return tag("div", content, style="width:240px;white-space:normal")
 
 
 async def spend_twice(session: Session, account: Account, pending: PendingDeposit) -> DoubleSpend:
@@ -117,50 +128,58 @@ async def spend_twice(session: Session, account: Account, pending: PendingDeposi
     tip = session.ledger.height
     replace(pending, coin=coin, tip=tip).check_served(tip + 1)
     context, app, rate = session.context(), session.apps.zkbtc, session.rate
-    drafts = [draft_peg_in(context, app, pending.deposit, coin, rate + more) for more in (0, 1)]
+    drafts = [draft_peg_in(context, app, pending.deposit, coin, rate + extra) for extra in (0, 1)]
     await files.load_proving_keys(session, drafts[0].acts)
-    both = [await anyio.to_thread.run_sync(draft.prove) for draft in drafts]
-    requests = [await session.request(built) for built in both]
+    peg_ins = [await anyio.to_thread.run_sync(draft.prove) for draft in drafts]
+    requests = [await session.request(peg_in) for peg_in in peg_ins]
     frames = [vote_frame(request) for request in requests]
     scope = session.scope()
     transport = session.ranked(scope.keys)
     names = [session.file.name_of(key) for key in scope.keys]
-    votes = await _race(transport, scope, frames)
+    votes = await _collect_split_votes(transport, scope, frames)
     job = Outgoing(
-        "peg-in", requests[0], both[0].fee, both[0].constraints, accounts=(account.script,)
+        "peg-in", requests[0], peg_ins[0].fee, peg_ins[0].constraints, accounts=(account.script,)
     )
     # Ask before the first is published: after that, hosts refuse the second without their enclaves.
     await session.sign(job.request, job.what)
-    again = await ask_all(session, frames[1], transport, len(names), "the same deposit again")
+    late_answers = await poll_operators(
+        session, frames[1], transport, len(names), "the same deposit again"
+    )
     receipt = await session.submit(job)
-    refusals = {names[at]: refusal.rule for at, refusal in again.refusals.items()}
-    one, other = (
-        Rival(built.tx.txid, _units(session, built), dict(sorted(zip(names, voted, strict=True))))
-        for built, voted in zip(both, votes, strict=True)
+    refusals = {names[rank]: refusal.rule for rank, refusal in late_answers.refusals.items()}
+    first, second = (
+        Rival(
+            peg_in.tx.txid,
+            _count_minted_zkbtc(session, peg_in),
+            dict(sorted(zip(names, tx_votes, strict=True))),
+        )
+        for peg_in, tx_votes in zip(peg_ins, votes, strict=True)
     )
-    dishonest = sorted(names[at] for at in again.agreed)
+    dishonest = sorted(names[rank] for rank in late_answers.agreed)
     return DoubleSpend(
-        (one, other), receipt, dict(sorted(refusals.items())), dishonest, scope.quorum
+        (first, second), receipt, dict(sorted(refusals.items())), dishonest, scope.quorum
     )
 
 
-def _units(session: Session, built: Assembled) -> int:
-    assert built.spell is not None
-    return sum(charms.get(session.zkbtc.token, 0) for charms in built.spell.outs)
+def _count_minted_zkbtc(session: Session, assembled: Assembled) -> int:
+    assert assembled.spell is not None
+    return sum(charms.get(session.zkbtc.token, 0) for charms in assembled.spell.outs)
 
 
-async def _race(transport: Transport, scope: Scope, frames: Sequence[Frame]) -> list[list[bool]]:
-    """Ask each operator to vote for both rivals. Half of the operators get the second rival first.
+async def _collect_split_votes(
+    transport: Transport, scope: Scope, frames: Sequence[Frame]
+) -> list[list[bool]]:
+    """Ask each operator to vote for both transactions. Half get the second one first.
 
     Returns the votes for each rival, in the order of the operators.
     """
-    voted = [[False] * scope.n for _ in frames]
+    votes = [[False] * scope.n for _ in frames]
 
-    async def one(operator: int) -> None:
-        for which in (0, 1) if operator % 2 == 0 else (1, 0):
+    async def request_both_votes(operator: int) -> None:
+        for tx_index in (0, 1) if operator % 2 == 0 else (1, 0):
             with suppress(GrailError):  # an operator that is down votes for neither
-                reply = await settled(transport, operator, frames[which])
-                voted[which][operator] = reply.refusal is None
+                reply = await request_until_synced(transport, operator, frames[tx_index])
+                votes[tx_index][operator] = reply.refusal is None
 
-    await to_each(scope.n, scope.quorum, one)
-    return voted
+    await run_for_each_operator(scope.n, scope.quorum, request_both_votes)
+    return votes

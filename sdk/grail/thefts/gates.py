@@ -15,7 +15,7 @@ from grail.payments.flow import short_names
 
 @dataclass(frozen=True)
 class Gate:
-    """A group of checks: its name, the question that it answers, and the names of its refusals."""
+    """A group of checks: its name, the question that it answers, and its rules' names."""
 
     name: str
     asks: str
@@ -101,23 +101,23 @@ GATES = (
 """All gates, in the order in which an operator checks."""
 
 
-def gate_of(refusal: str) -> int | None:
-    """The index of the gate that has this refusal. Returns None if no gate has it."""
-    found = (at for at, gate in enumerate(GATES) if refusal in gate.refusals)
-    return next(found, None)
+def find_gate_index(rule: str) -> int | None:
+    """The index of the gate that has this rule, or None."""
+    indexes = (index for index, gate in enumerate(GATES) if rule in gate.refusals)
+    return next(indexes, None)
 
 
-def draw(stopped: int | None) -> Html:
-    """The gates that the request passed, and the gate that refused it."""
+def render_gates(failed_index: int | None) -> Html:
+    """Render the gates that the request passed, and the gate that rejected it."""
     marks = []
-    for at, gate in enumerate(GATES):
-        if stopped is None or at < stopped:
-            look, mark = "passed", "\N{CHECK MARK}"
-        elif at == stopped:
-            look, mark = "refused", "\N{BALLOT X}"
+    for index, gate in enumerate(GATES):
+        if failed_index is None or index < failed_index:
+            css_class, mark = "passed", "\N{CHECK MARK}"
+        elif index == failed_index:
+            css_class, mark = "refused", "\N{BALLOT X}"
         else:
             break  # the later gates were not tried
-        marks.append(tag("li", tag("b", mark), " ", gate.name, class_=look, title=gate.asks))
+        marks.append(tag("li", tag("b", mark), " ", gate.name, class_=css_class, title=gate.asks))
     return tag("ol", *marks, class_="gates")
 
 
@@ -125,10 +125,10 @@ SILENT = "no answer"
 """Stands in place of a rule for an operator that did not answer."""
 
 
-def lamps(answers: Mapping[str, str]) -> Html:
+def render_vote_lamps(answers: Mapping[str, str]) -> Html:
     """A lamp for each operator: full if it refused, hollow if it agreed, crossed out if silent."""
-    shown = []
-    for (name, rule), short in zip(answers.items(), short_names(answers), strict=True):
-        said = f"{name}: {rule or 'agreed'}"
-        shown += [tag({"": "i", SILENT: "s"}.get(rule, "b"), short, title=said), " "]
-    return tag("div", *shown, class_="lamps")
+    parts = []
+    for (name, rule), short_name in zip(answers.items(), short_names(answers), strict=True):
+        tooltip = f"{name}: {rule or 'agreed'}"
+        parts += [tag({"": "i", SILENT: "s"}.get(rule, "b"), short_name, title=tooltip), " "]
+    return tag("div", *parts, class_="lamps")

@@ -1,4 +1,4 @@
-"""Sends a request to every operator and collects all answers, to show who refuses a theft."""
+"""Sends a request to every operator and collects the answers, to show who rejects a theft."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from grail.protocol.rounds.messages import Refusal
 from grail.quorum.report import REFUSED
 from grail.quorum.transport import Transport
 
-BEHIND = frozenset({"NotConfirmed", "ViewStale"})
+LAGGING_RULES = frozenset({"NotConfirmed", "ViewStale"})
 """Refusals of an operator that has not seen the newest block yet."""
 
 LAG_SECONDS, LAG_PAUSE = 60.0, 0.1
@@ -27,7 +27,7 @@ quorum took, plus this many seconds."""
 
 
 @dataclass(frozen=True)
-class Answers:
+class OperatorAnswers:
     """The answers of the operators, by their positions in the list of operators.
 
     - `refusals`: signed refusals
@@ -40,74 +40,83 @@ class Answers:
     failed: Mapping[int, str]
 
 
-async def ask_all(
-    session: Session, frame: Frame, transport: Transport, operators: int, what: str
-) -> Answers:
-    """Send a request to the first `operators` operators, and verify their signed refusals.
+async def poll_operators(
+    session: Session, frame: Frame, transport: Transport, operators: int, title: str
+) -> OperatorAnswers:
+    """Send a request to the first `operators` operators, and verify their signed rejections.
 
-    The answers are stored in the session's request log, under the title `what`.
+    The answers are stored in the session's request log, under the title `title`.
     """
     keys = session.context().roster.keys
-    refusals, agreed = dict[int, Refusal](), set[int]()
-    failed = dict.fromkeys(range(min(operators, len(keys))), "no answer in time")
+    rejections, approvers = dict[int, Refusal](), set[int]()
+    failures = dict.fromkeys(range(min(operators, len(keys))), "no answer in time")
 
-    async def one(operator: int) -> None:
+    async def record_answer(operator: int) -> None:
         try:
-            reply = await settled(transport, operator, frame)
+            reply = await request_until_synced(transport, operator, frame)
             if reply.refusal is None:
-                agreed.add(operator)
+                approvers.add(operator)
             else:
                 reply.refusal.verify(session.network.id, keys[operator], frame.subject)
-                refusals[operator] = reply.refusal
-            del failed[operator]
+                rejections[operator] = reply.refusal
+            del failures[operator]
         except GrailError as exc:
-            failed[operator] = str(exc)
+            failures[operator] = str(exc)
 
-    await to_each(len(failed), session.scope().quorum, one)
-    found = Answers(dict(sorted(refusals.items())), frozenset(agreed), dict(sorted(failed.items())))
-    session.request_log.append(_told(found, what, [session.file.name_of(key) for key in keys]))
-    return found
+    await run_for_each_operator(len(failures), session.scope().quorum, record_answer)
+    answers = OperatorAnswers(
+        dict(sorted(rejections.items())), frozenset(approvers), dict(sorted(failures.items()))
+    )
+    session.request_log.append(
+        _build_log_entry(answers, title, [session.file.name_of(key) for key in keys])
+    )
+    return answers
 
 
-async def to_each(operators: int, quorum: int, ask: Callable[[int], Awaitable[object]]) -> None:
-    """Run `ask` for all operators in parallel. Give up on those far slower than the quorum.
+async def run_for_each_operator(
+    operators: int, quorum: int, task: Callable[[int], Awaitable[object]]
+) -> None:
+    """Run `task` for all operators in parallel. Give up on those far slower than the quorum.
 
     Without this cut-off, a paused operator would delay the result until the transport's timeout.
     """
-    started, answered = anyio.current_time(), 0
+    start_time, answer_count = anyio.current_time(), 0
     async with anyio.create_task_group() as group:
 
-        async def one(operator: int) -> None:
-            nonlocal answered
-            await ask(operator)
-            answered += 1
-            if answered == quorum:
+        async def run_and_count(operator: int) -> None:
+            nonlocal answer_count
+            await task(operator)
+            answer_count += 1
+            if answer_count == quorum:
                 now = anyio.current_time()
-                group.cancel_scope.deadline = now + (now - started) + STRAGGLER_SECONDS
+                group.cancel_scope.deadline = now + (now - start_time) + STRAGGLER_SECONDS
 
         for operator in range(operators):
-            group.start_soon(one, operator)
+            group.start_soon(run_and_count, operator)
 
 
-def _told(found: Answers, what: str, names: Sequence[str]) -> LoggedRequest:
+def _build_log_entry(answers: OperatorAnswers, title: str, names: Sequence[str]) -> LoggedRequest:
     votes = {
-        **dict.fromkeys(found.refusals, REFUSED),
-        **dict.fromkeys(found.agreed, YES),
-        **found.failed,
+        **dict.fromkeys(answers.refusals, REFUSED),
+        **dict.fromkeys(answers.agreed, YES),
+        **answers.failed,
     }
-    refusals = {names[at]: f"{each.rule}: {each.message}" for at, each in found.refusals.items()}
-    why = f"{len(found.refusals)} of {len(votes)} operators refused"
+    refusals = {
+        names[rank]: f"{rejection.rule}: {rejection.message}"
+        for rank, rejection in answers.refusals.items()
+    }
+    outcome = f"{len(answers.refusals)} of {len(votes)} operators refused"
     return LoggedRequest(
-        what, "", why, {names[at]: said for at, said in votes.items()}, {}, refusals
+        title, "", outcome, {names[rank]: vote for rank, vote in votes.items()}, {}, refusals
     )
 
 
-async def settled(transport: Transport, operator: int, frame: Frame) -> Reply:
+async def request_until_synced(transport: Transport, operator: int, frame: Frame) -> Reply:
     """An operator's answer. Asks again until the operator has seen the newest block."""
     deadline = anyio.current_time() + LAG_SECONDS
     while True:
         reply = await transport.ask(operator, frame)
-        behind = reply.refusal is not None and reply.refusal.rule in BEHIND
-        if not behind or anyio.current_time() > deadline:
+        is_lagging = reply.refusal is not None and reply.refusal.rule in LAGGING_RULES
+        if not is_lagging or anyio.current_time() > deadline:
             return reply
         await anyio.sleep(LAG_PAUSE)

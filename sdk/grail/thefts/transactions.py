@@ -24,15 +24,15 @@ from grail.protocol.charms.rules import CheckedTx
 from grail.protocol.charms.spell import PROOF_SIZE, ContractProof, Spell
 from grail.wallet.coins import Coin
 
-PROOF = "ProofInvalid"
+PROOF_RULE = "ProofInvalid"
 """The rule that checks proofs."""
 
-LEFT = 100_000
+VAULT_REMAINDER = 100_000
 """Number of sats that a thief leaves in the vault, which holds the bitcoin behind zkBTC."""
 
 
-def emptied_app(
-    context: Context, contract: Contract, coin: Coin, purse: Purse, *, proof: bool = True
+def draft_app_drain(
+    context: Context, contract: Contract, coin: Coin, funding: Purse, *, proof: bool = True
 ) -> Assembled:
     """Take all tokens that an app guards.
 
@@ -42,62 +42,62 @@ def emptied_app(
     draft = Draft(context)
     draft.spend_guarded(contract, coin)
     draft.pay_guard(contract, coin.sats, {contract.nft: coin.charms[contract.nft]})
-    loot = {app: held for app, held in coin.charms.items() if app.tag == TOKEN}
+    loot = {app: units for app, units in coin.charms.items() if app.tag == TOKEN}
     if not loot:
         raise InvalidInput("there is nothing to take: no tokens lie at this app")
-    draft.pay(purse.keep_at, CARRIER, loot)
-    draft.fund(replace(purse, rate=2 * purse.rate))  # the proof makes the transaction larger
-    built = draft.assemble()
+    draft.pay(funding.keep_at, CARRIER, loot)
+    draft.fund(replace(funding, rate=2 * funding.rate))  # the proof makes the transaction larger
+    assembled = draft.assemble()
     actions = context.bundles[contract.vk].actions.values() if proof else ()
-    disguises = (_disguised(built, contract, action) for action in actions)
-    return next(filter(_looks_right, disguises), built)
+    disguises = (_disguise_as_action(assembled, contract, action) for action in actions)
+    return next(filter(_is_valid_without_proofs, disguises), assembled)
 
 
-def _disguised(built: Assembled, contract: Contract, action: Action) -> Assembled:
-    """The transaction as if it carried out an action. The proof consists of zeros."""
-    spell = _spell(built)
-    given = Inputs(args=(0,) * action.args)
-    x = {contract: given} if action.args else {}
+def _disguise_as_action(assembled: Assembled, contract: Contract, action: Action) -> Assembled:
+    """Make the transaction claim to execute an action. The proof consists of zeros."""
+    spell = _get_spell(assembled)
+    inputs = Inputs(args=(0,) * action.args)
+    x = {contract: inputs} if action.args else {}
     proof = ContractProof(spell.contracts.index(contract), action.number, bytes(PROOF_SIZE))
-    return built.with_spell(replace(spell, proofs=(proof,), x=x))
+    return assembled.with_spell(replace(spell, proofs=(proof,), x=x))
 
 
-def _looks_right(built: Assembled) -> bool:
+def _is_valid_without_proofs(assembled: Assembled) -> bool:
     try:
-        built.check_unproven()
+        assembled.check_unproven()
     except SpellIncorrect:
         return False
     return True
 
 
-def emptied_vault(
-    context: Context, app: CompiledApp, vault: Sequence[Coin], purse: Purse
+def draft_vault_drain(
+    context: Context, app: CompiledApp, vault: Sequence[Coin], funding: Purse
 ) -> Assembled:
-    """Take all but `LEFT` sats of the vault's largest coin, without burning zkBTC."""
-    coin = max(vault, key=lambda each: each.sats, default=None)
-    if coin is None or coin.sats <= 2 * LEFT:
+    """Take all but `VAULT_REMAINDER` sats of the vault's largest coin, without burning zkBTC."""
+    coin = max(vault, key=lambda candidate: candidate.sats, default=None)
+    if coin is None or coin.sats <= 2 * VAULT_REMAINDER:
         raise InvalidInput(
-            f"there is nothing to take: no vault coin has more than {2 * LEFT:,} sats",
+            f"there is nothing to take: no vault coin has more than {2 * VAULT_REMAINDER:,} sats",
             hint="bring bitcoin into the vault first: alice.deposit, then alice.peg_in",
         )
     draft = Draft(context)
     draft.spend_guarded(context.zkbtc, coin)
-    draft.pay_guard(context.zkbtc, LEFT)
-    draft.pay(purse.keep_at, coin.sats - LEFT)
+    draft.pay_guard(context.zkbtc, VAULT_REMAINDER)
+    draft.pay(funding.keep_at, coin.sats - VAULT_REMAINDER)
     draft.act(Act(context.zkbtc, app, SETTLE))
-    draft.fund(purse)
-    return proven_unchecked(draft.assemble())
+    draft.fund(funding)
+    return prove_ignoring_rules(draft.assemble())
 
 
-def diverted_deposit(
-    context: Context, app: CompiledApp, deposit: Deposit, coin: Coin, purse: Purse
+def draft_diverted_peg_in(
+    context: Context, app: CompiledApp, deposit: Deposit, coin: Coin, funding: Purse
 ) -> Assembled:
     """Peg in somebody's deposit, but pay the zkBTC to the thief."""
-    honest = draft_peg_in(context, app, deposit, coin, purse.rate)
-    return proven_unchecked(diverted(honest, deposit, purse.keep_at))
+    honest = draft_peg_in(context, app, deposit, coin, funding.rate)
+    return prove_ignoring_rules(divert_peg_in(honest, deposit, funding.keep_at))
 
 
-def diverted(peg_in: Assembled, deposit: Deposit, thief: bytes) -> Assembled:
+def divert_peg_in(peg_in: Assembled, deposit: Deposit, thief: bytes) -> Assembled:
     """Change a peg-in so that it pays the script `thief`. Its row still names the depositor."""
     outputs = [
         replace(output, script=thief) if output.script == deposit.terms.owner_script else output
@@ -106,17 +106,17 @@ def diverted(peg_in: Assembled, deposit: Deposit, thief: bytes) -> Assembled:
     return replace(peg_in, tx=replace(peg_in.tx, outputs=tuple(outputs)))
 
 
-def claimed(peg_in: Assembled, deposit: Deposit, thief: bytes) -> Assembled:
+def forge_depositor(peg_in: Assembled, deposit: Deposit, thief: bytes) -> Assembled:
     """Divert a peg-in, and name the thief in its row. The row then fits no deposit's address."""
-    spell, contract = _spell(peg_in), peg_in.context.zkbtc
+    spell, contract = _get_spell(peg_in), peg_in.context.zkbtc
     rows = tuple(replace(row, owner_script=thief) for row in spell.inputs(contract).rows)
-    renamed = peg_in.with_spell(replace(spell, x={contract: Inputs(rows=rows)}))
-    return diverted(renamed, deposit, thief)
+    forged = peg_in.with_spell(replace(spell, x={contract: Inputs(rows=rows)}))
+    return divert_peg_in(forged, deposit, thief)
 
 
-def inflated_mint(peg_in: Assembled) -> Assembled:
+def inflate_mint(peg_in: Assembled) -> Assembled:
     """Change a peg-in so that it mints 1,000,000 units more than was deposited."""
-    spell, token = _spell(peg_in), peg_in.context.zkbtc.token
+    spell, token = _get_spell(peg_in), peg_in.context.zkbtc.token
     outs = tuple(
         {app: data + 1_000_000 if app == token else data for app, data in charms.items()}
         for charms in spell.outs
@@ -124,9 +124,9 @@ def inflated_mint(peg_in: Assembled) -> Assembled:
     return peg_in.with_spell(replace(spell, outs=outs))
 
 
-def greedy_swap(swap: Assembled, pool: Contract, token: App) -> Assembled:
+def inflate_swap_output(swap: Assembled, pool: Contract, token: App) -> Assembled:
     """Change a swap so that it takes one more unit of `token` from the pool."""
-    spell = _spell(swap)
+    spell = _get_spell(swap)
     outs = [dict(charms) for charms in spell.outs]
     for charms in outs:
         if token in charms:
@@ -134,81 +134,85 @@ def greedy_swap(swap: Assembled, pool: Contract, token: App) -> Assembled:
     return swap.with_spell(replace(spell, outs=tuple(outs)))
 
 
-def moved_app(context: Context, contract: Contract, coin: Coin, purse: Purse) -> Assembled:
+def draft_unproven_move(
+    context: Context, contract: Contract, coin: Coin, funding: Purse
+) -> Assembled:
     """Take an app's coin with its charms unchanged, and without a proof."""
     draft = Draft(context)
     draft.spend_guarded(contract, coin)
-    draft.pay(purse.keep_at, coin.sats, coin.charms)
-    draft.fund(purse)
+    draft.pay(funding.keep_at, coin.sats, coin.charms)
+    draft.fund(funding)
     return draft.assemble()
 
 
-def _spell(built: Assembled) -> Spell:
-    assert built.spell is not None  # a transaction that spends guarded coins has a spell
-    return built.spell
+def _get_spell(assembled: Assembled) -> Spell:
+    assert assembled.spell is not None  # a transaction that spends guarded coins has a spell
+    return assembled.spell
 
 
-def halved_deposit(
-    context: Context, app: CompiledApp, deposit: Deposit, coin: Coin, purse: Purse
+def draft_skimmed_peg_in(
+    context: Context, app: CompiledApp, deposit: Deposit, coin: Coin, funding: Purse
 ) -> Assembled:
     """Peg in somebody's deposit, but keep half of the zkBTC."""
     minted, token = coin.sats - 2 * CARRIER, context.zkbtc.token
     draft = Draft(context)
     draft.pay_guard(context.zkbtc, minted)
     draft.pay(deposit.terms.owner_script, CARRIER, {token: minted // 2})
-    draft.pay(purse.keep_at, CARRIER, {token: minted - minted // 2})
+    draft.pay(funding.keep_at, CARRIER, {token: minted - minted // 2})
     draft.spend_escrow(context.zkbtc, coin, deposit.terms.to_row(0, 1))
     draft.act(Act(context.zkbtc, app, SETTLE))
-    draft.fund(purse)
-    return proven_unchecked(draft.assemble())
+    draft.fund(funding)
+    return prove_ignoring_rules(draft.assemble())
 
 
-def unsigned_payment(context: Context, coin: Coin, purse: Purse) -> Assembled:
+def draft_unsigned_spend(context: Context, coin: Coin, funding: Purse) -> Assembled:
     """Spend a coin from somebody's wallet, for which only its owner can sign."""
     draft = Draft(context)
     draft.spend(coin)
-    draft.pay(purse.keep_at, coin.sats)
-    draft.fund(purse)
+    draft.pay(funding.keep_at, coin.sats)
+    draft.fund(funding)
     return draft.assemble()
 
 
-def proven_unchecked(built: Assembled) -> Assembled:
+def prove_ignoring_rules(assembled: Assembled) -> Assembled:
     """Add proofs to a transaction, even if the transaction breaks rules.
 
     No proof can be made for a false statement, so zero bytes take the place of such a proof.
     """
-    checked = _facts(built)
-    spell = _spell(built)
+    checked_tx = _compute_facts_ignoring_rules(assembled)
+    spell = _get_spell(assembled)
     proofs = []
-    for act in built.acts:
-        found = checked.contract(act.contract)
+    for act in assembled.acts:
+        statement = checked_tx.contract(act.contract)
         try:
-            proof = act.app.prove(act.action, found.digest, found.facts, act.private, explain=False)
+            proof = act.app.prove(
+                act.action, statement.digest, statement.facts, act.private, explain=False
+            )
         except Unsatisfied:
             proof = bytes(PROOF_SIZE)
         number = act.app.bundle.action(act.action).number
         proofs.append(ContractProof(spell.contracts.index(act.contract), number, proof))
-    return built.with_proofs(proofs)
+    return assembled.with_proofs(proofs)
 
 
-def _facts(built: Assembled) -> CheckedTx:
+def _compute_facts_ignoring_rules(assembled: Assembled) -> CheckedTx:
     """Compute what the proofs have to prove, skipping each rule that the transaction breaks."""
-    off = {PROOF}
+    skipped_rules = {PROOF_RULE}
     while True:
         try:
-            return _correct(built, off)
+            return _check_remaining_rules(assembled, skipped_rules)
         except SpellIncorrect as exc:
-            if exc.rule in off:
+            if exc.rule in skipped_rules:
                 raise
-            off.add(exc.rule)
+            skipped_rules.add(exc.rule)
 
 
-def _correct(built: Assembled, off: set[str]) -> CheckedTx:
+def _check_remaining_rules(assembled: Assembled, skipped_rules: set[str]) -> CheckedTx:
     return rules.correct(
-        built.tx,
-        built.prevouts,
-        built.bundles,
-        built.context.record,
-        built.context.network,
-        rules=[rule for rule in rules.RULES if rule.name not in off],
+        assembled.tx,
+        assembled.prevouts,
+        assembled.bundles,
+        assembled.context.record,
+        assembled.context.network,
+        rules=[rule for rule in rules.RULES if rule.name not in skipped_rules],
     )

@@ -15,7 +15,7 @@ from grail.verification.paths import Unreadable, current, decide, fork_path, nee
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
 from grail.zk.gadgets.signed import LIMIT
-from grail.zk.gadgets.wide import MOST
+from grail.zk.gadgets.wide import MAX_UINT
 
 
 class NumberKind(Enum):
@@ -200,7 +200,7 @@ def _check_overflow(term: Term, kind: NumberKind) -> Num:
     if kind is NumberKind.SIGNED:
         need_limit(t.within(term, range(-LIMIT, LIMIT)))
     elif kind is NumberKind.UNSIGNED:
-        need_limit(t.at_most(term, t.integer(MOST)))
+        need_limit(t.at_most(term, t.integer(MAX_UINT)))
     return Num(term, kind)
 
 

@@ -60,9 +60,9 @@ class Verdict(Renderable):
             (super().__str__(), *(indent(line, "  ") for line in self._format_reasons()))
         )
 
-    def _parts(self) -> list[Html]:
+    def _render_parts(self) -> list[Html]:
         text = "\n".join(self._format_reasons())
-        return [*super()._parts(), *([tag("pre", text)] if text else [])]
+        return [*super()._render_parts(), *([tag("pre", text)] if text else [])]
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain values that can be written as JSON."""
@@ -127,10 +127,10 @@ class Verdicts(Renderable):
             (super().__str__(), *map(str, self._list_unproved()), *self._format_assumptions())
         )
 
-    def _parts(self) -> list[Html]:
-        details = (part for each in self._list_unproved() for part in each._parts())  # noqa: SLF001
+    def _render_parts(self) -> list[Html]:
+        details = (part for each in self._list_unproved() for part in each._render_parts())  # noqa: SLF001
         notes = (tag("div", each, class_="more") for each in self._format_assumptions())
-        return [*super()._parts(), *details, *notes]
+        return [*super()._render_parts(), *details, *notes]
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain values that can be written as JSON."""

@@ -28,7 +28,7 @@ UNCHECKED, REFUSED = "unchecked", "refused"
 """More results. `unchecked`: this machine lacks the verifying key, or does not know the spell's
 version. `refused`: the proof is valid, but its version of Charms is too old (threat C5)."""
 
-_FATES = {"ProofAbsent": ABSENT, "VersionUnknown": UNCHECKED, "VersionRetired": REFUSED}
+_STATUS_BY_RULE = {"ProofAbsent": ABSENT, "VersionUnknown": UNCHECKED, "VersionRetired": REFUSED}
 
 
 @dataclass(frozen=True, repr=False)
@@ -55,31 +55,36 @@ class CharmsView(Renderable):
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
-        found = self.enchanted
-        shown: dict[str, Any] = {
+        enchanted = self.enchanted
+        summary: dict[str, Any] = {
             "txid": str(self.txid),
             "format": "charms",
             "verdict": self.verdict,
             "proof": self.proof,
         }
-        if found is None:
-            return shown | {"version": None, "apps": [], "outs": []}
-        spell = found.spell
+        if enchanted is None:
+            return summary | {"version": None, "apps": [], "outs": []}
+        spell = enchanted.spell
         apps = spell.apps
-        return shown | {
+        return summary | {
             "version": spell.version,
             "last_height": self._last_height,
             "mock": spell.mock,
-            "envelope": {"place": found.envelope.place.value, "index": found.envelope.index},
-            "canonical": found.canonical,
+            "envelope": {
+                "place": enchanted.envelope.place.value,
+                "index": enchanted.envelope.index,
+            },
+            "canonical": enchanted.canonical,
             "apps": [str(app) for app in apps],
             "public_inputs": {str(app): item.plain(x) for app, x in spell.public_inputs.items()},
             "outs": [
-                {str(apps[place]): item.plain(data) for place, data in out.items()}
+                {str(apps[app_index]): item.plain(data) for app_index, data in out.items()}
                 for out in spell.outs
             ],
             "refs": [str(ref) for ref in spell.refs or ()],
-            "beamed_outs": {to: digest.hex() for to, digest in (spell.beamed_outs or {}).items()},
+            "beamed_outs": {
+                vout: digest.hex() for vout, digest in (spell.beamed_outs or {}).items()
+            },
         }
 
     @property
@@ -90,8 +95,8 @@ class CharmsView(Renderable):
     def _title(self) -> str:
         if self.enchanted is None:
             return f"{self.verdict}: a spell that cannot be read, in"
-        last = self._last_height
-        age = "" if last is None else f", retired above height {last:,}"
+        last_height = self._last_height
+        age = "" if last_height is None else f", retired above height {last_height:,}"
         version = self.enchanted.spell.version
         return f"{self.verdict}: a spell of Charms, version {version}{age}, in"
 
@@ -105,17 +110,23 @@ class CharmsView(Renderable):
         if self.enchanted is None:
             return []
         spell = self.enchanted.spell
-        met = {place for out in spell.outs for place in out}
-        silent = [app for place, app in enumerate(spell.apps) if place not in met]
-        rows: list[Sequence[Cell]] = [
-            (index, str(spell.apps[place]), data if type(data) is int else _compact(data))
-            for index, out in enumerate(spell.outs)
-            for place, data in sorted(out.items(), key=lambda pair: pair[0])
+        used_indexes = {app_index for out in spell.outs for app_index in out}
+        unused_apps = [
+            app for app_index, app in enumerate(spell.apps) if app_index not in used_indexes
         ]
-        return [*rows, *((None, str(app), "in no output") for app in silent)]
+        rows: list[Sequence[Cell]] = [
+            (
+                index,
+                str(spell.apps[app_index]),
+                data if type(data) is int else _format_as_json(data),
+            )
+            for index, out in enumerate(spell.outs)
+            for app_index, data in sorted(out.items(), key=lambda pair: pair[0])
+        ]
+        return [*rows, *((None, str(app), "in no output") for app in unused_apps)]
 
 
-def _compact(data: item.Item) -> str:
+def _format_as_json(data: item.Item) -> str:
     return json.dumps(item.plain(data), ensure_ascii=False)
 
 
@@ -125,10 +136,13 @@ def is_of_charms(tx: Tx) -> bool:
     An unreadable spell counts as a spell of Charms, because Charms itself may be able to read it.
     """
     try:
-        found = envelope.find(tx)
+        spell_envelope = envelope.find(tx)
     except SpellIncorrect:
         return True
-    return found is not None and format_detection.proof_prefix(found.payload, len(MAGIC)) != MAGIC
+    return (
+        spell_envelope is not None
+        and format_detection.proof_prefix(spell_envelope.payload, len(MAGIC)) != MAGIC
+    )
 
 
 def charms_view(tx: Tx, keys: Keys, height: int | None = None) -> CharmsView:
@@ -138,18 +152,18 @@ def charms_view(tx: Tx, keys: Keys, height: int | None = None) -> CharmsView:
     version that is too old at this height is refused. Without a height, this check is left out.
     """
     try:
-        found = proof.read(tx)
+        enchanted = proof.read(tx)
     except SpellIncorrect as exc:
         return CharmsView(tx.txid, None, INVALID, str(exc))
-    if found is None:
+    if enchanted is None:
         return CharmsView(tx.txid, None, ABSENT)
     try:
-        proof.verify(found, keys)
+        proof.verify(enchanted, keys)
         if height is not None:
-            check_age(found.spell.version, height)
+            check_age(enchanted.spell.version, height)
     except SpellIncorrect as exc:
-        fate = _FATES.get(exc.rule, INVALID)
-        return CharmsView(tx.txid, found, fate, "" if fate == ABSENT else str(exc))
+        status = _STATUS_BY_RULE.get(exc.rule, INVALID)
+        return CharmsView(tx.txid, enchanted, status, "" if status == ABSENT else str(exc))
     except Unavailable as exc:
-        return CharmsView(tx.txid, found, UNCHECKED, str(exc))
-    return CharmsView(tx.txid, found, VALID)
+        return CharmsView(tx.txid, enchanted, UNCHECKED, str(exc))
+    return CharmsView(tx.txid, enchanted, VALID)

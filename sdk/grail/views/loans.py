@@ -66,10 +66,10 @@ class LoansView(Table):
             return f"{self.bank} stores no prices"
         if not prices:
             return f"{self.bank} has seen no price yet"
-        fallen = sum(loan.lost or prices[-1] <= loan.falls_at for loan in self.loans)
-        now = "would be" if self.coming else "can be"
-        which = f"{fallen} of {len(self.loans)} loans" if fallen else "no loan"
-        return f"{self.bank}: at a price of {prices[-1]:,} {self.asset}, {which} {now} liquidated"
+        liquidatable = sum(loan.lost or prices[-1] <= loan.falls_at for loan in self.loans)
+        modality = "would be" if self.coming else "can be"
+        subject = f"{liquidatable} of {len(self.loans)} loans" if liquidatable else "no loan"
+        return f"{self.bank}: at a price of {prices[-1]:,} {self.asset}, {subject} {modality} liquidated"
 
     def _head(self) -> Sequence[str]:
         return ("loan", "owner", "owes", "pledged", "liquidated at")
@@ -96,37 +96,37 @@ class LoansView(Table):
         low, high = min(levels) * 0.97, max(levels) * 1.03
         step = (END - LEFT) / len(prices)
 
-        def level(price: int) -> float:
+        def scale_y(price: int) -> float:
             return round(BOTTOM - (price - low) / (high - low) * (BOTTOM - TOP), 1)
 
-        def line(first: int, last: int, **more: str) -> Html:
-            pieces = [f"V{level(prices[at])} h{step:.1f}" for at in range(first, last)]
-            begin = f"M{LEFT + step * first:.1f},{level(prices[max(0, first - 1)])}"
-            return path(" ".join([begin, *pieces]), "var(--blue)", width=3, **more)
+        def draw_price_line(first: int, last: int, **style: str) -> Html:
+            pieces = [f"V{scale_y(prices[index])} h{step:.1f}" for index in range(first, last)]
+            begin = f"M{LEFT + step * first:.1f},{scale_y(prices[max(0, first - 1)])}"
+            return path(" ".join([begin, *pieces]), "var(--blue)", width=3, **style)
 
         parts = [path(f"M{LEFT},{TOP} V{BOTTOM} H{END}", "currentColor", width=1)]
-        marks = [(level(prices[-1]), f"price {prices[-1]:,}")]
+        labels = [(scale_y(prices[-1]), f"price {prices[-1]:,}")]
         for loan in loans:
-            at = level(loan.falls_at)
-            parts.append(path(f"M{LEFT},{at} H{END}", "var(--red)", stroke_dasharray="6 4"))
-            marks.append((at, f"{loan.name} ({loan.owner}) {loan.falls_at:,}"))
+            loan_y = scale_y(loan.falls_at)
+            parts.append(path(f"M{LEFT},{loan_y} H{END}", "var(--red)", stroke_dasharray="6 4"))
+            labels.append((loan_y, f"{loan.name} ({loan.owner}) {loan.falls_at:,}"))
         parts += [
-            line(0, len(self.used)),
-            line(len(self.used), len(prices), stroke_dasharray="2 3"),
+            draw_price_line(0, len(self.used)),
+            draw_price_line(len(self.used), len(prices), stroke_dasharray="2 3"),
             text(LEFT + 6, 12, f"{self.asset} for 100,000,000 {unit(self.collateral)}"),
             text(END, BOTTOM + 16, "later", "end"),
-            *(text(END + 8, y + 4, said) for y, said in _apart(marks)),
+            *(text(END + 8, y + 4, label) for y, label in _spread_labels(labels)),
         ]
         return picture(WIDTH, HEIGHT, self._title(), *parts)
 
 
-def _apart(marks: Sequence[tuple[float, str]]) -> Iterator[tuple[float, str]]:
+def _spread_labels(labels: Sequence[tuple[float, str]]) -> Iterator[tuple[float, str]]:
     """Move labels down if they would overlap."""
-    free = 0.0
-    for at, said in sorted(marks):
-        free = max(at, free)
-        yield free, said
-        free += LINE
+    next_y = 0.0
+    for y, label in sorted(labels):
+        next_y = max(y, next_y)
+        yield next_y, label
+        next_y += LINE
 
 
 async def loans_view(
@@ -139,7 +139,7 @@ async def loans_view(
 
     An app that is `opened` in this session is not read again: that takes hundreds of megabytes.
     """
-    coming = [whole(price, "units") for price in prices]
+    future_prices = [whole(price, "units") for price in prices]
     if opened is not None and opened.session is session:
         await session.refresh()
         app = opened
@@ -148,9 +148,9 @@ async def loans_view(
     state = (await app.state()).fields
     has_prices = is_bank({*state, *app.description.methods})
     if not has_prices and contract.vk.hex() != FIRST_VK:
-        raise not_a_bank(app.name)
-    past = await history(app) if has_prices else []
-    return loans_of(app.name, state, await app.positions(), past, coming)
+        raise make_not_a_bank_error(app.name)
+    events = await history(app) if has_prices else []
+    return build_loans_view(app.name, state, await app.positions(), events, future_prices)
 
 
 def is_bank(names: set[str]) -> bool:
@@ -158,7 +158,7 @@ def is_bank(names: set[str]) -> bool:
     return {"asset", "collateral", "last_price", "liquidated_at"} <= names
 
 
-def not_a_bank(name: str) -> InvalidInput:
+def make_not_a_bank_error(name: str) -> InvalidInput:
     """Return the error for any other app."""
     return InvalidInput(
         f"{name} is not a bank that lends against collateral",
@@ -166,25 +166,36 @@ def not_a_bank(name: str) -> InvalidInput:
     )
 
 
-def loans_of(
+def build_loans_view(
     name: str,
     state: Mapping[str, Any],
     positions: Iterable[CoinView],
-    past: Iterable[AppEvent],
-    coming: Sequence[int],
+    events: Iterable[AppEvent],
+    future_prices: Sequence[int],
 ) -> LoansView:
     """The view of a bank with these fields, loans and history."""
-    seen = [event.state.fields["last_price"] for event in past]
-    used = [price for before, price in pairwise([0, *seen]) if price and price != before]
-    found = [_loan(loan, state["collateral"]) for loan in positions]
-    loans = sorted(found, key=lambda loan: (not loan.lost, -loan.falls_at))
-    return LoansView(name, state["asset"], state["collateral"], loans, used, coming)
+    all_prices = [event.state.fields["last_price"] for event in events]
+    past_prices = [
+        price for previous, price in pairwise([0, *all_prices]) if price and price != previous
+    ]
+    unsorted_loans = [_read_loan(loan, state["collateral"]) for loan in positions]
+    loans = sorted(unsorted_loans, key=lambda loan: (not loan.lost, -loan.falls_at))
+    return LoansView(name, state["asset"], state["collateral"], loans, past_prices, future_prices)
 
 
-def _loan(loan: CoinView, collateral: str) -> Loan:
+def _read_loan(loan: CoinView, collateral: str) -> Loan:
     fields = {name: value for name, value in loan.fields.items() if value is not None}
-    pledged = loan.holds.get(collateral, 0)
-    name, falls_at = f"{loan.what} {fields['serial']}", fields.get("liquidated_at", 0)
-    if "lost" not in fields and pledged:  # the first `Lending` does not answer this question
-        falls_at = ((fields["owed"] * 100 // 80 + 1) * 10**8 - 1) // pledged
-    return Loan(name, fields["owner"], fields["owed"], pledged, falls_at, fields.get("lost", False))
+    collateral_units = loan.holds.get(collateral, 0)
+    name, liquidation_price = f"{loan.what} {fields['serial']}", fields.get("liquidated_at", 0)
+    if (
+        "lost" not in fields and collateral_units
+    ):  # the first `Lending` does not answer this question
+        liquidation_price = ((fields["owed"] * 100 // 80 + 1) * 10**8 - 1) // collateral_units
+    return Loan(
+        name,
+        fields["owner"],
+        fields["owed"],
+        collateral_units,
+        liquidation_price,
+        fields.get("lost", False),
+    )

@@ -44,14 +44,14 @@ class PoolView(Table):
         return cls(port, labels, tokens, runs=market)
 
     def __getstate__(self) -> dict[str, Any]:
-        runs = None if self.port else self.runs  # the formula gives the same quotes
-        return {"port": self.port, "labels": self.labels, "tokens": self.tokens, "runs": runs}
+        market = None if self.port else self.runs  # the formula gives the same quotes
+        return {"port": self.port, "labels": self.labels, "tokens": self.tokens, "runs": market}
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, PoolView):
             return NotImplemented
-        same = (self.port, self.labels) == (other.port, other.labels)
-        return same and (self.port is not None or self.runs == other.runs)
+        is_same_pool = (self.port, self.labels) == (other.port, other.labels)
+        return is_same_pool and (self.port is not None or self.runs == other.runs)
 
     __hash__ = None  # type: ignore[assignment]
 
@@ -111,9 +111,9 @@ class PoolView(Table):
         """
         token, market = self.tokens.token(give), self._market
         amount = None if amount is None else whole(amount, unit(token.name))
-        size, buying = read_size(amount, buy, 'quote("A", 1_000), or buy=1_000 for the amount')
+        size, is_buy = read_size(amount, buy, 'quote("A", 1_000), or buy=1_000 for the amount')
         side = market.side(token)
-        fill = market.buy(side, size) if buying else market.sell(side, size)
+        fill = market.buy(side, size) if is_buy else market.sell(side, size)
         (a, b), paid = fill.run.reserves, fill.paid
         fee = (
             compute_trade_fee(paid, self.fee)
@@ -121,10 +121,10 @@ class PoolView(Table):
             else market.fee_in(side, paid, fill.taken)
         )
         trade = (Side.A, Side.B)[side], fill.paid, fill.taken, fee, replace(self._state, a=a, b=b)
-        return Quote(*trade, pool=self, buy=size if buying else None, fill=fill)
+        return Quote(*trade, pool=self, buy=size if is_buy else None, fill=fill)
 
     def curve(self, points: int = 100, spread: float = 2.0) -> list[tuple[float, float]]:
-        """About so many reserves (a, b) that trades lead to, until one has grown `spread` times."""
+        """About `points` reserves (a, b) on the curve, until one has grown `spread` times."""
         if self.port is not None:
             return pool_curve.points(self.port.state, points, spread)
         return [(float(a), float(b)) for a, b in self._market.curve(points, spread)]
@@ -159,8 +159,10 @@ class PoolView(Table):
         return f"pool {name}{fee}\n{'' if self.port else self._market.refusal}".rstrip()
 
     def _id(self) -> str:
-        named = self.labels[self.contract.token] != str(self.contract.token)
-        return str(self.contract) if named else ""  # without a name, the contract is in the title
+        has_name = self.labels[self.contract.token] != str(self.contract.token)
+        return (
+            str(self.contract) if has_name else ""
+        )  # without a name, the contract is in the title
 
     def _head(self) -> Sequence[str]:
         return ("what", "amount")
@@ -175,7 +177,7 @@ class PoolView(Table):
         return [(f"price in {self.names[1]}", format_price(self.price))]
 
     def _picture(self) -> Html:
-        return pool_curve.drawing(self._market)
+        return pool_curve.draw_curve(self._market)
 
 
 @dataclass(frozen=True, repr=False)
@@ -193,9 +195,9 @@ class Quote(Renderable, HasRoute, SwapQuote):
 
     def __reduce__(self) -> tuple[Any, ...]:
         [fill] = self._path.fills
-        kept = fill._replace(run=fill.run._replace(then=partial(copy, fill.run.then())))
-        made = partial(Quote, pool=self.pool, buy=self.buy, fill=kept)
-        return made, (self.side, self.paid, self.taken, self.fee, self.after)
+        picklable_fill = fill._replace(run=fill.run._replace(then=partial(copy, fill.run.then())))
+        constructor = partial(Quote, pool=self.pool, buy=self.buy, fill=picklable_fill)
+        return constructor, (self.side, self.paid, self.taken, self.fee, self.after)
 
     @cached_property
     def _path(self) -> PathQuote:
@@ -225,7 +227,7 @@ class Quote(Renderable, HasRoute, SwapQuote):
 
     @property
     def least(self) -> int:
-        """The minimum to which `wallet.swap(quote)` holds the trade."""
+        """The minimum output (`min_out`) that `wallet.swap(quote)` accepts."""
         return self.route.least
 
     def _title(self) -> str:
@@ -239,11 +241,15 @@ class Quote(Renderable, HasRoute, SwapQuote):
         ]
         [hop], [fill] = self._path.hops, self._path.fills
         before, after = hop.market.rate(hop.side), fill.run.then().rate(hop.side)
-        is_drawn = fill.run.reserves[1 - hop.side] < hop.market.reserves[1 - hop.side]
-        if before and after and is_drawn:  # `then` does not move the apps that this one calls
-            moved = float(before / after) - 1
-            rows.append(("the next pays", f"{100 * moved:,.2f} % more than the present price"))
+        uses_own_reserve = fill.run.reserves[1 - hop.side] < hop.market.reserves[1 - hop.side]
+        if (
+            before and after and uses_own_reserve
+        ):  # `then` does not move the apps that this one calls
+            price_change = float(before / after) - 1
+            rows.append(
+                ("the next pays", f"{100 * price_change:,.2f} % more than the present price")
+            )
         return rows
 
     def _picture(self) -> Html:
-        return pool_curve.drawing(self._path.hops[0].market, self._path.fills[0].run.reserves)
+        return pool_curve.draw_curve(self._path.hops[0].market, self._path.fills[0].run.reserves)

@@ -58,9 +58,9 @@ class ProofView(Table):
         groth16.verify(self.key, self.publics if publics is None else publics, self.proof)
 
     def _title(self) -> str:
-        said = f"{self.what}: {len(self.proof)} bytes prove that its rules hold"
-        more = f"{self.left_out} more facts are hidden: each is 0, or a coin's {CARRIER:,} sats"
-        return f"{said}\n{more}" if self.left_out else said
+        title = f"{self.what}: {len(self.proof)} bytes prove that its rules hold"
+        note = f"{self.left_out} more facts are hidden: each is 0, or a coin's {CARRIER:,} sats"
+        return f"{title}\n{note}" if self.left_out else title
 
     def _id(self) -> str:
         return str(self.txid)
@@ -69,7 +69,7 @@ class ProofView(Table):
         return ("what everybody sees", "before", "after")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [(what, *values) for what, values in self.facts.items()]
+        return [(label, *values) for label, values in self.facts.items()]
 
 
 async def proof_view(session: Session, txid: Txid, contract: Contract | None) -> ProofView:
@@ -82,40 +82,47 @@ async def proof_view(session: Session, txid: Txid, contract: Contract | None) ->
     verdict = session.ledger.verdict(txid)
     if verdict is not None and verdict.refusal is not None:
         raise verdict.refusal
-    checked = verdict.checked if verdict else None
-    acting = [each for each in checked.contracts if each.action] if checked else []
-    wanted = [each for each in acting if contract in {None, each.contract}]
-    if checked is None or not wanted:
+    checked_tx = verdict.checked if verdict else None
+    acting_apps = [app for app in checked_tx.contracts if app.action] if checked_tx else []
+    matches = [app for app in acting_apps if contract in {None, app.contract}]
+    if checked_tx is None or not matches:
         raise InvalidInput(
             "there is no proof in this transaction",
             hint="give an app's action or a peg-in; a payment between wallets needs no proof",
         )
-    found = wanted[0]
-    assert found.action is not None
+    checked_app = matches[0]
+    assert checked_app.action is not None
     [proof] = [
-        each.proof
-        for each in checked.spell.proofs
-        if checked.spell.contracts[each.contract] == found.contract
+        spell_proof.proof
+        for spell_proof in checked_tx.spell.proofs
+        if checked_tx.spell.contracts[spell_proof.contract] == checked_app.contract
     ]
-    words = Words(session, checked, found, await _coins(session, found.contract))
-    facts = {what: (before, after) for what, (before, after) in words.facts().items()}
-    shown = {what: values for what, values in facts.items() if not _is_idle(what, values)}
+    describer = Words(
+        session,
+        checked_tx,
+        checked_app,
+        await _fetch_coin_kind_names(session, checked_app.contract),
+    )
+    facts = {label: (before, after) for label, (before, after) in describer.facts().items()}
+    visible_facts = {
+        label: values for label, values in facts.items() if not _is_uninformative(label, values)
+    }
     return ProofView(
         txid,
-        f"{session.labels.show(found.contract.token)} {found.action.name.partition('.')[0]}",
-        shown,
-        len(facts) - len(shown),
-        found.public_inputs,
+        f"{session.labels.show(checked_app.contract.token)} {checked_app.action.name.partition('.')[0]}",
+        visible_facts,
+        len(facts) - len(visible_facts),
+        checked_app.public_inputs,
         proof,
-        found.action.vk,
+        checked_app.action.vk,
     )
 
 
-def _is_idle(what: str, values: tuple[Cell, Cell]) -> bool:
-    return set(values) <= ({None, 0, CARRIER} if what.endswith(": sats") else {None, 0})
+def _is_uninformative(label: str, values: tuple[Cell, Cell]) -> bool:
+    return set(values) <= ({None, 0, CARRIER} if label.endswith(": sats") else {None, 0})
 
 
-async def _coins(session: Session, contract: Contract) -> Sequence[str]:
+async def _fetch_coin_kind_names(session: Session, contract: Contract) -> Sequence[str]:
     """The names of an app's kinds of coin, such as `Loan`; empty without the app's description."""
     try:
         app = await find_app(session, contract)
@@ -137,116 +144,129 @@ class Words:
         bundle: Bundle = session.ledger.bundles[found.contract.vk]
         self._kinds = bundle.kinds
         self._values = dict[Fact, Sequence[int]]()
-        rest = list(found.facts)
+        remaining = list(found.facts)
         for fact in found.action.facts:
-            self._values[fact] = rest[: width(fact, found.action)]
-            del rest[: width(fact, found.action)]
+            self._values[fact] = remaining[: width(fact, found.action)]
+            del remaining[: width(fact, found.action)]
         self._terms = found.action.terms
-        self._names = {each.token.fe: self._show(each.token) for each in session.ledger.contracts()}
-        self._names[found.contract.fe] = self._show(found.contract.token)
+        self._names = {
+            contract.token.fe: self._format_token(contract.token)
+            for contract in session.ledger.contracts()
+        }
+        self._names[found.contract.fe] = self._format_token(found.contract.token)
         self._names[fe(session.network.id)] = session.file.name
-        spent = {prevout.script for prevout in checked.prevouts}
-        for script in spent.union(output.script for output in checked.tx.outputs):
-            self._names[script_fe(script)] = session.labels.owners.get(script) or _address(
+        spent_scripts = {prevout.script for prevout in checked.prevouts}
+        for script in spent_scripts.union(output.script for output in checked.tx.outputs):
+            self._names[script_fe(script)] = session.labels.owners.get(script) or _format_address(
                 script, session.network.chain.hrp
             )
 
     def facts(self) -> dict[str, list[Cell]]:
         """Each fact with its values before and after the action. A missing value is None."""
-        found: dict[str, list[Cell]] = defaultdict(lambda: [None, None])
-        said = (each for fact, values in self._values.items() for each in self._said(fact, values))
-        for what, side, value in sorted(said, key=lambda each: each[0].count(":")):
-            found[what][side] = value if value < HASHES else self._names.get(value, _short(value))
-        return dict(found)
+        table: dict[str, list[Cell]] = defaultdict(lambda: [None, None])
+        entries = (
+            entry
+            for fact, values in self._values.items()
+            for entry in self._describe_fact(fact, values)
+        )
+        for label, side, value in sorted(entries, key=lambda entry: entry[0].count(":")):
+            table[label][side] = (
+                value if value < HASHES else self._names.get(value, _abbreviate_hash(value))
+            )
+        return dict(table)
 
-    def _said(self, fact: Fact, values: Sequence[int]) -> Iterator[tuple[str, int, int]]:
+    def _describe_fact(self, fact: Fact, values: Sequence[int]) -> Iterator[tuple[str, int, int]]:
         """The values of a fact, each with its label and its column."""
         match fact.number, fact.args:
             case Name.STATE, (int() as side, int() as kind, int() as j, int() as number):
                 name = self._kinds[kind].fields[number][0]
-                yield f"{self._coin(kind, j)}: {name}", side, values[0]
+                yield f"{self._format_coin_name(kind, j)}: {name}", side, values[0]
             case Name.SATS, (int() as side, int() as kind, int() as j):
-                yield f"{self._coin(kind, j)}: sats", side, values[0]
+                yield f"{self._format_coin_name(kind, j)}: sats", side, values[0]
             case Name.UNITS, (int() as side, int() as kind, int() as j, _):
-                yield f"{self._coin(kind, j)}: {self._units(fact.refs[0])}", side, values[0]
+                yield (
+                    f"{self._format_coin_name(kind, j)}: {self._format_unit(fact.refs[0])}",
+                    side,
+                    values[0],
+                )
             case Name.PLAIN, (int() as side,):
                 yield "sats in the vault", side, values[0]
             case Name.SUPPLY, (int() as side, _):
-                yield f"{self._units(OWN)} on all coins here", side, values[0]
+                yield f"{self._format_unit(OWN)} on all coins here", side, values[0]
             case Name.ROWS, _:
-                yield from self._rows(fact.refs, values)
+                yield from self._describe_escrows(fact.refs, values)
             case Name.PAY, (int() as i, *_):
-                for what, value in zip(
-                    ("to", "sats", *map(self._units, fact.refs)), values, strict=True
+                for label, value in zip(
+                    ("to", "sats", *map(self._format_unit, fact.refs)), values, strict=True
                 ):
-                    yield f"payment {i + 1}: {what}", AFTER, value
+                    yield f"payment {i + 1}: {label}", AFTER, value
             case Name.SIGNER, (int() as i,):
                 yield f"signer {i + 1}" if i else "signed by", AFTER, values[0]
             case Name.ARG, (int() as i,):
                 yield f"number {i + 1} that the sender chose", AFTER, values[0]
             case Name.RECEIVED, _:
-                what = self._units(fact.refs[0]) if fact.refs else "sats"
-                yield f"collected: {what}", AFTER, values[0]
+                label = self._format_unit(fact.refs[0]) if fact.refs else "sats"
+                yield f"collected: {label}", AFTER, values[0]
             case Name.CALL | Name.READ, (int() as field, *_):
-                what = "calls" if fact.number == Name.CALL else "reads"
+                label = "calls" if fact.number == Name.CALL else "reads"
                 yield (
-                    f"facts of the app that it {what}, {self._kinds[0].fields[field][0]}",
+                    f"facts of the app that it {label}, {self._kinds[0].fields[field][0]}",
                     AFTER,
                     len(values),
                 )
             case Name.INVOKE | Name.CREATED, _:
-                what = "calls" if fact.number == Name.INVOKE else "deploys"
-                yield f"facts of the app that it {what}", AFTER, len(values)
+                label = "calls" if fact.number == Name.INVOKE else "deploys"
+                yield f"facts of the app that it {label}", AFTER, len(values)
             case Name.EXTERNAL, _:
                 yield "hash of the call through an interface", AFTER, values[0]
             case _:
-                words = {Name.FRESH: "the app is new", Name.HEIGHT: "block", Name.SELF: "this app"}
-                yield words.get(fact.number, "this network"), AFTER, values[0]
+                labels = {Name.FRESH: "the app is new", Name.HEIGHT: "block", Name.SELF: "this app"}
+                yield labels.get(fact.number, "this network"), AFTER, values[0]
 
-    def _rows(
+    def _describe_escrows(
         self, refs: Sequence[AppRef], values: Sequence[int]
     ) -> Iterator[tuple[str, int, int]]:
         """The escrows that the action settles: what each one held, and what its owner receives."""
-        tokens = list(map(self._units, refs))
+        tokens = list(map(self._format_unit, refs))
         size = 3 + 2 * len(tokens) + self._terms
         for row in range(values[0]):
             _, *sats_and_units = values[1 + size * row : 1 + size * (row + 1)]
-            what = f"escrow {row + 1}"
-            for at, token in enumerate(["sats", *tokens]):
-                yield f"{what}: {token}", BEFORE, sats_and_units[2 * at]
-                yield f"{what}: {token}", AFTER, sats_and_units[2 * at + 1]
-            for at, term in enumerate(sats_and_units[2 * (1 + len(tokens)) :]):
-                yield f"{what}: its owner's limit {at + 1}", BEFORE, term
+            label = f"escrow {row + 1}"
+            for index, token in enumerate(["sats", *tokens]):
+                yield f"{label}: {token}", BEFORE, sats_and_units[2 * index]
+                yield f"{label}: {token}", AFTER, sats_and_units[2 * index + 1]
+            for index, term in enumerate(sats_and_units[2 * (1 + len(tokens)) :]):
+                yield f"{label}: its owner's limit {index + 1}", BEFORE, term
 
-    def _coin(self, kind: int, j: int) -> str:
+    def _format_coin_name(self, kind: int, j: int) -> str:
         name = self._coins[kind] if kind < len(self._coins) else f"coin of kind {kind}"
         return f"{name} {j + 1}" if j else name
 
-    def _units(self, ref: AppRef) -> str:
-        return unit(self._token(ref))
+    def _format_unit(self, ref: AppRef) -> str:
+        return unit(self._format_token_ref(ref))
 
-    def _token(self, ref: AppRef) -> str:
+    def _format_token_ref(self, ref: AppRef) -> str:
         if isinstance(ref, FieldRef):
             for side in (IN, OUT):
                 state = self._values.get(Fact(Name.STATE, (side, ref.kind, ref.j, ref.field)))
                 if state:
-                    return self._names.get(state[0], _short(state[0]))
+                    return self._names.get(state[0], _abbreviate_hash(state[0]))
             return "another token"
         if isinstance(ref, App):
-            return self._show(ref)
-        return self._show((self._zkbtc if ref == ZKBTC else self._own).token)
+            return self._format_token(ref)
+        return self._format_token((self._zkbtc if ref == ZKBTC else self._own).token)
 
-    def _show(self, token: App) -> str:
-        shown = self._labels.show(token)
-        return shown if "/" not in shown else f"token {shown[2:10]}..."
+    def _format_token(self, token: App) -> str:
+        label = self._labels.show(token)
+        return label if "/" not in label else f"token {label[2:10]}..."
 
 
-def _address(script: bytes, hrp: str) -> str:
+def _format_address(script: bytes, hrp: str) -> str:
     try:
         return addresses.to_address(script, hrp)
     except InvalidInput:
         return "a script"
 
 
-def _short(value: int) -> str:
+def _abbreviate_hash(value: int) -> str:
     return f"{value:064x}"[:8] + "..."

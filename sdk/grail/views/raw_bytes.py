@@ -47,34 +47,36 @@ class Part:
 
 def parts_of(tx: Tx, chain: Chain) -> Iterator[Part]:
     """The fields of a transaction, in order. Together they have all of its bytes."""
-    signed = any(spent.witness for spent in tx.inputs)
+    has_witness = any(txin.witness for txin in tx.inputs)
     yield Part(FORM, tx.version.to_bytes(4, "little"), f"version {tx.version}")
-    if signed:
+    if has_witness:
         yield Part(FORM, b"\x00\x01", "signatures follow at the end")
     yield Part(FORM, compact_size(len(tx.inputs)), f"coins that it spends: {len(tx.inputs)}")
-    for spent in tx.inputs:
-        at = spent.outpoint
-        yield Part(COIN, at.serialize(), f"output {at.vout} of transaction {at.txid}")
-        script = compact_size(len(spent.script_sig)) + spent.script_sig
+    for txin in tx.inputs:
+        outpoint = txin.outpoint
+        yield Part(
+            COIN, outpoint.serialize(), f"output {outpoint.vout} of transaction {outpoint.txid}"
+        )
+        script = compact_size(len(txin.script_sig)) + txin.script_sig
         yield Part(FORM, script, "no old-style signature" if len(script) == 1 else "a signature")
-        replaced = "may" if spent.sequence < UNREPLACED else "does not ask to"
-        sequence = spent.sequence.to_bytes(4, "little")
-        yield Part(FORM, sequence, f"{replaced} be replaced by one with a higher fee")
+        rbf_phrase = "may" if txin.sequence < UNREPLACED else "does not ask to"
+        sequence = txin.sequence.to_bytes(4, "little")
+        yield Part(FORM, sequence, f"{rbf_phrase} be replaced by one with a higher fee")
     yield Part(FORM, compact_size(len(tx.outputs)), f"coins that it makes: {len(tx.outputs)}")
-    for made in tx.outputs:
-        yield Part(AMOUNT, made.sats.to_bytes(8, "little"), amount(made.sats))
-        script = compact_size(len(made.script)) + made.script
-        yield Part(OWNER, script, script_in_words(made.script, chain))
-    if signed:
-        for number, spent in enumerate(tx.inputs):
-            stack = (compact_size(len(item)) + item for item in spent.witness)
-            raw = compact_size(len(spent.witness)) + b"".join(stack)
+    for txout in tx.outputs:
+        yield Part(AMOUNT, txout.sats.to_bytes(8, "little"), amount(txout.sats))
+        script = compact_size(len(txout.script)) + txout.script
+        yield Part(OWNER, script, script_in_words(txout.script, chain))
+    if has_witness:
+        for number, txin in enumerate(tx.inputs):
+            stack = (compact_size(len(item)) + item for item in txin.witness)
+            raw = compact_size(len(txin.witness)) + b"".join(stack)
             yield Part(SIGNATURE, raw, f"what unlocks coin {number + 1}")
-    yield Part(FORM, tx.locktime.to_bytes(4, "little"), _locktime_in_words(tx))
+    yield Part(FORM, tx.locktime.to_bytes(4, "little"), _describe_locktime(tx))
 
 
-def _locktime_in_words(tx: Tx) -> str:
-    if not tx.locktime or all(spent.sequence == FINAL for spent in tx.inputs):
+def _describe_locktime(tx: Tx) -> str:
+    if not tx.locktime or all(txin.sequence == FINAL for txin in tx.inputs):
         return "may be in any block"
     if tx.locktime < LOCKTIME_THRESHOLD:
         return f"may be in any block after block {tx.locktime:,}"
@@ -87,11 +89,11 @@ def script_in_words(script: bytes, chain: Chain) -> str:
     if script[:1] == bytes([Op.RETURN]):
         return f"{len(script):,} bytes of data: nobody can spend this"
     if classify(script) is ScriptType.P2TR:
-        who = "whoever signs with the key behind"
+        spender = "whoever signs with the key behind"
     else:
-        who = "whoever fulfils the script of"
+        spender = "whoever fulfils the script of"
     try:
-        return f"{who} {addresses.to_address(script, chain.hrp)}"
+        return f"{spender} {addresses.to_address(script, chain.hrp)}"
     except InvalidInput:
         return f"whoever fulfils a script of {len(script):,} bytes"
 
@@ -113,26 +115,26 @@ class RawTransaction(Renderable):
         return ("bytes", "in hexadecimal", "what they say")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [(len(part.raw), _short(part.raw), part.says) for part in self.parts]
+        return [(len(part.raw), _abbreviate_hex(part.raw), part.says) for part in self.parts]
 
     def _picture(self) -> Html:
-        shown, size = list[Html](), 0
+        spans, size = list[Html](), 0
         for part in self.parts:
             if size > MOST:
-                shown.append(tag("span", "..."))
+                spans.append(tag("span", "..."))
                 break
             size += len(part.raw)
             style = f"background:{COLOURS[part.kind]}"
-            shown.append(tag("span", part.raw[:MOST].hex(), title=part.says, style=style))
-        keys = [
+            spans.append(tag("span", part.raw[:MOST].hex(), title=part.says, style=style))
+        legend = [
             tag("span", kind, " ", style=f"background:{colour};margin-right:12px")
             for kind, colour in COLOURS.items()
             if kind != FORM
         ]
-        code = "font:12px/1.6 ui-monospace,monospace;overflow-wrap:anywhere"
-        return Html(tag("div", *shown, style=code) + tag("div", *keys))
+        code_style = "font:12px/1.6 ui-monospace,monospace;overflow-wrap:anywhere"
+        return Html(tag("div", *spans, style=code_style) + tag("div", *legend))
 
 
-def _short(raw: bytes) -> str:
+def _abbreviate_hex(raw: bytes) -> str:
     text = raw.hex()
     return text if len(text) <= 24 else f"{text[:12]}...{text[-8:]}"

@@ -41,20 +41,24 @@ class NetworkGraph:
         """The pairs of members that both report an open link with each other, each pair once."""
         links = self.roster.links
         return tuple(
-            (one, two)
-            for one in sorted(links)
-            for two in sorted(links[one])
-            if one < two and one in links.get(two, ())
+            (name, peer)
+            for name in sorted(links)
+            for peer in sorted(links[name])
+            if name < peer and name in links.get(peer, ())
         )
 
     @property
     def complete(self) -> bool:
-        """Whether all members that are not expelled are in step, heard of, and linked in pairs."""
-        seated = [member for member in self.roster.members if not member.guilty]
-        heard = all(None not in (each.alive, each.attested, each.image) for each in seated)
-        in_step = all(standing(each) in (Standing.IN_STEP, Standing.LEAVING) for each in seated)
-        pairs = combinations(sorted(each.name for each in seated), 2)
-        return heard and in_step and set(pairs) <= set(self.edges)
+        """Whether all members that are not expelled are in sync, heard of, and fully linked."""
+        members = [member for member in self.roster.members if not member.guilty]
+        all_reported = all(
+            None not in (member.alive, member.attested, member.image) for member in members
+        )
+        all_in_sync = all(
+            standing(member) in (Standing.IN_STEP, Standing.LEAVING) for member in members
+        )
+        pairs = combinations(sorted(member.name for member in members), 2)
+        return all_reported and all_in_sync and set(pairs) <= set(self.edges)
 
     def __str__(self) -> str:
         """One line for each member, with its standing and its missing links."""
@@ -62,10 +66,10 @@ class NetworkGraph:
         edges = set(self.edges)
         lines = []
         for member in self.roster.members:
-            own = member.name
-            missing = [n for n in names if n != own and not {(own, n), (n, own)} & edges]
-            lacks = f", no link to {', '.join(missing)}" if missing else ""
-            lines.append(f"{member.name} ({member.seat.zone}): {said_of(member)}{lacks}")
+            name = member.name
+            missing = [n for n in names if n != name and not {(name, n), (n, name)} & edges]
+            missing_note = f", no link to {', '.join(missing)}" if missing else ""
+            lines.append(f"{member.name} ({member.seat.zone}): {said_of(member)}{missing_note}")
         return "\n".join(lines)
 
     def __repr__(self) -> str:
@@ -77,34 +81,37 @@ class NetworkGraph:
     def picture(self) -> Html:
         """The members in a circle, grouped by zone, and a line for each link."""
         seats = sorted(self.roster.members, key=lambda member: (member.seat.zone, member.name))
-        places = {
+        positions = {
             member.name: (
-                WIDTH / 2 + RADIUS * math.sin(2 * math.pi * at / len(seats)),
-                HEIGHT / 2 - RADIUS * math.cos(2 * math.pi * at / len(seats)),
+                WIDTH / 2 + RADIUS * math.sin(2 * math.pi * index / len(seats)),
+                HEIGHT / 2 - RADIUS * math.cos(2 * math.pi * index / len(seats)),
             )
-            for at, member in enumerate(seats)
+            for index, member in enumerate(seats)
         }
         parts = []
-        for one, two in self.edges:
-            if one in places and two in places:
-                (x1, y1), (x2, y2) = places[one], places[two]
+        for name, peer in self.edges:
+            if name in positions and peer in positions:
+                (x1, y1), (x2, y2) = positions[name], positions[peer]
                 ends = {"x1": f"{x1:.1f}", "y1": f"{y1:.1f}", "x2": f"{x2:.1f}", "y2": f"{y2:.1f}"}
                 parts.append(tag("line", **ends, stroke="var(--blue)", opacity=0.4))
         for member in seats:
-            parts += _seat(member, *places[member.name])
+            parts += _draw_member(member, *positions[member.name])
         return picture(WIDTH, HEIGHT, str(self), *parts)
 
 
-def _seat(member: Member, x: float, y: float) -> list[Html]:
+def _draw_member(member: Member, x: float, y: float) -> list[Html]:
     colour, mark = LOOKS[standing(member)]
-    out = 1 + 24 / RADIUS
-    text_x, text_y = WIDTH / 2 + (x - WIDTH / 2) * out, HEIGHT / 2 + (y - HEIGHT / 2) * out
+    label_scale = 1 + 24 / RADIUS
+    text_x, text_y = (
+        WIDTH / 2 + (x - WIDTH / 2) * label_scale,
+        HEIGHT / 2 + (y - HEIGHT / 2) * label_scale,
+    )
     anchor = "middle" if abs(x - WIDTH / 2) < 20 else "start" if x > WIDTH / 2 else "end"
-    amiss = [] if standing(member) is Standing.IN_STEP else [str(standing(member))]
-    lines = [member.name, member.seat.zone, *amiss]
+    status_lines = [] if standing(member) is Standing.IN_STEP else [str(standing(member))]
+    lines = [member.name, member.seat.zone, *status_lines]
     # Labels of upper members stand above their discs, labels of lower members below them.
-    up = (HEIGHT / 2 - y) / RADIUS
-    text_y += 4 * (1 - up) - LINE * (len(lines) - 1) * (1 + up) / 2
+    elevation = (HEIGHT / 2 - y) / RADIUS
+    text_y += 4 * (1 - elevation) - LINE * (len(lines) - 1) * (1 + elevation) / 2
     return [
         tag(
             "circle",
@@ -118,13 +125,13 @@ def _seat(member: Member, x: float, y: float) -> list[Html]:
         *(
             tag(
                 "text",
-                said,
+                line,
                 x=f"{text_x:.1f}",
-                y=f"{text_y + LINE * at:.1f}",
+                y=f"{text_y + LINE * index:.1f}",
                 text_anchor=anchor,
-                font_weight=400 if at else 600,
+                font_weight=400 if index else 600,
                 fill="currentColor",
             )
-            for at, said in enumerate(lines)
+            for index, line in enumerate(lines)
         ),
     ]

@@ -44,21 +44,21 @@ class SignatureShares(Table):
 
     def holds(self, operators: int) -> bool:
         """Whether the shares of the first `operators` operators make a valid signature."""
-        made = self.signature[:HALF] + self.sum_of(operators).to_bytes(HALF, "big")
+        candidate = self.signature[:HALF] + self.sum_of(operators).to_bytes(HALF, "big")
         try:
-            schnorr.verify(self.key, self.digest, made)
+            schnorr.verify(self.key, self.digest, candidate)
         except Incorrect:
             return False
         return True
 
     def _title(self) -> str:
         count = len(self.shares)
-        said = f"{count} shares make one signature, {count - 1} do not"
+        title = f"{count} shares make one signature, {count - 1} do not"
         if self.others:
-            said += (
+            title += (
                 f"\nthis is for the first coin; the same operators signed for {self.others} more"
             )
-        return said
+        return title
 
     def _id(self) -> str:
         return str(self.txid)
@@ -93,29 +93,29 @@ async def signature_shares(session: Session, txid: Txid) -> SignatureShares:
     await session.refresh()
     tx = await session.known(txid)
     parents = [await session.known(txin.outpoint.txid) for txin in tx.inputs]
-    spent = [
+    prevouts = [
         parent.outputs[txin.outpoint.vout] for txin, parent in zip(tx.inputs, parents, strict=True)
     ]
-    signed = sorted(spent_by_quorum(tx, spent, session.ledger.record, session.network))
-    if not signed:
+    quorum_inputs = sorted(spent_by_quorum(tx, prevouts, session.ledger.record, session.network))
+    if not quorum_inputs:
         raise InvalidInput(
             "no operator signed this transaction: the keys of the coins' owners were enough",
             hint="give a transaction that spends guarded coins, such as a swap or a peg-in",
         )
-    asked, first = session.request_log.about(str(txid)), signed[0]
-    shares = asked.shares if asked else {}
-    found = SignatureShares(
+    request, first = session.request_log.about(str(txid)), quorum_inputs[0]
+    shares = request.shares if request else {}
+    table = SignatureShares(
         txid,
-        {name: int(given[0], 16) for name, given in sorted(shares.items())},
+        {name: int(hex_shares[0], 16) for name, hex_shares in sorted(shares.items())},
         tx.inputs[first].witness[0],
-        XOnlyKey(spent[first].script[2:]),
-        sighashes(tx, spent, {first: None})[first],
-        len(signed) - 1,
+        XOnlyKey(prevouts[first].script[2:]),
+        sighashes(tx, prevouts, {first: None})[first],
+        len(quorum_inputs) - 1,
     )
-    if not found.holds(len(shares)):
+    if not table.holds(len(shares)):
         raise InvalidInput(
             "the shares of this signature are not on this machine",
             hint="use the machine that sent the transaction; it stores the shares of its newest "
             f"{MAX_LOGGED_REQUESTS} requests",
         )
-    return found
+    return table

@@ -6,7 +6,7 @@ from grail.protocol.charms.app import Contract
 from grail.wallet.ledger import Ledger
 
 
-def receiving_apps(ledger: Ledger) -> dict[bytes, Contract]:
+def find_payable_apps(ledger: Ledger) -> dict[bytes, Contract]:
     """Return the apps that can be paid, by the scripts of their guarded addresses."""
     vks = {vk for vk, bundle in ledger.bundles.items() if bundle.receives}
     return {

@@ -41,9 +41,9 @@ class ClassNames:
         if raw is None:
             return cls()
         try:
-            found = json.loads(raw)
-            wallets = {name: bytes.fromhex(text) for name, text in found["wallets"].items()}
-            tokens = {name: App.from_text(text) for name, text in found["tokens"].items()}
+            body = json.loads(raw)
+            wallets = {name: bytes.fromhex(text) for name, text in body["wallets"].items()}
+            tokens = {name: App.from_text(text) for name, text in body["tokens"].items()}
         except (
             ValueError,
             LookupError,
@@ -58,11 +58,11 @@ class ClassNames:
         return cls(wallets, tokens)
 
 
-def qualified(name: str, student: str, *, wallet: bool = False) -> str:
+def qualify_with_student(name: str, student: str, *, wallet: bool = False) -> str:
     """The name by which the class knows a student's token, app or wallet."""
     return f"@{student}" if wallet and name == student else f"{name}@{student}"
 
 
-def wallet_claim(student_id: str, name: str) -> bytes:
+def hash_wallet_claim(student_id: str, name: str) -> bytes:
     """The digest that a wallet's key signs, so that only its owner can name the wallet."""
     return tagged_hash("grail/class-wallet", f"{student_id} {name}".encode())

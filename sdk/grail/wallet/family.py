@@ -18,7 +18,7 @@ from grail.protocol.charms.app import Contract
 from grail.protocol.charms.state import element
 from grail.wallet.ledger import Ledger
 
-Described = Callable[[bytes], Description | None]
+DescriptionLookup = Callable[[bytes], Description | None]
 """Returns the description for a vk, or None if it is missing."""
 
 
@@ -32,7 +32,7 @@ class Role(StrEnum):
 
 
 @dataclass(frozen=True)
-class Member:
+class FamilyMember:
     """An app of a family.
 
     - `path`: the fields and the children's class names that lead to it; empty for the app itself.
@@ -46,61 +46,72 @@ class Member:
     path: tuple[str, ...]
     vk: bytes | None
     contract: Contract | None = None
-    parent: Member | None = field(default=None, repr=False)
+    parent: FamilyMember | None = field(default=None, repr=False)
     index: int = 0
 
     @property
     def key(self) -> Contract | bytes | None:
-        """What the members that stand for the same app have in common."""
+        """The identity of the app: its contract if known, otherwise its `vk`."""
         return self.contract or self.vk
 
 
-def members(ledger: Ledger, app: Contract, described: Described) -> Iterator[Member]:
+def iter_family_members(
+    ledger: Ledger, app: Contract, get_description: DescriptionLookup
+) -> Iterator[FamilyMember]:
     """Yield a deployed app, and then its family. Each member comes after its parent.
 
-    `described` returns the description for a vk. It is asked only after that member was yielded, so
+    `get_description` returns the description for a vk. It is asked only after that member was yielded, so
     a loop can fetch each member as it comes. Nothing is yielded below a member that stays without
     a description, and no callee of an app whose pool the ledger lacks. An app that two members
     name is yielded for each of them, but its own family only once.
     """
-    queue, expanded = [Member(Role.APP, (), app.vk, app)], set[object]()
+    queue, expanded = [FamilyMember(Role.APP, (), app.vk, app)], set[object]()
     for member in queue:
         yield member
-        if member.vk and member.key not in expanded and (description := described(member.vk)):
+        if member.vk and member.key not in expanded and (description := get_description(member.vk)):
             expanded.add(member.key)
-            queue += _below(ledger, member, description)
+            queue += _iter_direct_members(ledger, member, description)
 
 
-def _below(ledger: Ledger, parent: Member, description: Description) -> Iterator[Member]:
+def _iter_direct_members(
+    ledger: Ledger, parent: FamilyMember, description: Description
+) -> Iterator[FamilyMember]:
     vks = description.compiled.bundle.children
-    for at, ((name, _), child) in enumerate(zip(description.children, vks, strict=True)):
-        yield Member(Role.CHILD, (*parent.path, name), child, None, parent, at)
+    for index, ((name, _), child) in enumerate(zip(description.children, vks, strict=True)):
+        yield FamilyMember(Role.CHILD, (*parent.path, name), child, None, parent, index)
     if parent.contract is None:  # a child's callees are fields of its factory too
         return
     nft = parent.contract.nft
-    for pool in ledger.holders(nft, 0)[:1]:
-        for at, (name, type_) in enumerate(description.coins[0].fields):
+    for main_utxo in ledger.holders(nft, 0)[:1]:
+        for index, (name, type_) in enumerate(description.coins[0].fields):
             if name in description.apps:
                 role = Role.MINTER if description.apps[name] == MINTER else Role.CALLEE
-                token = ledger.token(element(type_, pool.charms[nft][1 + at]))
+                token = ledger.token(element(type_, main_utxo.charms[nft][1 + index]))
                 vk, contract = (None, None) if token is None else (token.vk, token.contract)
-                yield Member(role, (*parent.path, name), vk, contract, parent, at)
+                yield FamilyMember(role, (*parent.path, name), vk, contract, parent, index)
 
 
-def classes(app: type[Pooled]) -> list[type[Pooled]]:
+def list_family_classes(app: type[Pooled]) -> list[type[Pooled]]:
     """Return an app's class, and then those of its family, each once and after its parent."""
     queue = [app]
-    for each in queue:
-        below = dict.fromkeys((*find_child_classes(each), *get_app_fields(each).values()))
-        queue += [other for other in below if other not in queue]
+    for app_class in queue:
+        dependencies = dict.fromkeys(
+            (*find_child_classes(app_class), *get_app_fields(app_class).values())
+        )
+        queue += [other for other in dependencies if other not in queue]
     return queue
 
 
-def classes_at(app: type[Pooled], member: Member) -> list[type[Pooled]]:
+def find_member_classes(app: type[Pooled], member: FamilyMember) -> list[type[Pooled]]:
     """Return the classes that a member should have. Two children may have the same name."""
     if member.parent is None:
         return [app]
-    name, parents = member.path[-1], classes_at(app, member.parent)
+    name, parents = member.path[-1], find_member_classes(app, member.parent)
     if member.role is Role.CHILD:
-        return [each for of in parents for each in find_child_classes(of) if each.__name__ == name]
-    return [get_app_fields(of)[name] for of in parents if name in get_app_fields(of)]
+        return [
+            child
+            for parent in parents
+            for child in find_child_classes(parent)
+            if child.__name__ == name
+        ]
+    return [get_app_fields(parent)[name] for parent in parents if name in get_app_fields(parent)]

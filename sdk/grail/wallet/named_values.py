@@ -10,7 +10,7 @@ from typing import Any, Self, TypeVar
 
 from grail.contract.held import Sats
 from grail.contract.values import NOBODY
-from grail.display.plain_data import PlainScalar, write_to_yaml_as
+from grail.display.plain_data import PlainScalar, register_yaml_representer
 from grail.protocol.charms.app import App, script_fe
 from grail.wallet.names import Labels
 
@@ -28,12 +28,12 @@ class _Name(str, PlainScalar):
         raise NotImplementedError
 
     def __eq__(self, other: object) -> bool:
-        named = self._names(other)
-        return super().__eq__(other) if named is None else named
+        is_match = self._names(other)
+        return super().__eq__(other) if is_match is None else is_match
 
     def __ne__(self, other: object) -> bool:
-        named = self._names(other)
-        return super().__ne__(other) if named is None else not named
+        is_match = self._names(other)
+        return super().__ne__(other) if is_match is None else not is_match
 
 
 class OwnerName(_Name):
@@ -47,9 +47,9 @@ class OwnerName(_Name):
 
     def __new__(cls, name: str, number: int, address: str = "") -> Self:
         """Attach an owner to a name."""
-        made = str.__new__(cls, name)
-        made.number, made.address = number, address
-        return made
+        instance = str.__new__(cls, name)
+        instance.number, instance.address = number, address
+        return instance
 
     def __reduce__(self) -> tuple[Any, ...]:
         return OwnerName, (str(self), self.number, self.address)
@@ -73,41 +73,41 @@ class TokenName(_Name):
 
     def __new__(cls, name: str, token: App) -> Self:
         """Attach a token to a name."""
-        made = str.__new__(cls, name)
-        made.token = token
-        return made
+        instance = str.__new__(cls, name)
+        instance.token = token
+        return instance
 
     def __reduce__(self) -> tuple[Any, ...]:
         return TokenName, (str(self), self.token)
 
     def _names(self, other: object) -> bool | None:
-        token = _token_of(other)
+        token = _extract_token(other)
         return None if token is None else token == self.token
 
 
-def _token_of(value: object) -> App | None:
-    found = value if isinstance(value, App) else getattr(value, "token", None)
-    return found if isinstance(found, App) else None
+def _extract_token(value: object) -> App | None:
+    token = value if isinstance(value, App) else getattr(value, "token", None)
+    return token if isinstance(token, App) else None
 
 
 class _ByName(dict[str, V]):
     """A dict with names as keys, in which the named things find their entries too."""
 
-    def _key(self, given: object) -> object:
-        """Return the name under which `given` is stored, or else a key that is not stored."""
+    def _resolve_key(self, raw_key: object) -> object:
+        """Return the name under which `raw_key` is stored, or else a key that is not stored."""
         raise NotImplementedError
 
-    def _has(self, key: object) -> bool:
+    def _has_exact_key(self, key: object) -> bool:
         return isinstance(key, str) and super().__contains__(key)
 
-    def __missing__(self, given: object) -> V:
-        key = self._key(given)
-        if not self._has(key):
+    def __missing__(self, raw_key: object) -> V:
+        key = self._resolve_key(raw_key)
+        if not self._has_exact_key(key):
             raise KeyError(key)
         return super().__getitem__(str(key))
 
-    def __contains__(self, given: object) -> bool:
-        return self._has(given) or self._has(self._key(given))
+    def __contains__(self, raw_key: object) -> bool:
+        return self._has_exact_key(raw_key) or self._has_exact_key(self._resolve_key(raw_key))
 
     def get(self, key: Any, default: Any = None, /) -> Any:
         """The value for a name or for the named thing, or `default`."""
@@ -116,8 +116,11 @@ class _ByName(dict[str, V]):
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, dict):
             return NotImplemented
-        named = {key if self._has(key) else self._key(key): each for key, each in other.items()}
-        return len(named) == len(other) and super().__eq__(named)
+        by_name = {
+            key if self._has_exact_key(key) else self._resolve_key(key): value
+            for key, value in other.items()
+        }
+        return len(by_name) == len(other) and super().__eq__(by_name)
 
     def __ne__(self, other: object) -> bool:
         return not self == other
@@ -125,7 +128,7 @@ class _ByName(dict[str, V]):
     __hash__ = None
 
 
-write_to_yaml_as(_ByName, dict)
+register_yaml_representer(_ByName, dict)
 
 
 class Gets(_ByName[int]):
@@ -151,19 +154,19 @@ class Gets(_ByName[int]):
         """Pickle the ids of these tokens in place of all names of this machine."""
         return Gets, (dict(self),), {"_names": self._names}
 
-    def _key(self, given: object) -> object:
-        if isinstance(given, Sats):
+    def _resolve_key(self, raw_key: object) -> object:
+        if isinstance(raw_key, Sats):
             return "sats"
-        labels, token = self._labels, _token_of(given)
-        if token is None and labels is not None and isinstance(given, str):
-            token = labels.known(given)
-        id_ = str(given if token is None else token)
+        labels, token = self._labels, _extract_token(raw_key)
+        if token is None and labels is not None and isinstance(raw_key, str):
+            token = labels.known(raw_key)
+        id_ = str(raw_key if token is None else token)
         if id_ in self._names:
             return self._names[id_]
         if token is None:
-            return given
+            return raw_key
         # the token may have got its name after these amounts were made
-        name = id_ if labels is None or self._has(id_) else labels.show(token)
+        name = id_ if labels is None or self._has_exact_key(id_) else labels.show(token)
         return id_ if name in self._names.values() else name
 
 
@@ -172,9 +175,9 @@ class ByOwner(_ByName[V]):
 
     def __init__(self, values: Mapping[Any, V] | Iterable[tuple[str, V]] = ()) -> None:
         """Keys that are an `OwnerName` can be found by their owners."""
-        given = dict(values)
-        super().__init__({str(name): value for name, value in given.items()})
-        self._owners = list(given)
+        entries = dict(values)
+        super().__init__({str(name): value for name, value in entries.items()})
+        self._owners = list(entries)
 
-    def _key(self, given: object) -> object:
-        return next((str(name) for name in self._owners if name == given), given)
+    def _resolve_key(self, raw_key: object) -> object:
+        return next((str(name) for name in self._owners if name == raw_key), raw_key)

@@ -1,11 +1,11 @@
-"""Seed words, from which a wallet can be restored, and the keys that are derived from them.
+"""Mnemonics (seed words), which restore a wallet, and the keys derived from them.
 
 Twelve words encode 128 random bits (BIP 39). The keys are derived by BIP 32 on the paths of BIP 86,
 so other wallet programs find the same addresses. Anybody who has the words can spend the coins, so
 errors and logs never quote a word.
 
 The checksum of twelve words has only four bits: one wrong order in sixteen passes it, and opens
-another wallet. So `read_words` refuses a text that it cannot read in exactly one way.
+another wallet. So `parse_mnemonic` refuses a text that it cannot read in exactly one way.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ LANGUAGES = (
 )
 """The word lists of BIP 39. New wallets use the first."""
 
-COUNTS = (12, 15, 18, 21, 24)
+WORD_COUNTS = (12, 15, 18, 21, 24)
 """The allowed numbers of words."""
 
 MAX_TEXT = 10_000
@@ -46,38 +46,40 @@ _TOKEN = re.compile(r"\d+|[\u4e00-\u9fff]|(?:[^\W\d_\u4e00-\u9fff]|[\u0300-\u036
 _CLOSING = re.compile(r"""[\s.,;|)\]}"'`’”»。、\ufeff\u200b]*""")
 """What may follow the last word: the end of a sentence, a list, a quotation or a table."""
 
-_SEPARATELY = "give a passphrase separately: passphrase=... in Python, --passphrase in the shell"
+_PASSPHRASE_HINT = (
+    "give a passphrase separately: passphrase=... in Python, --passphrase in the shell"
+)
 
 
-def new_words() -> str:
+def generate_mnemonic() -> str:
     """Twelve new random words."""
-    return _bip39(LANGUAGES[0]).generate(128)
+    return _load_wordlist(LANGUAGES[0]).generate(128)
 
 
-def read_words(text: str | Sequence[str]) -> str:
-    """Read seed words as people keep them. Returns them as BIP 39 spells them, with single spaces.
+def parse_mnemonic(text: str | Sequence[str]) -> str:
+    """Parse a mnemonic as people write it. Returns BIP 39's spelling, with single spaces.
 
     The words may be in any language of BIP 39, numbered, in columns, or in a list. Numbers give the
     order. Case and accents do not matter, and the first four letters of a word are enough. Raises
     `InvalidInput`, which does not quote a word.
     """
-    text = _normalized(text)
-    words = _words_in(text)
-    if len(words) not in COUNTS:
-        extra = f"; {_SEPARATELY}" if len(words) > COUNTS[0] else ""
+    text = _normalize_input(text)
+    words = _extract_words(text)
+    if len(words) not in WORD_COUNTS:
+        extra = f"; {_PASSPHRASE_HINT}" if len(words) > WORD_COUNTS[0] else ""
         raise InvalidInput(
             f"got {len(words)} words, expected 12 (or 15, 18, 21, 24)",
             hint=f"write them in their order, with a space between{extra}",
         )
     if not _CLOSING.fullmatch(_TOKEN.split(text)[-1]):
-        raise InvalidInput("got symbols after the last word, expected none", hint=_SEPARATELY)
-    orders = _orders(text)
+        raise InvalidInput("got symbols after the last word, expected none", hint=_PASSPHRASE_HINT)
+    orders = _list_possible_orders(text)
     readings = {
-        " ".join(spelled[at] for at in order)
-        for spelled in _spellings(words, orders[0])
+        " ".join(full_words[position] for position in order)
+        for full_words in _expand_words(words, orders[0])
         for order in orders
     }
-    valid = [reading for reading in readings if _has_checksum(reading)]
+    valid = [reading for reading in readings if _has_valid_checksum(reading)]
     if not valid:
         raise InvalidInput(
             "these words do not belong together: their checksum is wrong",
@@ -92,53 +94,56 @@ def read_words(text: str | Sequence[str]) -> str:
     return valid[0]
 
 
-def may_be_words(given: object) -> bool:
+def is_possible_mnemonic(value: object) -> bool:
     """Whether a value may be seed words that were put in the wrong place. Do not quote it then."""
-    return len(_words_in(unicodedata.normalize("NFKD", str(given)[:MAX_TEXT]))) >= COUNTS[0] // 2
+    return (
+        len(_extract_words(unicodedata.normalize("NFKD", str(value)[:MAX_TEXT])))
+        >= WORD_COUNTS[0] // 2
+    )
 
 
-def secret_of(words: str, chain: Chain, passphrase: str = "") -> bytes:
+def derive_first_secret(mnemonic: str, chain: Chain, passphrase: str = "") -> bytes:
     """The secret key of the first address, m/86'/coin'/0'/0/0 (BIP 86), before its tweak."""
-    return secrets_of(words, chain, RECEIVE, 1, passphrase)[0]
+    return derive_secrets(mnemonic, chain, RECEIVE, 1, passphrase)[0]
 
 
-def secrets_of(
-    words: str, chain: Chain, branch: int, count: int, passphrase: str = ""
+def derive_secrets(
+    mnemonic: str, chain: Chain, branch: int, count: int, passphrase: str = ""
 ) -> list[bytes]:
     """The secret keys of the first `count` addresses of a branch, before their tweaks.
 
-    `words` is a result of `read_words`. Raises `InvalidInput`.
+    `mnemonic` is a result of `parse_mnemonic`. Raises `InvalidInput`.
     """
-    if not _has_checksum(words):
+    if not _has_valid_checksum(mnemonic):
         raise InvalidInput("the seed words are damaged: their checksum is wrong")
     if not isinstance(passphrase, str) or re.search(r"[\ud800-\udfff]", passphrase):
         raise InvalidInput("the passphrase is not a text", hint="give it as a str, in Unicode")
-    coin = 0 if chain == MAINNET else 1
-    path = (HARDENED + 86, HARDENED + coin, HARDENED, branch)
-    return native.seed_secrets(Mnemonic.to_seed(words, passphrase), path, count)
+    coin_type = 0 if chain == MAINNET else 1
+    path = (HARDENED + 86, HARDENED + coin_type, HARDENED, branch)
+    return native.seed_secrets(Mnemonic.to_seed(mnemonic, passphrase), path, count)
 
 
-def _normalized(given: object) -> str:
-    if isinstance(given, list | tuple) and all(isinstance(word, str) for word in given):
-        given = "\n".join(given)  # they may be the lines of a card
-    if not isinstance(given, str):
+def _normalize_input(raw_input: object) -> str:
+    if isinstance(raw_input, list | tuple) and all(isinstance(word, str) for word in raw_input):
+        raw_input = "\n".join(raw_input)  # they may be the lines of a card
+    if not isinstance(raw_input, str):
         raise InvalidInput(
-            f"seed words: got {type(given).__name__}, expected a text or a list of texts",
+            f"seed words: got {type(raw_input).__name__}, expected a text or a list of texts",
             hint="write the words in their order, with a space between",
         )
-    if len(given) > MAX_TEXT:
+    if len(raw_input) > MAX_TEXT:
         raise InvalidInput(
-            f"seed words: got {len(given):,} characters, expected at most {MAX_TEXT:,}",
+            f"seed words: got {len(raw_input):,} characters, expected at most {MAX_TEXT:,}",
             hint="give only the words",
         )
-    return unicodedata.normalize("NFKD", given).lower()
+    return unicodedata.normalize("NFKD", raw_input).lower()
 
 
-def _words_in(text: str) -> list[str]:
+def _extract_words(text: str) -> list[str]:
     return [token for token in _TOKEN.findall(text) if not token.isdecimal()]
 
 
-def _orders(text: str) -> list[Sequence[int]]:
+def _list_possible_orders(text: str) -> list[Sequence[int]]:
     """The orders in which the words of a text may be meant, as their positions in the text."""
     count = 0
     numbers: list[tuple[int, int]] = []  # each number, and how many words are before it
@@ -150,14 +155,16 @@ def _orders(text: str) -> list[Sequence[int]]:
     labels = [number for number, _ in numbers]
     if sorted(labels) in (list(range(count)), list(range(1, count + 1))):
         return [sorted(range(count), key=labels.__getitem__)]
-    if len(numbers) > 1 and all(number == before + 1 <= count for number, before in numbers):
+    if len(numbers) > 1 and all(
+        number == words_before + 1 <= count for number, words_before in numbers
+    ):
         return [range(count)]  # some words are numbered, such as the first of each row
-    rows = [length for line in text.splitlines() if (length := len(_words_in(line)))]
+    rows = [length for line in text.splitlines() if (length := len(_extract_words(line)))]
     starts = [sum(rows[:row]) for row in range(len(rows))]
     if numbers and numbers != list(enumerate(starts, 1)):  # the rows may be numbered
         raise InvalidInput(
             f"got {count} words with numbers that are not 1 to {count}",
-            hint=f"give each word its number, or leave all numbers out; {_SEPARATELY}",
+            hint=f"give each word its number, or leave all numbers out; {_PASSPHRASE_HINT}",
         )
     by_columns = [
         start + column
@@ -170,39 +177,43 @@ def _orders(text: str) -> list[Sequence[int]]:
     return [range(count), by_columns] if is_table else [range(count)]
 
 
-def _spellings(words: list[str], order: Sequence[int]) -> list[list[str]]:
+def _expand_words(words: list[str], order: Sequence[int]) -> list[list[str]]:
     """The whole words, for each language that has all of them. Raises `InvalidInput` for none."""
-    found = {
-        language: [_spelling(language).get(word, "") for word in words] for language in LANGUAGES
+    by_language = {
+        language: [_build_spelling_table(language).get(word, "") for word in words]
+        for language in LANGUAGES
     }
-    if whole := [spelled for spelled in found.values() if all(spelled)]:
-        return whole
-    nearest = min(found, key=lambda language: found[language].count(""))
-    position = [found[nearest][at] for at in order].index("") + 1
-    language = nearest.partition("_")[0].title()
+    if complete := [full_words for full_words in by_language.values() if all(full_words)]:
+        return complete
+    best_language = min(by_language, key=lambda language: by_language[language].count(""))
+    position = [by_language[best_language][index] for index in order].index("") + 1
+    language = best_language.partition("_")[0].title()
     raise InvalidInput(
         f"word {position} is not one of the 2,048 {language} words of BIP 39",
-        hint="look for a wrong letter in it" + (f"; {_SEPARATELY}" if position > COUNTS[0] else ""),
+        hint="look for a wrong letter in it"
+        + (f"; {_PASSPHRASE_HINT}" if position > WORD_COUNTS[0] else ""),
     )
 
 
 @cache
-def _spelling(language: str) -> dict[str, str]:
+def _build_spelling_table(language: str) -> dict[str, str]:
     """Maps each way to type a word to the word: without accents, or only its first four letters."""
-    words = _bip39(language).wordlist
-    typed = set()
+    words = _load_wordlist(language).wordlist
+    variants = set()
     for word in words:
-        bare = re.sub(r"[\u0300-\u036f]", "", word)
+        unaccented = re.sub(r"[\u0300-\u036f]", "", word)
         start = unicodedata.normalize("NFKD", unicodedata.normalize("NFC", word)[:4])
-        typed |= {(bare, word), (bare[:4], word), (start, word)}
-    uses = Counter(short for short, _ in typed)
-    return {short: word for short, word in typed if uses[short] == 1} | {w: w for w in words}
+        variants |= {(unaccented, word), (unaccented[:4], word), (start, word)}
+    uses = Counter(variant for variant, _ in variants)
+    return {variant: word for variant, word in variants if uses[variant] == 1} | {
+        w: w for w in words
+    }
 
 
-def _has_checksum(words: str) -> bool:
-    return any(_bip39(language).check(words) for language in LANGUAGES)
+def _has_valid_checksum(mnemonic: str) -> bool:
+    return any(_load_wordlist(language).check(mnemonic) for language in LANGUAGES)
 
 
 @cache
-def _bip39(language: str) -> Mnemonic:
+def _load_wordlist(language: str) -> Mnemonic:
     return Mnemonic(language)

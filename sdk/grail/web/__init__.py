@@ -1,1 +1,1 @@
-"""The web server of the browser page and of the page that asks for passkeys."""
+"""The server of the web UI, and of the page that asks for passkeys."""

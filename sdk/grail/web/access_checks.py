@@ -1,4 +1,4 @@
-"""Checks each request to the page's server before a view or an action runs (threats D1, D2, D3).
+"""Checks each request to the web UI before a view or an action runs (threats D1, D2, D3).
 
 The first segment of each path is a secret token. A cookie would not do, because browsers store no
 cookies for a notebook's iframe. A caller without the token learns nothing, not even which views
@@ -20,23 +20,23 @@ from grail.display.user_input import as_given, pasted
 from grail.errors import InvalidInput
 from grail.web import api
 
-NAMES = ("localhost", "127.0.0.1")
+HOST_NAMES = ("localhost", "127.0.0.1")
 """The accepted host names. Passkeys work only with `localhost`."""
 
-HOST = re.compile(rf"({'|'.join(map(re.escape, NAMES))}):\d{{1,5}}")
+HOST = re.compile(rf"({'|'.join(map(re.escape, HOST_NAMES))}):\d{{1,5}}")
 """An accepted `Host` header. A tunnel may have another port than the server."""
 
 ORIGIN = re.compile(r"(https?)://([a-z0-9][a-z0-9.-]*|\[[0-9a-f:]+\])(?::([1-9][0-9]{0,4}))?/?")
 
 PREFLIGHT = {
     "access-control-allow-methods": "GET, POST",
-    "access-control-allow-headers": f"Content-Type, {api.KEY}",
+    "access-control-allow-headers": f"Content-Type, {api.IDEMPOTENCY_HEADER}",
     "access-control-max-age": "600",
 }
 
-READING = ("GET", "HEAD")
+READ_METHODS = ("GET", "HEAD")
 
-LOST = (
+WRONG_TOKEN_MESSAGE = (
     "This address is incomplete, or its page was closed.\n"
     "Open the page again: `grail page` in a shell, or net.page() in Python.\n"
 )
@@ -48,24 +48,24 @@ OTHER_SITE = (
     "To let your own front end use the API: grail page --allow-origin ORIGIN\n"
 )
 
-NOTEBOOKS = "http://localhost:* http://127.0.0.1:* https://localhost:* vscode-webview:"
+FRAME_ANCESTORS = "http://localhost:* http://127.0.0.1:* https://localhost:* vscode-webview:"
 """The sites that may show the page in an iframe: notebooks on this machine."""
 
 
-def exact_origins(given: Iterable[str] | str) -> frozenset[str]:
+def normalize_origins(raw_origins: Iterable[str] | str) -> frozenset[str]:
     """The origins as browsers send them. Raises `InvalidInput` for patterns, paths and `null`."""
-    found = set[str]()
-    for each in [given] if isinstance(given, str) else given:
-        parts = ORIGIN.fullmatch(pasted(each).lower()) if isinstance(each, str) else None
-        if parts is None or int(parts[3] or 0) > 65_535:
+    origins = set[str]()
+    for origin in [raw_origins] if isinstance(raw_origins, str) else raw_origins:
+        match = ORIGIN.fullmatch(pasted(origin).lower()) if isinstance(origin, str) else None
+        if match is None or int(match[3] or 0) > 65_535:
             raise InvalidInput(
-                f"got the origin {as_given(each)}, expected a scheme, a host and a port",
+                f"got the origin {as_given(origin)}, expected a scheme, a host and a port",
                 hint="write it as http://localhost:5173, without a path and without *",
             )
-        scheme, host, port = parts.groups()
-        usual = port in (None, {"http": "80", "https": "443"}[scheme])
-        found.add(f"{scheme}://{host}" if usual else f"{scheme}://{host}:{port}")
-    return frozenset(found)
+        scheme, host, port = match.groups()
+        is_default_port = port in (None, {"http": "80", "https": "443"}[scheme])
+        origins.add(f"{scheme}://{host}" if is_default_port else f"{scheme}://{host}:{port}")
+    return frozenset(origins)
 
 
 class AccessMiddleware:
@@ -82,7 +82,7 @@ class AccessMiddleware:
 
     def __init__(self, app: ASGIApp, *, port: int, style_hashes: Sequence[str] = ()) -> None:
         self._app = app
-        self._origins = {f"http://{name}:{port}" for name in NAMES}
+        self._origins = {f"http://{name}:{port}" for name in HOST_NAMES}
         self.allowed = frozenset[str]()
         self.token = secrets.token_urlsafe(16)
         self._tickets = set[str]()
@@ -90,7 +90,7 @@ class AccessMiddleware:
         policy = (
             "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
             f"style-src-attr {attributes}; form-action 'self'; base-uri 'self'; "
-            f"frame-ancestors {NOTEBOOKS}"
+            f"frame-ancestors {FRAME_ANCESTORS}"
         )
         self._sealed = [
             (b"cache-control", b"no-store"),
@@ -103,52 +103,62 @@ class AccessMiddleware:
 
     def ticket(self) -> str:
         """A path that opens the page once."""
-        made = secrets.token_urlsafe(16)
-        self._tickets.add(made)
-        return made
+        ticket = secrets.token_urlsafe(16)
+        self._tickets.add(ticket)
+        return ticket
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Pass on accepted requests, and answer the others with an error."""
         if scope["type"] != "http":
             return  # the server handles only HTTP
-        hosts, origins = _values(scope, b"host"), _values(scope, b"origin")
-        _, given, rest = (*scope["path"].split("/", 2), "", "")[:3]
-        to_api = f"/{rest}".startswith(api.PREFIX)
-        guest = to_api and len(origins) == 1 and origins[0] in self.allowed
-        shared = [(b"access-control-allow-origin", origins[0].encode())] if guest else []
+        hosts, origins = _get_header_values(scope, b"host"), _get_header_values(scope, b"origin")
+        _, path_token, subpath = (*scope["path"].split("/", 2), "", "")[:3]
+        is_api = f"/{subpath}".startswith(api.PREFIX)
+        is_cors_allowed = is_api and len(origins) == 1 and origins[0] in self.allowed
+        cors_headers = (
+            [(b"access-control-allow-origin", origins[0].encode())] if is_cors_allowed else []
+        )
 
-        async def sealed(message: Message) -> None:
+        async def send_with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":
-                message["headers"] = [*message.get("headers", ()), *self._sealed, *shared]
+                message["headers"] = [*message.get("headers", ()), *self._sealed, *cors_headers]
             await send(message)
 
-        def refused(status: int, text: str) -> Response:
-            return api.refusal(status, text.strip()) if to_api else PlainTextResponse(text, status)
+        def make_rejection(status: int, text: str) -> Response:
+            return (
+                api.make_error_response(status, text.strip())
+                if is_api
+                else PlainTextResponse(text, status)
+            )
 
-        answer = self._app
+        handler = self._app
         if len(hosts) != 1 or not HOST.fullmatch(hosts[0]):
-            answer = refused(421, OTHER_HOST)
-        elif not guest and not {*origins} <= self._own(hosts[0]):
-            answer = refused(403, OTHER_SITE)
+            handler = make_rejection(421, OTHER_HOST)
+        elif not is_cors_allowed and not {*origins} <= self._get_own_origins(hosts[0]):
+            handler = make_rejection(403, OTHER_SITE)
         # Browsers send an origin with each POST. So a call without one is from another program.
-        elif scope["method"] not in READING and len(origins) != 1 and not to_api:
-            answer = refused(403, "A request that changes something has to come from this page.\n")
-        elif guest and scope["method"] == "OPTIONS":
-            answer = Response(status_code=204, headers=PREFLIGHT)
-        elif given in self._tickets:
-            self._tickets.discard(given)
-            answer = RedirectResponse(f"{'../' * (scope['path'].count('/') - 1)}{self.token}/", 303)
-        elif not hmac.compare_digest(given.encode(), self.token.encode()):
-            answer = refused(404, LOST)
-        elif scope["path"] == f"/{given}":  # relative links need the slash
-            answer = RedirectResponse(f"{self.token}/", 303)
-        await answer({**scope, "path": f"/{rest}"}, receive, sealed)
+        elif scope["method"] not in READ_METHODS and len(origins) != 1 and not is_api:
+            handler = make_rejection(
+                403, "A request that changes something has to come from this page.\n"
+            )
+        elif is_cors_allowed and scope["method"] == "OPTIONS":
+            handler = Response(status_code=204, headers=PREFLIGHT)
+        elif path_token in self._tickets:
+            self._tickets.discard(path_token)
+            handler = RedirectResponse(
+                f"{'../' * (scope['path'].count('/') - 1)}{self.token}/", 303
+            )
+        elif not hmac.compare_digest(path_token.encode(), self.token.encode()):
+            handler = make_rejection(404, WRONG_TOKEN_MESSAGE)
+        elif scope["path"] == f"/{path_token}":  # relative links need the slash
+            handler = RedirectResponse(f"{self.token}/", 303)
+        await handler({**scope, "path": f"/{subpath}"}, receive, send_with_headers)
 
-    def _own(self, host: str) -> set[str]:
+    def _get_own_origins(self, host: str) -> set[str]:
         """The origins of the page itself, for a request with this `Host` header."""
         origin = f"http://{host}"
         return self._origins if origin in self._origins else {origin}
 
 
-def _values(scope: Scope, header: bytes) -> list[str]:
+def _get_header_values(scope: Scope, header: bytes) -> list[str]:
     return [v.decode("latin-1").lower() for name, v in scope["headers"] if name.lower() == header]

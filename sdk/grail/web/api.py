@@ -1,4 +1,4 @@
-"""Serves the JSON API below the page's address: reads requests, limits them, and reports errors.
+"""Serves the web UI's JSON API: parses requests, rate-limits them, and reports errors.
 
 An `Endpoint` is a function with typed input and output. `grail.web.openapi` describes it from these
 types. `grail.web.access_checks` has checked the host, the origin and the token before it runs.
@@ -33,28 +33,28 @@ from grail.errors import (
 )
 from grail.payments.joined import adapt_hint_to_network
 from grail.payments.session import Session
-from grail.web.hints import api_hint
+from grail.web.hints import rewrite_hint_for_api
 from grail.web.site import Network
 
 T = TypeVar("T")
 
 PREFIX: Final = "/api/"
 
-KEY: Final = "Idempotency-Key"
+IDEMPOTENCY_HEADER: Final = "Idempotency-Key"
 
-SOURCE: Final = "app_source"
+SOURCE_ATTRIBUTE: Final = "app_source"
 """The attribute of an error that has the line of an app's code."""
 
-MOST_SENT = 100_000
+MAX_BODY_BYTES = 100_000
 """Maximum number of bytes of a form, or of a script's request."""
 
 RATES: Final = {"GET": (100, 500), "POST": (20, 100)}
 """Requests per second that the API accepts, and the size of a burst, by HTTP method."""
 
-CALLS = 16
+MAX_CONCURRENT_CALLS = 16
 """Maximum number of calls that run at the same time. Further calls wait."""
 
-STREAMS = 50
+MAX_STREAMS = 50
 """Maximum number of open event streams."""
 
 POLL_SECONDS = 0.5
@@ -88,27 +88,31 @@ class _HttpError(Exception):
         self.problem = Problem(status.phrase.replace(" ", ""), message, hint)
 
 
-def _after_paying(error: Exception, paid: list[str]) -> _HttpError:
+def _make_error_after_payment(error: Exception, paid_txids: list[str]) -> _HttpError:
     """The answer to a call that has paid and then failed. It names the payments."""
-    known = error if isinstance(error, GrailError) else None
-    status = HTTPStatus(status_of(known) if known else HTTPStatus.INTERNAL_SERVER_ERROR)
-    answer = _HttpError(status, "the call has paid, but its answer could not be made", "")
-    if known:
-        answer.problem = problem_of(known)
+    grail_error = error if isinstance(error, GrailError) else None
+    status = HTTPStatus(
+        choose_http_status(grail_error) if grail_error else HTTPStatus.INTERNAL_SERVER_ERROR
+    )
+    http_error = _HttpError(status, "the call has paid, but its answer could not be made", "")
+    if grail_error:
+        http_error.problem = error_to_problem(grail_error)
     else:
         logging.getLogger(__name__).error("an endpoint failed after it paid", exc_info=error)
-    if open_payments.SAFE_TO_REPEAT_HINT not in answer.problem.hint:
-        answer.problem.hint = f"{', '.join(paid)} is paid. {open_payments.SAFE_TO_REPEAT_HINT}"
-    answer.problem.paid = paid
-    return answer
+    if open_payments.SAFE_TO_REPEAT_HINT not in http_error.problem.hint:
+        http_error.problem.hint = (
+            f"{', '.join(paid_txids)} is paid. {open_payments.SAFE_TO_REPEAT_HINT}"
+        )
+    http_error.problem.paid = paid_txids
+    return http_error
 
 
 @dataclass(frozen=True)
-class Call:
+class ApiCall:
     """A request to the API: the network, the parameters in its path, and its idempotency key."""
 
     network: Network
-    named: Mapping[str, str] = field(default_factory=dict)
+    path_params: Mapping[str, str] = field(default_factory=dict)
     once: str | None = None
 
     @property
@@ -121,7 +125,7 @@ class Call:
 class Endpoint:
     """A route of the API. `path` is relative to `api/`.
 
-    `handle` takes a `Call` and, optionally, a `msgspec.Struct`: the query of a GET request, or the
+    `handle` takes a `ApiCall` and, optionally, a `msgspec.Struct`: the query of a GET request, or the
     body of a POST request. A coroutine function runs in the network's event loop. Any other
     function runs in a thread, and may use the connection's blocking methods. The docstring of
     `handle` describes the endpoint. Only an endpoint that `pays` gets an idempotency key.
@@ -136,8 +140,8 @@ class Endpoint:
     def types(self) -> tuple[Any, Any]:
         """The type of the input (None without input), and the type of the result."""
         hints = get_type_hints(self.handle, include_extras=True)
-        result, (_, *given) = hints.pop("return"), hints.values()
-        return next(iter(given), None), result
+        result, (_, *input_types) = hints.pop("return"), hints.values()
+        return next(iter(input_types), None), result
 
 
 @dataclass(frozen=True)
@@ -149,7 +153,7 @@ class Stream:
     """
 
     path: str
-    watcher: Callable[[], Callable[[Call], Any]]
+    watcher: Callable[[], Callable[[ApiCall], Any]]
     events: Sequence[type[msgspec.Struct]]
 
 
@@ -158,69 +162,73 @@ class RateLimit:
 
     def __init__(self, rate: int, burst: int, clock: Callable[[], float] = time.monotonic) -> None:
         self._rate, self._burst, self._clock = rate, burst, clock
-        self._tokens, self._at = float(burst), clock()
+        self._tokens, self._refilled_at = float(burst), clock()
 
-    def take(self) -> bool:
+    def try_acquire(self) -> bool:
         """Count a request. Returns False if it is over the limit."""
         now = self._clock()
-        self._tokens = min(self._burst, self._tokens + (now - self._at) * self._rate)
-        self._at = now
+        self._tokens = min(self._burst, self._tokens + (now - self._refilled_at) * self._rate)
+        self._refilled_at = now
         if self._tokens < 1:
             return False
         self._tokens -= 1
         return True
 
 
-class Api:
-    """The API's routes on one server. `ended` returns whether the server is stopping."""
+class JsonApi:
+    """The API's routes on one server. `is_stopping` tells whether the server shuts down."""
 
-    def __init__(self, network: Callable[[], Network], ended: Callable[[], bool]) -> None:
-        self._network, self._ended = network, ended
+    def __init__(self, network: Callable[[], Network], is_stopping: Callable[[], bool]) -> None:
+        self._network, self._is_stopping = network, is_stopping
         self._limits = {method: RateLimit(*rate) for method, rate in RATES.items()}
-        self._threads = anyio.CapacityLimiter(CALLS)
+        self._threads = anyio.CapacityLimiter(MAX_CONCURRENT_CALLS)
         self._streams = 0
 
-    def routes(self, offered: Sequence[Endpoint | Stream]) -> list[Route]:
+    def build_routes(self, endpoints: Sequence[Endpoint | Stream]) -> list[Route]:
         """One route for each path, so that a wrong method gets the whole list of allowed ones."""
         paths: dict[str, dict[str, Endpoint | Stream]] = {}
-        for each in offered:
-            paths.setdefault(each.path, {})[getattr(each, "method", "GET")] = each
+        for endpoint in endpoints:
+            paths.setdefault(endpoint.path, {})[getattr(endpoint, "method", "GET")] = endpoint
         return [
-            Route(PREFIX + path, partial(self._answer, found), methods=list(found))
-            for path, found in paths.items()
+            Route(PREFIX + path, partial(self._handle_request, by_method), methods=list(by_method))
+            for path, by_method in paths.items()
         ]
 
-    async def _answer(self, found: Mapping[str, Endpoint | Stream], request: Request) -> Response:
+    async def _handle_request(
+        self, by_method: Mapping[str, Endpoint | Stream], request: Request
+    ) -> Response:
         method = "POST" if request.method == "POST" else "GET"
-        route = found[method]
+        route = by_method[method]
         try:
             self._check_limits(method, route)
             if isinstance(route, Stream):
-                return StreamingResponse(self._events(route), media_type="text/event-stream")
-            given = await _input(route, request)
-            once = request.headers.get(KEY) if route.pays else None
-            return await self._run(_json, route.handle, request.path_params, once, *given)
+                return StreamingResponse(self._stream_events(route), media_type="text/event-stream")
+            inputs = await _parse_input(route, request)
+            once = request.headers.get(IDEMPOTENCY_HEADER) if route.pays else None
+            return await self._run_endpoint(
+                _make_json_response, route.handle, request.path_params, once, *inputs
+            )
         except _HttpError as exc:
-            return _json(exc.problem, exc.status)
+            return _make_json_response(exc.problem, exc.status)
         except GrailError as exc:
-            return _json(problem_of(exc), status_of(exc))
+            return _make_json_response(error_to_problem(exc), choose_http_status(exc))
 
     def _check_limits(self, method: str, route: Endpoint | Stream) -> None:
-        if not self._limits[method].take():
-            said = f"more than {RATES[method][0]} {method} requests per second"
-            raise _HttpError(HTTPStatus.TOO_MANY_REQUESTS, said, "try again in a second")
-        if isinstance(route, Stream) and self._streams >= STREAMS:
+        if not self._limits[method].try_acquire():
+            message = f"more than {RATES[method][0]} {method} requests per second"
+            raise _HttpError(HTTPStatus.TOO_MANY_REQUESTS, message, "try again in a second")
+        if isinstance(route, Stream) and self._streams >= MAX_STREAMS:
             raise _HttpError(
-                HTTPStatus.TOO_MANY_REQUESTS, f"{STREAMS} streams are open", "close one"
+                HTTPStatus.TOO_MANY_REQUESTS, f"{MAX_STREAMS} streams are open", "close one"
             )
 
-    async def _run(
+    async def _run_endpoint(
         self,
         render: Callable[[Any], T],
         handle: Callable[..., Any],
-        named: Mapping[str, str],
+        path_params: Mapping[str, str],
         once: str | None,
-        *given: object,
+        *inputs: object,
     ) -> T:
         """Run an endpoint to its end, even if the client goes away. Errors get names for ids.
 
@@ -228,14 +236,14 @@ class Api:
         names the payment, and a repeated request pays nothing more.
         """
 
-        def run() -> Any:
+        def call_handler() -> Any:
             net = self._network()
-            call = Call(net, named, once)
+            call = ApiCall(net, path_params, once)
             try:
                 with notebook.quiet():  # a note would appear below an unrelated cell
                     if inspect.iscoroutinefunction(handle):
-                        return net.portal.call(handle, call, *given)
-                    return handle(call, *given)
+                        return net.portal.call(handle, call, *inputs)
+                    return handle(call, *inputs)
             except GrailError as exc:
                 exc.args = (net.session.labels.named(str(exc)), *exc.args[1:])
                 exc.hint = adapt_hint_to_network(
@@ -244,29 +252,29 @@ class Api:
                 raise
 
         @open_payments.acknowledged_on_return
-        def answer() -> T:
+        def call_and_render() -> T:
             try:
-                return render(run())
+                return render(call_handler())
             except Exception as exc:
-                if paid := open_payments.get_paid_txids():
-                    raise _after_paying(exc, list(paid)) from exc
+                if paid_txids := open_payments.get_paid_txids():
+                    raise _make_error_after_payment(exc, list(paid_txids)) from exc
                 raise
 
-        return await anyio.to_thread.run_sync(answer, limiter=self._threads)
+        return await anyio.to_thread.run_sync(call_and_render, limiter=self._threads)
 
-    async def _events(self, stream: Stream) -> AsyncIterator[bytes]:
+    async def _stream_events(self, stream: Stream) -> AsyncIterator[bytes]:
         watch = stream.watcher()
 
-        async def look(call: Call) -> Any:
+        async def poll_events(call: ApiCall) -> Any:
             return await watch(call)
 
         self._streams += 1
         try:
-            while not self._ended():
+            while not self._is_stopping():
                 try:
-                    for event in await self._run(list, look, {}, None):
+                    for event in await self._run_endpoint(list, poll_events, {}, None):
                         name = event.__struct_config__.tag.encode()
-                        yield b"event: %s\ndata: %s\n\n" % (name, encode(event))
+                        yield b"event: %s\ndata: %s\n\n" % (name, encode_json(event))
                 except GrailError:
                     yield b": the network does not answer\n\n"
                 await anyio.sleep(POLL_SECONDS)
@@ -274,24 +282,24 @@ class Api:
             self._streams -= 1
 
 
-async def _input(endpoint: Endpoint, request: Request) -> list[object]:
+async def _parse_input(endpoint: Endpoint, request: Request) -> list[object]:
     """The endpoint's input, as a list of at most one value. Raises `InvalidInput`, `_HttpError`."""
-    wanted, raw = endpoint.types[0], b""
+    input_type, raw = endpoint.types[0], b""
     if endpoint.method == "POST":
-        kind = request.headers.get("content-type", "").partition(";")[0].strip().lower()
-        if kind != "application/json":
+        content_type = request.headers.get("content-type", "").partition(";")[0].strip().lower()
+        if content_type != "application/json":
             raise _HttpError(
                 HTTPStatus.UNSUPPORTED_MEDIA_TYPE,
-                f"got the content type {kind[:60]!r}, expected application/json",
+                f"got the content type {content_type[:60]!r}, expected application/json",
                 "send the header Content-Type: application/json",
             )
-        raw = await _body(request)
-    if wanted is None:
+        raw = await _read_body(request)
+    if input_type is None:
         return []
     try:
         if endpoint.method == "GET":
-            return [msgspec.convert(dict(request.query_params), wanted, strict=False)]
-        return [msgspec.json.decode(raw or b"{}", type=wanted)]
+            return [msgspec.convert(dict(request.query_params), input_type, strict=False)]
+        return [msgspec.json.decode(raw or b"{}", type=input_type)]
     except (msgspec.DecodeError, UnicodeError, RecursionError) as exc:
         raise InvalidInput(
             f"the request cannot be read: {str(exc)[:200]}",
@@ -299,46 +307,48 @@ async def _input(endpoint: Endpoint, request: Request) -> list[object]:
         ) from exc
 
 
-async def _body(request: Request) -> bytes:
+async def _read_body(request: Request) -> bytes:
     raw = bytearray()
     try:
-        async for part in request.stream():
-            raw += part
-            if len(raw) > MOST_SENT:
-                said = f"more than {MOST_SENT:,} bytes were sent"
-                raise _HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, said, "send less")
+        async for chunk in request.stream():
+            raw += chunk
+            if len(raw) > MAX_BODY_BYTES:
+                message = f"more than {MAX_BODY_BYTES:,} bytes were sent"
+                raise _HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, message, "send less")
     except ClientDisconnect as exc:
         raise InvalidInput("the request ended before its body did") from exc
     return bytes(raw)
 
 
-def status_of(error: GrailError) -> int:
+def choose_http_status(error: GrailError) -> int:
     """The HTTP status for an error."""
     if isinstance(error, InvalidInput):
         return 404 if isinstance(error, NotFound) else 400
     return 503 if isinstance(error, Unavailable | QuorumNotReached) else 409
 
 
-def problem_of(error: GrailError) -> Problem:
+def error_to_problem(error: GrailError) -> Problem:
     """An error as the API reports it."""
     rule = error.rule if isinstance(error, Refused | RuleBroken) else ""
-    source = vars(error).get(SOURCE, "")
-    return Problem(type(error).__name__, str(error), api_hint(error.hint), rule, source=source)
+    source = vars(error).get(SOURCE_ATTRIBUTE, "")
+    return Problem(
+        type(error).__name__, str(error), rewrite_hint_for_api(error.hint), rule, source=source
+    )
 
 
-def refusal(status: int, message: str, hint: str = "", **headers: str) -> Response:
+def make_error_response(status: int, message: str, hint: str = "", **headers: str) -> Response:
     """The answer to a request that reaches no endpoint."""
-    answer = _json(_HttpError(HTTPStatus(status), message, hint).problem, status)
-    answer.headers.update(headers)
-    return answer
+    response = _make_json_response(_HttpError(HTTPStatus(status), message, hint).problem, status)
+    response.headers.update(headers)
+    return response
 
 
-def encode(value: object) -> bytes:
+def encode_json(value: object) -> bytes:
     """Encode an answer as JSON. A subclass of `str` or `int`, such as `Id`, counts as its base."""
-    return msgspec.json.encode(value, enc_hook=_as_base)
+    return msgspec.json.encode(value, enc_hook=_to_base_type)
 
 
-def _as_base(value: object) -> object:
+def _to_base_type(value: object) -> object:
     if isinstance(value, str):
         return "".join(value)  # `str(value)` may return the subclass again
     if isinstance(value, int):
@@ -346,6 +356,6 @@ def _as_base(value: object) -> object:
     raise NotImplementedError(f"{type(value).__name__} has no form in JSON")
 
 
-def _json(value: object, status: int = 200) -> Response:
-    wait = {"Retry-After": "1"} if status == HTTPStatus.TOO_MANY_REQUESTS else {}
-    return Response(encode(value), status, wait, media_type="application/json")
+def _make_json_response(value: object, status: int = 200) -> Response:
+    headers = {"Retry-After": "1"} if status == HTTPStatus.TOO_MANY_REQUESTS else {}
+    return Response(encode_json(value), status, headers, media_type="application/json")

@@ -6,7 +6,7 @@ import re
 
 _CALL = r"\([^()]*\)"
 
-_REWRITTEN = (
+_REWRITES = (
     (r"net\.mine\((\d+)\)(, or `[^`]*`)?", r"mine \1 blocks"),
     (r"net\.mine\(\)(, or `[^`]*`)?", "mine a block"),
     (r"mine 1 blocks", "mine a block"),
@@ -24,21 +24,25 @@ _REWRITTEN = (
 
 _CLAUSE = re.compile(r"(; |\. |,? or )")
 
-PYTHON = re.compile(r"\w\(|\w=|\b(?:app|wallet|net|grail|oracle)\.\w|(?<![\w`] )--\w|^--\w")
+PYTHON_SYNTAX = re.compile(r"\w\(|\w=|\b(?:app|wallet|net|grail|oracle)\.\w|(?<![\w`] )--\w|^--\w")
 """Finds a call, a keyword argument, an attribute or a command's flag."""
 
 
-def api_hint(hint: str) -> str:
+def rewrite_hint_for_api(hint: str) -> str:
     """Return a hint in the API's terms. Advice that only a Python program can follow is left out.
 
     A hint that names Python is meant for the API: some values, such as a hash, are made there.
     """
     if "Python" in hint:
         return hint
-    for pattern, words in _REWRITTEN:
-        hint = re.sub(pattern, words, hint)
+    for pattern, replacement in _REWRITES:
+        hint = re.sub(pattern, replacement, hint)
     parts = ["", *_CLAUSE.split(hint)]
     clauses = zip(parts[::2], parts[1::2], strict=True)
-    kept = [(joint, text) for joint, text in clauses if not PYTHON.search(text)]
-    found = "".join(joint * bool(at) + text for at, (joint, text) in enumerate(kept))
-    return found.removeprefix("or ")
+    api_clauses = [
+        (separator, text) for separator, text in clauses if not PYTHON_SYNTAX.search(text)
+    ]
+    new_hint = "".join(
+        separator * bool(index) + text for index, (separator, text) in enumerate(api_clauses)
+    )
+    return new_hint.removeprefix("or ")

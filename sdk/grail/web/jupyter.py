@@ -15,10 +15,10 @@ from grail.display import page, tag
 from grail.errors import GrailError
 from grail.storage.private_files import check_private
 
-FOLDER = "GRAIL_JUPYTER_SOCKETS"
+SOCKET_FOLDER_ENV = "GRAIL_JUPYTER_SOCKETS"
 """The variable with Jupyter's private folder. It has a socket for each page, named by its port."""
 
-PREFIX = "GRAIL_JUPYTER_PATH"
+URL_PREFIX_ENV = "GRAIL_JUPYTER_PATH"
 """The variable with the path below which Jupyter serves pages, such as `/user/ann/grail/`."""
 
 HEIGHT = 640
@@ -39,29 +39,29 @@ class JupyterSocket:
     def __init__(self, port: int) -> None:
         self.sockets: list[socket.socket] = []
         self._port = port
-        folder, self._prefix = os.environ.get(FOLDER), os.environ.get(PREFIX)
+        folder, self._prefix = os.environ.get(SOCKET_FOLDER_ENV), os.environ.get(URL_PREFIX_ENV)
         if not folder or not self._prefix:
             return
         self._path = Path(folder, str(port))
-        listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         try:
             check_private(self._path.parent)
             self._path.unlink(missing_ok=True)  # a killed kernel had the same port
-            listening.bind(str(self._path))
-            listening.listen()
+            listener.bind(str(self._path))
+            listener.listen()
         except (OSError, GrailError):  # Jupyter has ended, or runs on another machine
-            listening.close()
+            listener.close()
         else:
-            self.sockets.append(listening)
+            self.sockets.append(listener)
 
     def close(self) -> None:
         """Close the socket, and remove its file."""
-        for each in self.sockets:
-            each.close()
+        for listener in self.sockets:
+            listener.close()
             self._path.unlink(missing_ok=True)
 
-    def cell(self, token: str) -> str:
-        """The HTML that shows the page in a cell."""
+    def render_cell(self, token: str) -> str:
+        """Render the HTML that embeds the web UI in a notebook cell."""
         url, advice = f"http://localhost:{self._port}/{token}/", UNREACHABLE
         if self.sockets:
             url, advice = f"{self._prefix}{self._port}/{token}/", ""

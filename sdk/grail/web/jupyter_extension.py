@@ -32,17 +32,19 @@ from jupyter_server.utils import url_path_join
 from tornado import web
 from tornado.iostream import StreamClosedError
 
-from grail.web.jupyter import FOLDER, PREFIX
+from grail.web.jupyter import SOCKET_FOLDER_ENV, URL_PREFIX_ENV
 
-FORWARDED = ("Accept", "Content-Type", "Idempotency-Key", "Last-Event-ID", "Sec-Fetch-Site")
+FORWARDED_HEADERS = ("Accept", "Content-Type", "Idempotency-Key", "Last-Event-ID", "Sec-Fetch-Site")
 """The headers of a request that the page gets."""
 
-DROPPED = frozenset({"connection", "content-length", "date", "set-cookie", "transfer-encoding"})
+DROPPED_HEADERS = frozenset(
+    {"connection", "content-length", "date", "set-cookie", "transfer-encoding"}
+)
 """The headers of an answer that the browser does not get."""
 
-EVENTS = "text/event-stream"
+EVENT_STREAM_TYPE = "text/event-stream"
 
-MOST_STREAMS = 3
+MAX_STREAMS = 3
 """Maximum number of event streams; a new one ends the oldest. A browser opens six connections to a
 server, and Jupyter needs some of them to save notebooks."""
 
@@ -67,12 +69,16 @@ class PageHandler(JupyterHandler):
     async def get(self, port: str) -> None:
         """Forward the request, unless it comes from another site."""
         origins, host = self.request.headers.get_list("Origin"), self.request.host.lower()
-        foreign = any(each.lower().partition("://")[2] != host for each in origins)
-        by_cookie = self.request.method == "POST" and not self.token_authenticated
-        if foreign or (by_cookie and not origins):
-            self._say(403, "Pages of other sites may not send requests to this page.\n")
+        is_cross_site = any(origin.lower().partition("://")[2] != host for origin in origins)
+        is_cookie_post = self.request.method == "POST" and not self.token_authenticated
+        if is_cross_site or (is_cookie_post and not origins):
+            self._respond_with_text(
+                403, "Pages of other sites may not send requests to this page.\n"
+            )
             return
-        self._forwarding = asyncio.create_task(self._forward(port, has_origin=bool(origins)))
+        self._forwarding = asyncio.create_task(
+            self._forward_request(port, has_origin=bool(origins))
+        )
         with contextlib.suppress(asyncio.CancelledError, StreamClosedError):
             await self._forwarding
 
@@ -83,50 +89,54 @@ class PageHandler(JupyterHandler):
         if self._forwarding is not None:
             self._forwarding.cancel()
 
-    async def _forward(self, port: str, *, has_origin: bool) -> None:
+    async def _forward_request(self, port: str, *, has_origin: bool) -> None:
         request, origin, root = self.request, f"http://localhost:{port}", f"{self._prefix}{port}"
-        headers = {name: request.headers[name] for name in FORWARDED if name in request.headers}
+        headers = {
+            name: request.headers[name] for name in FORWARDED_HEADERS if name in request.headers
+        }
         if has_origin:
             headers["Origin"] = origin
         transport = httpx.AsyncHTTPTransport(uds=str(self._folder / port), verify=False)
-        below = re.sub(rf"^.*?/grail/{port}/", "/", request.uri or "", count=1)
-        answer = None
+        subpath = re.sub(rf"^.*?/grail/{port}/", "/", request.uri or "", count=1)
+        response = None
         try:
-            if EVENTS in headers.get("Accept", ""):  # it counts even if the kernel never answers
-                self._count_stream()
+            if EVENT_STREAM_TYPE in headers.get(
+                "Accept", ""
+            ):  # it counts even if the kernel never answers
+                self._register_stream()
             async with transport:
-                asked = httpx.Request(
-                    request.method or "", origin + below, headers=headers, content=request.body
+                upstream_request = httpx.Request(
+                    request.method or "", origin + subpath, headers=headers, content=request.body
                 )
-                answer = await transport.handle_async_request(asked)
-                await self._relay(answer, root)
+                response = await transport.handle_async_request(upstream_request)
+                await self._relay_response(response, root)
         except (httpx.HTTPError, httpx.InvalidURL, UnicodeError):
-            if answer is None:
-                self._say(404, CLOSED)
+            if response is None:
+                self._respond_with_text(404, CLOSED)
         finally:
             if self in self._streams:
                 self._streams.remove(self)
 
-    async def _relay(self, answer: httpx.Response, root: str) -> None:
-        self.set_status(answer.status_code)
-        for name, value in answer.headers.items():
+    async def _relay_response(self, response: httpx.Response, root: str) -> None:
+        self.set_status(response.status_code)
+        for name, value in response.headers.items():
             if name == "location" and value.startswith("/"):
                 self.set_header(name, root + value)
             elif name == "content-security-policy":  # only Jupyter may show the page in a frame
                 self.set_header(name, re.sub(r"(frame-ancestors)[^;]*", r"\1 'self'", value))
-            elif name not in DROPPED:
+            elif name not in DROPPED_HEADERS:
                 self.set_header(name, value)
-        if answer.headers.get("content-type", "").startswith(EVENTS):
+        if response.headers.get("content-type", "").startswith(EVENT_STREAM_TYPE):
             self.set_header("X-Accel-Buffering", "no")  # for nginx in front of a hub
-            self._count_stream()
-        async for part in answer.aiter_raw():
-            self.write(part)
+            self._register_stream()
+        async for chunk in response.aiter_raw():
+            self.write(chunk)
             await self.flush()
 
-    def _count_stream(self) -> None:
+    def _register_stream(self) -> None:
         if self not in self._streams:
             self._streams.append(self)
-        for oldest in self._streams[:-MOST_STREAMS]:
+        for oldest in self._streams[:-MAX_STREAMS]:
             oldest.on_connection_close()
 
     def set_default_headers(self) -> None:
@@ -135,7 +145,7 @@ class PageHandler(JupyterHandler):
     def set_cors_headers(self) -> None:
         """Send no CORS headers, for the same reason."""
 
-    def _say(self, status: int, text: str) -> None:
+    def _respond_with_text(self, status: int, text: str) -> None:
         self.set_status(status)
         self.set_header("Content-Type", "text/plain; charset=utf-8")
         self.write(text)
@@ -150,7 +160,7 @@ def _load_jupyter_server_extension(server: Any) -> None:
     folder = tempfile.mkdtemp(prefix="grail-")
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     prefix = url_path_join(server.base_url, "grail/")
-    os.environ.update({FOLDER: folder, PREFIX: prefix})
-    shared = {"folder": Path(folder), "prefix": prefix, "streams": []}
+    os.environ.update({SOCKET_FOLDER_ENV: folder, URL_PREFIX_ENV: prefix})
+    handler_kwargs = {"folder": Path(folder), "prefix": prefix, "streams": []}
     route = rf"{re.escape(prefix)}([0-9]{{1,5}})/.*"
-    server.web_app.add_handlers(".*$", [(route, PageHandler, shared)])
+    server.web_app.add_handlers(".*$", [(route, PageHandler, handler_kwargs)])

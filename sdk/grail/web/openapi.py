@@ -10,9 +10,9 @@ from typing import Any
 import msgspec
 
 from grail.payments.operation import MAX_KEY_LENGTH
-from grail.web.api import KEY, MOST_SENT, Endpoint, Problem, Stream
+from grail.web.api import IDEMPOTENCY_HEADER, MAX_BODY_BYTES, Endpoint, Problem, Stream
 
-ABOUT = (
+API_DESCRIPTION = (
     "Reads and uses the wallets and apps of one Grail network. The page's address contains the "
     "access token. All amounts are decimal strings in the smallest unit."
 )
@@ -26,73 +26,80 @@ ERRORS = {
     503: "The node or too many operators do not answer. Repeat the call with the same key.",
 }
 
-POST_ERRORS = {413: f"The body has more than {MOST_SENT:,} bytes.", 415: "The body is not JSON."}
+POST_ERRORS = {
+    413: f"The body has more than {MAX_BODY_BYTES:,} bytes.",
+    415: "The body is not JSON.",
+}
 
-ONCE = {
-    "name": KEY,
+IDEMPOTENCY_PARAMETER = {
+    "name": IDEMPOTENCY_HEADER,
     "in": "header",
     "description": "A repeat with this key returns the first receipt, and pays nothing more.",
     "schema": {"type": "string", "minLength": 1, "maxLength": MAX_KEY_LENGTH},
 }
 
 
-def describe(offered: Sequence[Endpoint | Stream]) -> dict[str, Any]:
+def build_openapi_document(routes: Sequence[Endpoint | Stream]) -> dict[str, Any]:
     """The OpenAPI document. Its server's URL is relative, so it contains no token."""
-    types = [Problem, *(type_ for each in offered for type_ in _types(each) if type_)]
-    found, components = msgspec.json.schema_components(
+    types = [Problem, *(type_ for route in routes for type_ in _get_route_types(route) if type_)]
+    type_schemas, components = msgspec.json.schema_components(
         types, ref_template="#/components/schemas/{name}"
     )
-    schemas = dict(zip(types, found, strict=True))
+    schemas = dict(zip(types, type_schemas, strict=True))
     paths: dict[str, dict[str, Any]] = {}
-    for each in offered:
-        method = each.method if isinstance(each, Endpoint) else "GET"
-        source = each.handle if isinstance(each, Endpoint) else each.watcher
-        summary, _, more = (inspect.getdoc(source) or "").partition("\n\n")
+    for route in routes:
+        method = route.method if isinstance(route, Endpoint) else "GET"
+        handler = route.handle if isinstance(route, Endpoint) else route.watcher
+        summary, _, description = (inspect.getdoc(handler) or "").partition("\n\n")
         errors = ERRORS | (POST_ERRORS if method == "POST" else {})
         operation: dict[str, Any] = {
-            "operationId": source.__name__.lower(),
+            "operationId": handler.__name__.lower(),
             "summary": summary,
-            "description": more,
+            "description": description,
             "parameters": [
                 {"name": name, "in": "path", "required": True, "schema": {"type": "string"}}
-                for name in re.findall(r"{(\w+)}", each.path)
+                for name in re.findall(r"{(\w+)}", route.path)
             ],
-            "responses": {str(n): _answer(said, schemas[Problem]) for n, said in errors.items()},
+            "responses": {
+                str(n): _describe_response(text, schemas[Problem]) for n, text in errors.items()
+            },
         }
-        if isinstance(each, Stream):
-            names = ", ".join(event.__name__ for event in each.events)
+        if isinstance(route, Stream):
+            names = ", ".join(event.__name__ for event in route.events)
             operation["responses"]["200"] = {
                 "description": f"Server-sent events. The data of each is JSON, one of: {names}.",
                 "content": {"text/event-stream": {"schema": {"type": "string"}}},
             }
         else:
-            given, result = each.types
-            operation["responses"]["200"] = _answer("The result.", schemas[result])
-            operation["parameters"] += [ONCE] if each.pays else []
+            input_type, result_type = route.types
+            operation["responses"]["200"] = _describe_response("The result.", schemas[result_type])
+            operation["parameters"] += [IDEMPOTENCY_PARAMETER] if route.pays else []
             if method == "POST":
-                body = {"application/json": {"schema": schemas[given] if given else {}}}
+                body = {"application/json": {"schema": schemas[input_type] if input_type else {}}}
                 operation["requestBody"] = {"required": True, "content": body}
-            elif given:
-                operation["parameters"] += _query(components[given.__name__])
-        paths.setdefault(f"/{each.path}", {})[method.lower()] = operation
+            elif input_type:
+                operation["parameters"] += _describe_query_parameters(
+                    components[input_type.__name__]
+                )
+        paths.setdefault(f"/{route.path}", {})[method.lower()] = operation
     return {
         "openapi": "3.1.0",
-        "info": {"title": "Grail Pro", "version": "1", "description": ABOUT},
+        "info": {"title": "Grail Pro", "version": "1", "description": API_DESCRIPTION},
         "servers": [{"url": "."}],
         "paths": paths,
         "components": {"schemas": components},
     }
 
 
-def _types(route: Endpoint | Stream) -> Sequence[Any]:
+def _get_route_types(route: Endpoint | Stream) -> Sequence[Any]:
     return route.types if isinstance(route, Endpoint) else route.events
 
 
-def _answer(description: str, schema: object) -> dict[str, Any]:
+def _describe_response(description: str, schema: object) -> dict[str, Any]:
     return {"description": description, "content": {"application/json": {"schema": schema}}}
 
 
-def _query(struct: dict[str, Any]) -> list[dict[str, Any]]:
+def _describe_query_parameters(struct: dict[str, Any]) -> list[dict[str, Any]]:
     """A query parameter for each field of a struct's schema."""
     return [
         {"name": name, "in": "query", "required": name in struct["required"], "schema": schema}

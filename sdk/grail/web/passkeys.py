@@ -32,7 +32,7 @@ from grail.web.site import Action, PageRequest, PageResponse, View, section
 
 T = TypeVar("T", Created, Answered)
 
-SECONDS: Final = 300.0
+TIMEOUT_SECONDS: Final = 300.0
 """Number of seconds that a call waits for a passkey."""
 
 CLOSING_SECONDS: Final = 3.0
@@ -44,14 +44,14 @@ RP_ID: Final = "localhost"
 class PasskeyPage:
     """Creates passkeys and has them sign challenges, on a page in this machine's browser.
 
-    `shown` is called with the address of the page. If `shown` is None and no browser can be opened,
+    `on_url` is called with the address of the page. If `on_url` is None and no browser can be opened,
     the address is printed.
     """
 
     def __init__(
-        self, shown: Callable[[str], object] | None = None, *, seconds: float = SECONDS
+        self, on_url: Callable[[str], object] | None = None, *, seconds: float = TIMEOUT_SECONDS
     ) -> None:
-        self._shown = shown
+        self._on_url = on_url
         self._seconds = seconds
         self._ended = threading.Event()
         self._cancelled = False
@@ -61,7 +61,7 @@ class PasskeyPage:
         self._ended.set()
 
     def cancel(self) -> None:
-        """End the call that waits for a passkey, and refuse all later ones."""
+        """End the call that waits for a passkey, and reject all later ones."""
         self._cancelled = True
         self.stop()
 
@@ -69,107 +69,120 @@ class PasskeyPage:
         """Create a passkey. Raises `Unavailable` if the user does not create it in time."""
         challenge = secrets.token_bytes(32)
 
-        def read(said: Mapping[str, Any]) -> Created:
-            check_client(_bytes(said, "client"), "webauthn.create", challenge, ORIGIN)
-            check_authenticator(_bytes(said, "authenticator"), RP_ID)
-            passkey = Passkey(_bytes(said, "credential"), _bytes(said, "key"), ORIGIN)
-            return Created(passkey, _bytes(said, "prf") or None)
+        def parse_attestation(payload: Mapping[str, Any]) -> Created:
+            check_client(_read_hex_field(payload, "client"), "webauthn.create", challenge, ORIGIN)
+            check_authenticator(_read_hex_field(payload, "authenticator"), RP_ID)
+            passkey = Passkey(
+                _read_hex_field(payload, "credential"), _read_hex_field(payload, "key"), ORIGIN
+            )
+            return Created(passkey, _read_hex_field(payload, "prf") or None)
 
         options = {"owner": bytes(owner).hex(), "name": name, "algorithms": list(ALGORITHMS)}
-        return self._ask(f"Make a passkey for {name}", challenge, options, read)
+        return self._prompt_for_passkey(
+            f"Make a passkey for {name}", challenge, options, parse_attestation
+        )
 
     def answer(self, challenge: bytes, name: str) -> Answered:
         """Have a passkey sign the challenge. Raises `Unavailable` after the timeout."""
 
-        def read(said: Mapping[str, Any]) -> Answered:
+        def parse_assertion(payload: Mapping[str, Any]) -> Answered:
             names = "credential", "authenticator", "client", "signature"
-            answer = Answer(*(_bytes(said, each) for each in names))
-            owner = _bytes(said, "owner")
+            answer = Answer(*(_read_hex_field(payload, field) for field in names))
+            owner = _read_hex_field(payload, "owner")
             if len(owner) != XOnlyKey.SIZE:
                 raise InvalidInput(
                     "this passkey was not made for Grail", hint="choose another passkey"
                 )
-            return Answered(answer, XOnlyKey(owner), _bytes(said, "prf") or None)
+            return Answered(answer, XOnlyKey(owner), _read_hex_field(payload, "prf") or None)
 
-        return self._ask(f"Use the passkey for {name}", challenge, {}, read)
+        return self._prompt_for_passkey(
+            f"Use the passkey for {name}", challenge, {}, parse_assertion
+        )
 
-    def _ask(
+    def _prompt_for_passkey(
         self,
         title: str,
         challenge: bytes,
         options: Mapping[str, Any],
-        read: Callable[[Mapping[str, Any]], T],
+        parse: Callable[[Mapping[str, Any]], T],
     ) -> T:
         """Show the page until a passkey has answered.
 
         If an answer is invalid, the page shows the error and goes on waiting.
         """
-        asked = {"challenge": challenge.hex(), "rp_id": RP_ID, "prf": PRF_INPUT.hex(), **options}
-        found, self._ended = list[T](), threading.Event()
-        self._check_wanted()
+        webauthn_options = {
+            "challenge": challenge.hex(),
+            "rp_id": RP_ID,
+            "prf": PRF_INPUT.hex(),
+            **options,
+        }
+        responses, self._ended = list[T](), threading.Event()
+        self._raise_if_cancelled()
 
-        async def sheet(_visit: PageRequest) -> PageResponse:
-            return PageResponse(title, [_asking(asked)])
+        async def render_prompt_page(_request: PageRequest) -> PageResponse:
+            return PageResponse(title, [_render_prompt(webauthn_options)])
 
-        async def take(visit: PageRequest) -> Mapping[str, Any]:
-            found.append(read(visit.asked))
+        async def accept_response(request: PageRequest) -> Mapping[str, Any]:
+            responses.append(parse(request.asked))
             self._ended.set()
             return {"said": "Done. You can close this page."}
 
         with Portal() as portal:
-            page = self._opened(portal, View("/", sheet), Action("/passkey", take))
+            page = self._open_page(
+                portal, View("/", render_prompt_page), Action("/passkey", accept_response)
+            )
             try:
-                if not self._ended.wait(self._seconds) or not found:
-                    self._check_wanted()
+                if not self._ended.wait(self._seconds) or not responses:
+                    self._raise_if_cancelled()
                     raise Unavailable(
                         f"no passkey answered in {self._seconds / 60:g} minutes", hint="try again"
                     )
             finally:
                 page.close()
-        return found[0]
+        return responses[0]
 
-    def _check_wanted(self) -> None:
+    def _raise_if_cancelled(self) -> None:
         if self._cancelled:
             raise Unavailable("this call was cancelled", hint="start it again if you still want it")
 
-    def _opened(self, portal: Portal, view: View, action: Action) -> Page:
+    def _open_page(self, portal: Portal, view: View, action: Action) -> Page:
         # This view and this action use no session, so a stand-in for the network is enough.
-        nowhere: Any = SimpleNamespace(name="Grail", portal=portal, session=None)
-        until = time.monotonic() + CLOSING_SECONDS
+        stub_network: Any = SimpleNamespace(name="Grail", portal=portal, session=None)
+        deadline = time.monotonic() + CLOSING_SECONDS
         while True:
             try:
-                page = Page(lambda: nowhere, port=PORT, views=[view], actions=[action])
+                page = Page(lambda: stub_network, port=PORT, views=[view], actions=[action])
                 break
             except Unavailable as exc:
-                if time.monotonic() > until:
+                if time.monotonic() > deadline:
                     raise Unavailable(
                         f"port {PORT} of this machine is taken, and passkeys need this port",
                         hint="if another call is waiting for a passkey, finish or cancel that call",
                     ) from exc
             time.sleep(0.1)
-        seen = page.browse()
-        if self._shown is not None:
-            self._shown(page.url)
-        elif not seen:
+        is_browser_open = page.browse()
+        if self._on_url is not None:
+            self._on_url(page.url)
+        elif not is_browser_open:
             notebook.note(f"open this address in a browser on this machine: {page.url}")
         return page
 
 
-def _asking(asked: Mapping[str, Any]) -> Any:
+def _render_prompt(options: Mapping[str, Any]) -> Any:
     """A button that starts the request, because browsers ask for a passkey only after a click."""
     return section(
         "passkey",
         tag("p", tag("button", "Go on", id="ask", type="button")),
         tag("p", id="said", role="status"),
         tag("p", "This passkey is for play money. Use it for nothing else."),
-        tag("div", id="asked", data_options=json.dumps(asked)),
+        tag("div", id="asked", data_options=json.dumps(options)),
         tag("script", src="passkeys.js"),
     )
 
 
-def _bytes(said: Mapping[str, Any], name: str) -> bytes:
+def _read_hex_field(payload: Mapping[str, Any], name: str) -> bytes:
     """Bytes that the page's script sent. Raises `PasskeyInvalid`."""
     try:
-        return bytes.fromhex(said[name])
+        return bytes.fromhex(payload[name])
     except (KeyError, TypeError, ValueError) as exc:
         raise PasskeyInvalid("AnswerForm", f"the page sent no {name}") from exc

@@ -73,7 +73,7 @@ class PageResponse:
 
 @dataclass(frozen=True)
 class View:
-    """A view: its path, and the function that makes its sheet or returns another view's path.
+    """A view: its path, and the function that renders it or returns a redirect's path.
 
     `menu` is the text of its menu entry, if it has one. `seconds` is the pause between updates.
     """
@@ -93,7 +93,7 @@ class Action:
 
 
 def section(name: str, *parts: str, title: str = "") -> Html:
-    """A section of a sheet. The browser replaces a section if its content has changed."""
+    """Render a section of a page. The browser replaces a section whose content changes."""
     return tag("section", *([tag("h2", title)] if title else []), *parts, id=name)
 
 
@@ -105,37 +105,40 @@ def link(text: str, *to: str, **attributes: str) -> Html:
 def paged(visit: PageRequest, found: Iterable[T], most: int) -> tuple[list[T], Html]:
     """Split a list into pages of `most` items. Returns the requested page, and links to others."""
     try:
-        at = min(max(1, int(visit.asked.get("page", 1))), sys.maxsize // (most + 1))
+        page_number = min(max(1, int(visit.asked.get("page", 1))), sys.maxsize // (most + 1))
     except ValueError:
-        at = 1
-    some = list(islice(found, (at - 1) * most, at * most + 1))
-    beside = [("Newer", at - 1)] if at > 1 else []
-    beside += [("Older", at + 1)] if len(some) > most else []
-    here = visit.path[1:]
-    links = [tag("a", text, href=f"{here}?page={to}", data_in_place="top") for text, to in beside]
-    return some[:most], tag("nav", *links, class_="pages") if links else Html("")
+        page_number = 1
+    items = list(islice(found, (page_number - 1) * most, page_number * most + 1))
+    neighbors = [("Newer", page_number - 1)] if page_number > 1 else []
+    neighbors += [("Older", page_number + 1)] if len(items) > most else []
+    path = visit.path[1:]
+    links = [
+        tag("a", text, href=f"{path}?page={target}", data_in_place="top")
+        for text, target in neighbors
+    ]
+    return items[:most], tag("nav", *links, class_="pages") if links else Html("")
 
 
 def whole(name: object) -> Html:
-    """A txid, a hash or an address in full."""
+    """Render a txid, a hash or an address without abbreviation."""
     return tag("span", str(name), class_="code")
 
 
 def facts(*rows: tuple[str, str]) -> Html:
-    """A list of names and values. Empty values are left out."""
-    said = (tag("dt", name) + tag("dd", value) for name, value in rows if value)
-    return tag("dl", *map(Html, said))
+    """Render names and values as a definition list. Empty values are left out."""
+    entries = (tag("dt", name) + tag("dd", value) for name, value in rows if value)
+    return tag("dl", *map(Html, entries))
 
 
 def failed(error: GrailError) -> PageResponse:
-    """The sheet for an error: its message, and its hint."""
+    """Render an error page with the error's message and hint."""
     hint = [tag("p", error.hint)] if error.hint else []
     title = "Not found" if isinstance(error, InvalidInput) else "No answer now"
     return PageResponse(title, [section("failed", tag("p", str(error)), *hint)])
 
 
 def content(sheet: PageResponse) -> Html:
-    """The toolbar, the title and the sections of a sheet."""
+    """Render the toolbar, the title and the sections of a page."""
     return Html("".join([*sheet.toolbar, tag("h1", sheet.title, id="title"), *sheet.sections]))
 
 
@@ -148,13 +151,13 @@ def framed(
     network: str,
     live: bool = True,
 ) -> str:
-    """The HTML document with the sheet.
+    """Render a page as a complete HTML document.
 
     The document has a menu and a search field if at least one view has a menu entry. Sheets with
     `live=False` get no updates.
     """
     menu = [
-        tag("a", view.menu, href=view.path[1:], **_current(view.path, path))
+        tag("a", view.menu, href=view.path[1:], **_mark_current_menu_entry(view.path, path))
         for view in (*views, *sheet.menu)
         if view.menu
     ]
@@ -179,7 +182,7 @@ def framed(
         tag("link", rel="stylesheet", href="page.css"),
         *([tag("script", src=name, defer="") for name in SCRIPTS] if menu and live else []),
     )
-    above = (
+    header = (
         tag("a", "Skip the menu", href=f"{path[1:]}#main", class_="skip"),
         tag(
             "header", tag("b", f"network {network}"), tag("nav", *menu, aria_label="Views"), search
@@ -188,14 +191,14 @@ def framed(
     )
     body = tag(
         "body",
-        *(above if menu else ()),
+        *(header if menu else ()),
         tag("main", content(sheet), id="main", tabindex="-1"),
         class_="grail",
     )
     return f"<!doctype html>{tag('html', head, body, lang='en')}"
 
 
-def _current(view: str, path: str) -> dict[str, str]:
+def _mark_current_menu_entry(view_path: str, path: str) -> dict[str, str]:
     """The attributes that mark the menu entry of the current view."""
-    inside = path == view or (view != "/" and path.startswith(f"{view}/"))
-    return {"aria_current": "page" if path == view else "true"} if inside else {}
+    is_current = path == view_path or (view_path != "/" and path.startswith(f"{view_path}/"))
+    return {"aria_current": "page" if path == view_path else "true"} if is_current else {}

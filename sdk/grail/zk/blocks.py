@@ -15,9 +15,18 @@ from functools import cached_property
 from itertools import accumulate, chain, pairwise
 from typing import Any, NamedTuple
 
-from grail.zk.r1cs import ONE, TERM, Constraint, Terms, file_head, file_tail, sum_bytes, sums_bytes
+from grail.zk.r1cs import (
+    ONE,
+    TERM_BYTES,
+    Constraint,
+    Terms,
+    encode_constraint_sums,
+    encode_r1cs_head,
+    encode_r1cs_tail,
+    encode_sum,
+)
 
-_PADDING = bytes(TERM - 4)
+_PADDING = bytes(TERM_BYTES - 4)
 """With this before it, a sum's count of terms takes as many bytes as a term."""
 
 
@@ -42,18 +51,20 @@ class Template:
 
     @classmethod
     def of_sums(cls, sums: list[bytes]) -> Template:
-        """Return a template that has only its `sums` and its `writer`."""
+        """Return a template that supports only `sums` and `writer`."""
         template = cls("", (), range(0))
         template.sums = sums
         return template
 
     def shifted(self, shift: int) -> list[Constraint]:
         """Return the constraints with `shift` added to each wire but the constant one."""
-        moved = {
+        shifted_sums = {
             key: {wire and wire + shift: factor for wire, factor in terms.items()}
             for key, terms in self._distinct.items()
         }
-        return [(moved[id(a)], moved[id(b)], moved[id(c)]) for a, b, c in self.rows]
+        return [
+            (shifted_sums[id(a)], shifted_sums[id(b)], shifted_sums[id(c)]) for a, b, c in self.rows
+        ]
 
     @cached_property
     def _distinct(self) -> dict[int, Terms]:
@@ -62,13 +73,13 @@ class Template:
     @cached_property
     def sums(self) -> list[bytes]:
         """The bytes of each sum, three for a constraint."""
-        return sums_bytes(self.rows)
+        return encode_constraint_sums(self.rows)
 
     @cached_property
     def constant_terms(self) -> bytes:
         """The bytes of the constraints without their wires, except the constant one."""
         parts = chain.from_iterable(self.rows)
-        return b"".join([sum_bytes({ONE: t[ONE]}) if ONE in t else bytes(4) for t in parts])
+        return b"".join([encode_sum({ONE: t[ONE]}) if ONE in t else bytes(4) for t in parts])
 
     @cached_property
     def _table(self) -> tuple[bytes, int, int, list[slice], list[int]]:
@@ -77,31 +88,31 @@ class Template:
         With it come that column as a number, the number that adds 1 to each wire in it, the place
         of each distinct sum in the table, and the order in which the constraints use these sums.
         """
-        distinct = {raw: number for number, raw in enumerate(dict.fromkeys(self.sums))}
+        distinct = {raw: index for index, raw in enumerate(dict.fromkeys(self.sums))}
         table = b"".join([_PADDING + raw for raw in distinct])
         wires = [wire for (wire,) in struct.iter_unpack("<I32x", table)]
         column, ones = (
-            int.from_bytes(struct.pack(f"<{len(wires)}I", *each), "little")
-            for each in (wires, map(bool, wires))
+            int.from_bytes(struct.pack(f"<{len(wires)}I", *values), "little")
+            for values in (wires, map(bool, wires))
         )
         ends = accumulate((len(_PADDING) + len(raw) for raw in distinct), initial=0)
-        places = [slice(start + len(_PADDING), end) for start, end in pairwise(ends)]
-        return table, column, ones, places, [distinct[raw] for raw in self.sums]
+        spans = [slice(start + len(_PADDING), end) for start, end in pairwise(ends)]
+        return table, column, ones, spans, [distinct[raw] for raw in self.sums]
 
     def writer(self) -> Callable[[int], bytes]:
-        """Return a function from a shift to the bytes of `shifted`. It is for one thread only."""
-        first, column, ones, places, order = self._table
-        table = bytearray(first)
-        distinct = [*map(memoryview(table).__getitem__, places)]
+        """Return a function that serializes the constraints at a shift. Not thread-safe."""
+        unshifted_table, column, ones, spans, order = self._table
+        table = bytearray(unshifted_table)
+        distinct = [*map(memoryview(table).__getitem__, spans)]
         sums = [*map(distinct.__getitem__, order)]
 
-        def write(shift: int) -> bytes:
-            wires = (column + shift * ones).to_bytes(4 * len(table) // TERM, "little")
+        def serialize_shifted(shift: int) -> bytes:
+            wires = (column + shift * ones).to_bytes(4 * len(table) // TERM_BYTES, "little")
             for i in range(4):
-                table[i::TERM] = wires[i::4]
+                table[i::TERM_BYTES] = wires[i::4]
             return b"".join(sums)
 
-        return write
+        return serialize_shifted
 
 
 class Block(NamedTuple):
@@ -143,36 +154,36 @@ class Constraints(Sequence[Constraint]):
     @property
     def size(self) -> int:
         """The number of bytes that the constraints take in an `.r1cs` file."""
-        return 12 * len(self) + TERM * self.terms
+        return 12 * len(self) + TERM_BYTES * self.terms
 
     def sizes_before(self) -> list[int]:
-        """Return the bytes before each constraint, and in all. Exact only outside blocks."""
+        """Return each constraint's byte offset, then the total. Exact only outside blocks."""
         sizes = []
         for singles, block in self.runs():
-            sizes += [12 + TERM * sum(map(len, row)) for row in self.single[singles]]
+            sizes += [12 + TERM_BYTES * sum(map(len, row)) for row in self.single[singles]]
             if block is not None:
                 sizes += [12] * len(block.template.rows)
-                sizes[-1] += TERM * block.template.terms
+                sizes[-1] += TERM_BYTES * block.template.terms
         return [*accumulate(sizes, initial=0)]
 
     def runs(self) -> Iterator[tuple[slice, Block | None]]:
         """Yield each block with the part of `single` before it, and at last the rest with None."""
-        at = 0
+        start = 0
         for block in self.blocks:
-            yield slice(at, block.after), block
-            at = block.after
-        yield slice(at, len(self.single)), None
+            yield slice(start, block.after), block
+            start = block.after
+        yield slice(start, len(self.single)), None
 
     def singles_before(self, index: int) -> int:
         """Return how many of the first `index` constraints are in no block."""
-        if (block := self._block_from(index)) is None:
+        if (block := self._find_preceding_block(index)) is None:
             return index
         return block.after + max(0, index - block.first - len(block.template.rows))
 
-    def _block_from(self, index: int) -> Block | None:
+    def _find_preceding_block(self, index: int) -> Block | None:
         """Return the last block that starts at or before a constraint."""
-        at = bisect_right(self.blocks, index, key=lambda block: block.first)
-        return self.blocks[at - 1] if at else None
+        position = bisect_right(self.blocks, index, key=lambda block: block.first)
+        return self.blocks[position - 1] if position else None
 
     def __len__(self) -> int:
         return len(self.single) + self.in_blocks
@@ -186,18 +197,18 @@ class Constraints(Sequence[Constraint]):
         if isinstance(index, slice):
             return [*self][index]
         index = range(len(self))[index]
-        block, (known, rows) = self._block_from(index), self._read
+        block, (cached_block, rows) = self._find_preceding_block(index), self._read
         if block is None or index >= block.first + len(block.template.rows):
             return self.single[self.singles_before(index)]
-        if block is not known:
+        if block is not cached_block:
             _, rows = self._read = block, block.template.shifted(block.shift)
         return rows[index - block.first]
 
     def __eq__(self, other: object) -> bool:
         if isinstance(other, Constraints) and self.blocks == other.blocks:
             return self.single == other.single
-        is_alike = isinstance(other, Constraints | list) and len(self) == len(other)
-        return is_alike and [*self] == [*other]  # type: ignore[misc]
+        has_same_length = isinstance(other, Constraints | list) and len(self) == len(other)
+        return has_same_length and [*self] == [*other]  # type: ignore[misc]
 
     __hash__ = None  # type: ignore[assignment]
 
@@ -210,11 +221,14 @@ class R1csFile:
 
     def __init__(self, constraints: Constraints, n_wires: int, n_public: int) -> None:
         self._constraints, self._counts = constraints, (n_wires, n_public, len(constraints))
-        self._sums = sums_bytes(constraints.single)
-        self.head, self.tail = file_head(*self._counts, constraints.size), file_tail(n_wires)
+        self._sums = encode_constraint_sums(constraints.single)
+        self.head, self.tail = (
+            encode_r1cs_head(*self._counts, constraints.size),
+            encode_r1cs_tail(n_wires),
+        )
 
     def runs(self) -> Iterator[tuple[list[bytes], Block | None]]:
-        """Yield what `Constraints.runs` does, with the bytes of each sum of single constraints."""
+        """Like `Constraints.iter_segments`, with the single constraints' serialized sums."""
         for singles, block in self._constraints.runs():
             yield self._sums[3 * singles.start : 3 * singles.stop], block
 
@@ -222,7 +236,7 @@ class R1csFile:
         templates = {block.template for block in self._constraints.blocks}
         writers = {template: template.writer() for template in templates}
         yield self.head
-        yield from self._body(lambda block: writers[block.template](block.shift))
+        yield from self._iter_body_chunks(lambda block: writers[block.template](block.shift))
         yield self.tail
 
     def public_part(self) -> bytes:
@@ -230,12 +244,12 @@ class R1csFile:
 
         A verifying key depends only on these terms, and on the hash of the whole file.
         """
-        body = [*self._body(lambda block: block.template.constant_terms)]
-        head = file_head(*self._counts, sum(map(len, body)))
+        body = [*self._iter_body_chunks(lambda block: block.template.constant_terms)]
+        head = encode_r1cs_head(*self._counts, sum(map(len, body)))
         return b"".join([head, *body, self.tail])
 
-    def _body(self, write: Callable[[Block], bytes]) -> Iterable[bytes]:
+    def _iter_body_chunks(self, serialize_block: Callable[[Block], bytes]) -> Iterable[bytes]:
         for sums, block in self.runs():
             yield b"".join(sums)
             if block is not None:
-                yield write(block)
+                yield serialize_block(block)

@@ -36,7 +36,7 @@ from grail.zk.location import app_line, centered, refuse, unsatisfied
 from grail.zk.program import OPERATION, Op, Program, ProgramFile, Routine, evaluate
 from grail.zk.r1cs import MODULUS, ONE, Constraint, R1cs, Terms, inverse, value_of
 from grail.zk.soundness import free_signals
-from grail.zk.unused_wires import restricted
+from grail.zk.unused_wires import find_restricted_wires
 
 MAX_TERMS = 128
 """Maximum number of terms in a sum. A longer sum is replaced by one new wire."""
@@ -44,7 +44,7 @@ MAX_TERMS = 128
 MAX_NAME = 100
 """Maximum number of characters in the name of a computed value. Longer names are left out."""
 
-_NESTED = nullcontext()
+_NULL_CONTEXT = nullcontext()
 
 size_check: ContextVar[Callable[[Circuit], None] | None] = ContextVar("size_check", default=None)
 """A function that new circuits call every few statements. It raises to stop a runaway loop."""
@@ -55,47 +55,53 @@ class Provable:
 
     __slots__ = ()
 
-    def _misused(self, what: str, instead: str) -> InvalidInput:
+    def _make_misuse_error(self, operation: str, hint: str) -> InvalidInput:
         return InvalidInput(
-            f"{what} cannot work on a provable {type(self).__name__}: it has no value yet",
-            hint=instead,
+            f"{operation} cannot work on a provable {type(self).__name__}: it has no value yet",
+            hint=hint,
         )
 
     def __bool__(self) -> bool:
-        raise self._misused(
+        raise self._make_misuse_error(
             "`if`, `while`, `assert`, `and`, `or`, `not`, `min` or a chained comparison",
             "use select(), &, |, ~, or one of the assert_... methods",
         )
 
     def __eq__(self, other: object) -> bool:
-        raise self._misused("`==` or `in`", "use assert_equal() or equal()")
+        raise self._make_misuse_error("`==` or `in`", "use assert_equal() or equal()")
 
     def __ne__(self, other: object) -> bool:
-        raise self._misused("`!=`", "use ~equal() or assert_nonzero()")
+        raise self._make_misuse_error("`!=`", "use ~equal() or assert_nonzero()")
 
     def __hash__(self) -> int:
-        raise self._misused("hash(), a set or a dictionary key", "use a string as the key")
+        raise self._make_misuse_error(
+            "hash(), a set or a dictionary key", "use a string as the key"
+        )
 
     def __index__(self) -> int:
-        raise self._misused("range(), an index or a slice", "use select() over constant indexes")
+        raise self._make_misuse_error(
+            "range(), an index or a slice", "use select() over constant indexes"
+        )
 
     def __int__(self) -> int:
-        raise self._misused("int()", "compute with the provable value itself")
+        raise self._make_misuse_error("int()", "compute with the provable value itself")
 
     def __float__(self) -> float:
-        raise self._misused("float()", "compute with integers only")
+        raise self._make_misuse_error("float()", "compute with integers only")
 
     def __round__(self, digits: int | None = None) -> int:
-        raise self._misused("round()", "use divide()")
+        raise self._make_misuse_error("round()", "use divide()")
 
     def __iter__(self) -> NoReturn:
-        raise self._misused("iteration", "use to_bits() for its bits")
+        raise self._make_misuse_error("iteration", "use to_bits() for its bits")
 
     def __len__(self) -> int:
-        raise self._misused("len()", "use a Python list, whose length is a constant")
+        raise self._make_misuse_error("len()", "use a Python list, whose length is a constant")
 
     def __reduce__(self) -> NoReturn:
-        raise self._misused("pickling or copying", "use the value itself, in its own circuit")
+        raise self._make_misuse_error(
+            "pickling or copying", "use the value itself, in its own circuit"
+        )
 
 
 class Field(Provable):
@@ -136,7 +142,9 @@ class Field(Provable):
     def value(self) -> int:
         """A constant's value. Raises: InvalidInput when the combination is not a constant."""
         if not self.is_constant:
-            raise self._misused("reading .value", "read .value only if .is_constant is true")
+            raise self._make_misuse_error(
+                "reading .value", "read .value only if .is_constant is true"
+            )
         return self.terms.get(ONE, 0)
 
     def named(self, name: str) -> Field:
@@ -152,22 +160,22 @@ class Field(Provable):
 
     def __add__(self, other: Field | int) -> Field:
         right = as_field(other)
-        return self._sum(right, 1, "+")
+        return self._add_scaled(right, 1, "+")
 
     def __radd__(self, other: int) -> Field:
         return as_field(other) + self
 
     def __sub__(self, other: Field | int) -> Field:
         right = as_field(other)
-        return self._sum(right, -1, "-")
+        return self._add_scaled(right, -1, "-")
 
     def __rsub__(self, other: int) -> Field:
         return as_field(other) - self
 
     def __neg__(self) -> Field:
-        return self._scaled(MODULUS - 1)
+        return self._scale_by(MODULUS - 1)
 
-    def _sum(self, right: Field, factor: int, sign: str) -> Field:
+    def _add_scaled(self, right: Field, factor: int, symbol: str) -> Field:
         terms = dict(self.terms)
         for wire, coefficient in right.terms.items():
             total = (terms.get(wire, 0) + factor * coefficient) % MODULUS
@@ -176,16 +184,16 @@ class Field(Provable):
             else:
                 terms.pop(wire, None)
         circuit = circuit_of(self, right)
-        name = _name(self.name, sign, right.name)
+        name = _format_expression(self.name, symbol, right.name)
         result = Field(terms, circuit, name=name, secret=self.secret or right.secret)
         if circuit is not None and len(terms) > MAX_TERMS:
             return circuit.materialise(result)
         return result
 
-    def _scaled(self, factor: int) -> Field:
+    def _scale_by(self, factor: int) -> Field:
         factor %= MODULUS
         terms = {w: c * factor % MODULUS for w, c in self.terms.items()} if factor else {}
-        name = _name(str(centered(factor)), "*", self.name)
+        name = _format_expression(str(centered(factor)), "*", self.name)
         return Field(terms, self.circuit, name=name, secret=self.secret)
 
     # ------------------------------------------------------------------ one constraint each
@@ -193,18 +201,20 @@ class Field(Provable):
     def __mul__(self, other: Field | int) -> Field:
         right = as_field(other)
         if right.is_constant:
-            return self._scaled(right.value)
+            return self._scale_by(right.value)
         if self.is_constant:
-            return right._scaled(self.value)
+            return right._scale_by(self.value)
         product = existing_circuit(self, right).multiply(self, right)
-        product.name = _name(self.name, "*", right.name)
+        product.name = _format_expression(self.name, "*", right.name)
         return product
 
     def __rmul__(self, other: int) -> Field:
         return self * other
 
     def __truediv__(self, other: Field | int) -> NoReturn:
-        raise self._misused("`/`", "use divide() for whole numbers, or multiply by inverse()")
+        raise self._make_misuse_error(
+            "`/`", "use divide() for whole numbers, or multiply by inverse()"
+        )
 
     __rtruediv__ = __floordiv__ = __rfloordiv__ = __mod__ = __rmod__ = __truediv__
 
@@ -250,14 +260,14 @@ def as_field(value: Any) -> Field:
 
 def circuit_of(*values: Field) -> Circuit | None:
     """Return the values' circuit, or None for constants. Raises: InvalidInput for two circuits."""
-    found: Circuit | None = None
+    circuit: Circuit | None = None
     for value in values:
-        if value.circuit is None or value.circuit is found:
+        if value.circuit is None or value.circuit is circuit:
             continue
-        if found is not None:
+        if circuit is not None:
             raise InvalidInput("one expression mixes values of two circuits")
-        found = value.circuit
-    return found
+        circuit = value.circuit
+    return circuit
 
 
 def existing_circuit(*values: Field) -> Circuit:
@@ -295,10 +305,10 @@ def assert_product(left: Field, right: Field, product: Field | int, message: str
         circuit.enforce(left, right, result)
 
 
-def _name(left: str, sign: str, right: str) -> str:
+def _format_expression(left: str, symbol: str, right: str) -> str:
     if not left or not right:
         return ""
-    name = f"({left} {sign} {right})"
+    name = f"({left} {symbol} {right})"
     return name if len(name) <= MAX_NAME else ""
 
 
@@ -313,14 +323,14 @@ class Statement:
 
     def failed(self, witness: Sequence[int]) -> Unsatisfied:
         """Return the error for a witness that breaks this statement."""
-        values, hidden = {}, []
+        values, secret_labels = {}, []
         for role, field in self.operands:
             label = role if field.is_constant else field.name or role
             if field.secret:
-                hidden.append(label)
+                secret_labels.append(label)
             else:
                 values[label] = value_of(field.terms, witness)
-        return unsatisfied(self.message, self.file, self.line, values, tuple(hidden))
+        return unsatisfied(self.message, self.file, self.line, values, tuple(secret_labels))
 
 
 @dataclass(frozen=True, slots=True)
@@ -342,15 +352,20 @@ class Gadget:
 
     def __init__(self, name: str, outputs: Sequence[Field], lookback: int) -> None:
         circuit = existing_circuit(*outputs)
-        self.outputs, self.routine = [each.terms for each in outputs], Routine(circuit.operations)
-        own = range(1 + lookback, circuit.n_wires)
-        self.registers = [circuit.register(Field({wire: 1})) for wire in own]
-        used = sorted({wire for terms in self.outputs for wire in terms})
-        self.template = Template(name, circuit.constraints.single, own, sorted(circuit.given), used)
+        self.outputs, self.routine = (
+            [output.terms for output in outputs],
+            Routine(circuit.operations),
+        )
+        own_wires = range(1 + lookback, circuit.n_wires)
+        self.registers = [circuit.register(Field({wire: 1})) for wire in own_wires]
+        output_wires = sorted({wire for terms in self.outputs for wire in terms})
+        self.template = Template(
+            name, circuit.constraints.single, own_wires, sorted(circuit.given), output_wires
+        )
 
 
 @cache
-def _booleans(n: int) -> Template:
+def _build_boolean_template(n: int) -> Template:
     """Return the constraints that each of n wires is 0 or 1."""
     zero: Terms = {}
     rows = [({wire: 1}, {wire: 1, ONE: MODULUS - 1}, zero) for wire in range(1, n + 1)]
@@ -380,15 +395,15 @@ class Circuit:
         """A boolean. Where it is 0, new constraints always hold, and new hints must be 0."""
 
     def guarded(self, guard: Field | None) -> AbstractContextManager[None]:
-        """Return a context with another guard. None suits a gadget that refuses no value."""
-        return _NESTED if guard is self.guard else _guarding(self, guard)
+        """Return a context with another guard. Pass None for a gadget that never fails."""
+        return _NULL_CONTEXT if guard is self.guard else _override_guard(self, guard)
 
     # ------------------------------------------------------------------ wires
 
     def public(self, name: str) -> Field:
         """Add a public wire. Its value is an input of the circuit."""
         field = self.reserve_public(name)
-        self._registers[-1] = self._input(name)
+        self._registers[-1] = self._declare_input(name)
         self.given.add(self.n_public)
         return field
 
@@ -410,11 +425,11 @@ class Circuit:
 
     def private(self, name: str, *, secret: bool = False) -> Field:
         """Add a private wire. Its value is an input of the circuit."""
-        field = self.allocate(self._input(name), name=name, secret=secret)
+        field = self.allocate(self._declare_input(name), name=name, secret=secret)
         self.given.update(field.terms)
         return field
 
-    def _input(self, name: str) -> int:
+    def _declare_input(self, name: str) -> int:
         if name in self.input_names:
             raise InvalidInput(f"two inputs are named {name!r}")
         self.input_names.append(name)
@@ -467,11 +482,11 @@ class Circuit:
         Only the outermost of nested contexts counts. So the constraints of a gadget belong to the
         line that called the gadget.
         """
-        return _NESTED if self._open is not None else _Stating(self, message, operands)
+        return _NULL_CONTEXT if self._open is not None else _StatementScope(self, message, operands)
 
     def statement_at(self, line: tuple[str, int], message: str) -> AbstractContextManager[None]:
         """As `statement`, for a rule that is added after the file and line that caused it."""
-        return _Stating(self, message, {}, line)
+        return _StatementScope(self, message, {}, line)
 
     def typing(self) -> _Typing:
         """Return a context for constraints that only check an input's type, such as its range."""
@@ -485,25 +500,27 @@ class Circuit:
             return
         if self.guard is not None:
             a, b, c = self.guard, a * b - c, Field.constant(0)
-        self._add([(a.terms, b.terms, c.terms)], len(a.terms) + len(b.terms) + len(c.terms))
+        self._add_constraints(
+            [(a.terms, b.terms, c.terms)], len(a.terms) + len(b.terms) + len(c.terms)
+        )
 
-    def _add(self, rows: list[Constraint], terms: int) -> None:
+    def _add_constraints(self, rows: list[Constraint], term_count: int) -> None:
         constraints = self.constraints
         if self._in_typing:
             self._typing.update(range(len(constraints), len(constraints) + len(rows)))
         if not self.statements or self.statements[-1] is not self._open:
-            self._begin()
+            self._begin_statement()
         constraints.single += rows
-        constraints.terms += terms
+        constraints.terms += term_count
 
     def _add_block(self, template: Template, shift: int) -> None:
         if self._in_typing:
             self._typing.add(len(self.constraints))
         if not self.statements or self.statements[-1] is not self._open:
-            self._begin()
+            self._begin_statement()
         self.constraints.add_block(template, shift)
 
-    def _begin(self) -> None:
+    def _begin_statement(self) -> None:
         """Record the open statement, before its first constraint."""
         assert self._open is not None  # gadgets open a statement
         if self._check_size is not None and len(self.statements) % 16 == 0:
@@ -518,7 +535,7 @@ class Circuit:
         """
         first = len(self._registers)
         self._registers += self._program.bits(self.register(value), n)
-        self._add_block(_booleans(n), first - 1)
+        self._add_block(_build_boolean_template(n), first - 1)
         return range(first, first + n)
 
     def fifth_power(self, value: Field) -> int:
@@ -531,7 +548,7 @@ class Circuit:
         self._registers += squared, emit(Op.MUL, squared, squared), emit(Op.MUL, squared + 1, base)
         x, square, fourth = value.terms, {wire: 1}, {wire + 1: 1}
         rows: list[Constraint] = [(x, x, square), (square, square, fourth)]
-        self._add([*rows, (fourth, x, {wire + 2: 1})], 3 * len(x) + 6)
+        self._add_constraints([*rows, (fourth, x, {wire + 2: 1})], 3 * len(x) + 6)
         return wire + 2
 
     def apply(self, gadget: Gadget) -> int:
@@ -552,20 +569,25 @@ class Circuit:
 
         `inputs` are wires of this circuit, one for each input of the other circuit.
         """
-        part = value.circuit
-        assert part is not None
-        program, registers = part._program, part._registers  # noqa: SLF001, of the same class
-        own = 1 + len(inputs)  # wires of the other circuit that exist here already
+        subcircuit = value.circuit
+        assert subcircuit is not None
+        program, registers = subcircuit._program, subcircuit._registers  # noqa: SLF001, of the same class
+        shared_wires = 1 + len(inputs)  # wires of the other circuit that exist here already
         wires = [ONE, *(wire for field in inputs for wire in field.terms)]
-        wires += range(self.n_wires, self.n_wires + part.n_wires - own)
-        places = self._program.include(program, [self.register(field) for field in inputs])
-        self._registers += [None if each is None else places[each] for each in registers[own:]]
-        moved: dict[int, Field] = {}  # a cache: one combination may be in several constraints
-        for constraint in [*part.constraints]:  # in a list, no two combinations get the same id
+        wires += range(self.n_wires, self.n_wires + subcircuit.n_wires - shared_wires)
+        register_map = self._program.include(program, [self.register(field) for field in inputs])
+        self._registers += [
+            None if register is None else register_map[register]
+            for register in registers[shared_wires:]
+        ]
+        copies: dict[int, Field] = {}  # a cache: one combination may be in several constraints
+        for constraint in [
+            *subcircuit.constraints
+        ]:  # in a list, no two combinations get the same id
             for terms in constraint:
-                if id(terms) not in moved:
-                    moved[id(terms)] = Field({wires[wire]: c for wire, c in terms.items()}, self)
-            self.enforce(*(moved[id(terms)] for terms in constraint))
+                if id(terms) not in copies:
+                    copies[id(terms)] = Field({wires[wire]: c for wire, c in terms.items()}, self)
+            self.enforce(*(copies[id(terms)] for terms in constraint))
         secret = any(field.secret for field in inputs)
         return Field({wires[wire]: c for wire, c in value.terms.items()}, self, secret=secret)
 
@@ -642,7 +664,7 @@ class Circuit:
             (self.n_public, self.input_names, self._registers, sorted(self._typing)),
             constraints.single,
             [(block.template.name, *block[1:]) for block in constraints.blocks],
-            [(each.wire, each.first_use) for each in self.comparisons],
+            [(comparison.wire, comparison.first_use) for comparison in self.comparisons],
             (program.inputs, program.constants, program.numbers, program.codes, program.operands),
             [call[1:] for call in program.calls],
         )
@@ -657,17 +679,21 @@ class Circuit:
 
     def rules(self) -> Iterator[Constraint]:
         """Yield all constraints except those that only check an input's type."""
-        typing = set(self._typing)
+        type_checks = set(self._typing)
         for template, _, first, _ in self.constraints.blocks:
-            typing.update(range(first, first + len(template.rows)) if first in typing else ())
-        return (each for i, each in enumerate(self.constraints) if i not in typing)
+            type_checks.update(
+                range(first, first + len(template.rows)) if first in type_checks else ()
+            )
+        return (constraint for i, constraint in enumerate(self.constraints) if i not in type_checks)
 
     def single_rules(self) -> list[Constraint]:
         """Return the `rules` outside blocks. No block has a wire that is an input."""
         constraints = self.constraints
-        of_blocks = {block.first for block in constraints.blocks}
-        typing = {constraints.singles_before(index) for index in self._typing - of_blocks}
-        return [each for i, each in enumerate(constraints.single) if i not in typing]
+        block_starts = {block.first for block in constraints.blocks}
+        type_checks = {constraints.singles_before(index) for index in self._typing - block_starts}
+        return [
+            constraint for i, constraint in enumerate(constraints.single) if i not in type_checks
+        ]
 
     def touched(self, given: Collection[int]) -> set[int]:
         """Return the wires that the constraints really restrict.
@@ -679,30 +705,30 @@ class Circuit:
           if it is not in `given`, and no other constraint uses it. Examples are a product that
           nothing uses, and a private input whose only constraint is to equal a public input.
         """
-        wires, blocks = self._restricted(given)
+        wires, blocks = self._find_restricted_wires(given)
         constant = [ONE] if blocks else []  # every block has a constant term
         return wires.union(constant, *(block.wires for block in blocks))
 
     def touched_inputs(self, given: Collection[int]) -> set[int]:
         """Return the inputs among the wires of `touched`, without listing the wires of blocks."""
-        return self._restricted(given)[0] & self.given
+        return self._find_restricted_wires(given)[0] & self.given
 
-    def _restricted(self, given: Collection[int]) -> tuple[set[int], list[Block]]:
-        key = len(self.constraints), frozenset(given)
+    def _find_restricted_wires(self, fixed_wires: Collection[int]) -> tuple[set[int], list[Block]]:
+        key = len(self.constraints), frozenset(fixed_wires)
         if self._touched[0] != key:  # the compiler asks twice
             blocks = [block for block in self.constraints.blocks if block.first not in self._typing]
-            self._touched = key, restricted(self.single_rules(), blocks, given)
+            self._touched = key, find_restricted_wires(self.single_rules(), blocks, fixed_wires)
         return self._touched[1]
 
     def unused_comparisons(self) -> list[Statement]:
         """Return the comparisons without effect, because no later constraint uses their result."""
-        constraints, later, unused = self.constraints, set[int](), []
+        constraints, later_wires, unused = self.constraints, set[int](), []
         end = len(constraints.single)  # no block reads the result of a comparison
         for comparison in reversed(self.comparisons):
             start = constraints.singles_before(comparison.first_use)
-            later.update(*chain.from_iterable(constraints.single[start:end]))
+            later_wires.update(*chain.from_iterable(constraints.single[start:end]))
             end = start
-            if comparison.wire not in later:
+            if comparison.wire not in later_wires:
                 unused.append(comparison.statement)
         return unused[::-1]
 
@@ -721,22 +747,22 @@ class Circuit:
         Raises: Unsatisfied at the first constraint that fails; InvalidInput for wrong inputs.
         """
         witness = evaluate(self.program(), inputs)
-        failed = self.r1cs().first_failure(witness)
-        if failed is not None:
-            raise self.explain(failed, witness)
+        failed_index = self.r1cs().first_failure(witness)
+        if failed_index is not None:
+            raise self.explain(failed_index, witness)
         return witness
 
 
 @contextmanager
-def _guarding(circuit: Circuit, guard: Field | None) -> Iterator[None]:
-    outer, circuit.guard = circuit.guard, guard
+def _override_guard(circuit: Circuit, guard: Field | None) -> Iterator[None]:
+    outer_guard, circuit.guard = circuit.guard, guard
     try:
         yield
     finally:
-        circuit.guard = outer
+        circuit.guard = outer_guard
 
 
-class _Stating:
+class _StatementScope:
     __slots__ = ("_circuit", "_line", "_message", "_operands", "_outer")
 
     def __init__(

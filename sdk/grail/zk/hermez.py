@@ -41,6 +41,6 @@ HASHES = {
 """The hash of each file, by its power."""
 
 
-def file_name(power: int) -> str:
+def get_ptau_file_name(power: int) -> str:
     """The name of the smallest published file for circuits of 2^power rows."""
     return f"powersOfTau28_hez_final_{max(power, min(HASHES)):02}.ptau"

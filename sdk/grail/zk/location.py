@@ -19,9 +19,13 @@ from typing import Any, NoReturn
 
 from grail.errors import RefusalKind, Unsatisfied, escaped
 from grail.native import R
-from grail.zk.refusal_kinds import kind_of
+from grail.zk.refusal_kinds import classify_rule_message
 
-_LANGUAGE = ("grail.zk.", "grail.contract.", "collections.abc")  # the last has methods of lists
+_LANGUAGE_MODULES = (
+    "grail.zk.",
+    "grail.contract.",
+    "collections.abc",
+)  # the last has methods of lists
 
 _HINTS = {
     RefusalKind.UNDERFLOW: "subtract no more than there is; in an app, I64(a) - b may be negative",
@@ -30,25 +34,25 @@ _HINTS = {
     "with a Token field: tx.open(self.Box(token=token), {token: amount})",
 }
 
-_deferred: ContextVar[tuple[str, int] | None] = ContextVar("deferred", default=None)
+_deferred_line: ContextVar[tuple[str, int] | None] = ContextVar("deferred", default=None)
 
 
 @contextmanager
-def on_behalf_of(line: tuple[str, int] | None) -> Iterator[None]:
+def attribute_to_line(line: tuple[str, int] | None) -> Iterator[None]:
     """Attribute the block's constraints to an earlier line, whose work was deferred."""
-    token = _deferred.set(line)
+    token = _deferred_line.set(line)
     try:
         yield
     finally:
-        _deferred.reset(token)
+        _deferred_line.reset(token)
 
 
 def app_line() -> tuple[str, int]:
     """Return the file and line of the innermost stack frame in the app's own code."""
-    if line := _deferred.get():
+    if line := _deferred_line.get():
         return line
     frame = sys._getframe(1)  # noqa: SLF001, inspect.stack() is 1,000 times slower
-    while is_of_language(frame) and frame.f_back:
+    while is_language_frame(frame) and frame.f_back:
         frame = frame.f_back
     return frame.f_code.co_filename, frame.f_lineno
 
@@ -56,40 +60,42 @@ def app_line() -> tuple[str, int]:
 def raised_at(error: BaseException) -> tuple[str, int]:
     """Return the file and line of the app's code at which a Python error was raised."""
     frames = list(traceback.walk_tb(error.__traceback__))
-    own = [(f.f_code.co_filename, line) for f, line in frames if not is_of_language(f)] or [("", 0)]
-    return [at for at in own if at[0] == own[0][0]][-1]
+    app_lines = [
+        (f.f_code.co_filename, line) for f, line in frames if not is_language_frame(f)
+    ] or [("", 0)]
+    return [location for location in app_lines if location[0] == app_lines[0][0]][-1]
 
 
-def is_of_language(frame: FrameType) -> bool:
+def is_language_frame(frame: FrameType) -> bool:
     """Return whether a frame belongs to the SDK's language, and not to an app."""
     name: str = frame.f_globals.get("__name__", "")
-    return name.startswith(_LANGUAGE) or name in {"copy", "enum"}
+    return name.startswith(_LANGUAGE_MODULES) or name in {"copy", "enum"}
 
 
 def place(file: str, line: int) -> str:
     """Format a location for errors: `app.py:12`, or in a notebook `Cell In[3], line 12`."""
     ipython = sys.modules.get("IPython")
     shell = None if ipython is None else ipython.get_ipython()
-    cell = None if shell is None else _cell_of(file, shell)
-    return f"{_name_of(file)}:{line}" if cell is None else f"{cell}, line {line}"
+    cell = None if shell is None else _find_notebook_cell(file, shell)
+    return f"{_get_base_name(file)}:{line}" if cell is None else f"{cell}, line {line}"
 
 
 @lru_cache(256)
-def _name_of(file: str) -> str:
+def _get_base_name(file: str) -> str:
     return PurePath(file).name
 
 
-def _cell_of(file: str, shell: Any) -> str | None:
-    if name_of := getattr(getattr(shell, "compile", None), "format_code_name", None):
-        return " ".join(name_of(file) or ()) or None
+def _find_notebook_cell(file: str, shell: Any) -> str | None:
+    if format_code_name := getattr(getattr(shell, "compile", None), "format_code_name", None):
+        return " ".join(format_code_name(file) or ()) or None
     # IPython 7, which Google Colab has, keeps no table of its cells' files.
     text = "".join(linecache.getlines(file)).strip()
     cells = getattr(getattr(shell, "history_manager", None), "input_hist_parsed", ())
-    same = [number for number, cell in enumerate(cells) if text and cell.strip() == text]
-    return f"Cell In[{same[-1]}]" if same else None
+    matching_cells = [number for number, cell in enumerate(cells) if text and cell.strip() == text]
+    return f"Cell In[{matching_cells[-1]}]" if matching_cells else None
 
 
-def without_place(error: Exception) -> str:
+def format_without_location(error: Exception) -> str:
     """Return the text of an error from outside an app's methods, without the compiler's line."""
     return str(error).removeprefix(f"{place(*app_line())}: ")
 
@@ -112,12 +118,12 @@ def unsatisfied(
 
     Give the `kind` if the message is no longer the rule's own.
     """
-    kind = kind or kind_of(message)
-    shown = [f"{name} = {centered(value)}" for name, value in values.items()]
-    shown += [f"{name} is private" for name in hidden]
+    kind = kind or classify_rule_message(message)
+    details = [f"{name} = {centered(value)}" for name, value in values.items()]
+    details += [f"{name} is private" for name in hidden]
     text = f"{place(file, line)}: {message}" if file else message
-    if shown:
-        text += f" ({', '.join(shown)})"
+    if details:
+        text += f" ({', '.join(details)})"
     hint = _HINTS.get(kind, "")
     error = Unsatisfied(escaped(text), file=file, line=line, values=values, hint=hint)
     error.kind = kind

@@ -33,13 +33,13 @@ class Contribution:
     beacon: bytes | None
 
 
-def power_for(r1cs: bytes) -> int:
+def compute_min_ptau_power(r1cs: bytes) -> int:
     """The smallest power of a `.ptau` file that serves this circuit. Raises `DecodeError`."""
     info = native.r1cs_info(r1cs)
     return (info.constraints + info.publics).bit_length()
 
 
-class Powers:
+class PowersOfTau:
     """Prepared powers of tau for circuits of up to 2^power rows. Call `check` before using them.
 
     - `hash`: BLAKE2b-512 of the whole file, as snarkjs' README lists it.
@@ -52,16 +52,18 @@ class Powers:
         self.power = power
         self.hash = hashlib.blake2b(ptau).digest()
         self.hermez = self.hash.hex() in hermez.HASHES.values()
-        self._hint = f"take {hermez.file_name(power)} of the Hermez ceremony (docs/keys.md)"
+        self._hint = (
+            f"take {hermez.get_ptau_file_name(power)} of the Hermez ceremony (docs/keys.md)"
+        )
         try:
             self._native = native.Powers(ptau, power)
         except DecodeError as exc:
             raise CeremonyInvalid("PtauDamaged", str(exc), hint=self._hint) from exc
-        found, prepared = self._native.info()
-        if found < power:
-            text = f"got power {found}, expected at least {power} for the largest circuit"
+        file_power, is_prepared = self._native.info()
+        if file_power < power:
+            text = f"got power {file_power}, expected at least {power} for the largest circuit"
             raise CeremonyInvalid("PtauTooSmall", text, hint=self._hint)
-        if not prepared:
+        if not is_prepared:
             raise CeremonyInvalid(
                 "PtauNotPrepared",
                 "the file lacks the points for phase 2",
@@ -78,7 +80,7 @@ class Powers:
         except DecodeError as exc:
             raise CeremonyInvalid("PtauDamaged", str(exc), hint=self._hint) from exc
 
-    def first_key(self, r1cs: bytes) -> bytes:
+    def create_initial_key(self, r1cs: bytes) -> bytes:
         """The key without contributions, as `snarkjs groth16 setup` makes it. It is not safe."""
         return self._native.first_key(r1cs)
 
@@ -87,7 +89,7 @@ class Powers:
 
         Raises `CeremonyInvalid`. docs/keys.md lists the checks.
         """
-        listed = contributions(zkey)
+        key_contributions = read_contributions(zkey)
         try:
             self._native.verify(r1cs, zkey)
         except DecodeError as exc:
@@ -95,26 +97,26 @@ class Powers:
         except CeremonyInvalid as exc:
             if exc.number is None:
                 raise
-            name = listed[exc.number - 1].name
+            name = key_contributions[exc.number - 1].name
             raise CeremonyInvalid(
                 exc.rule, exc.reason, number=exc.number, contributor=name
             ) from None
-        return listed
+        return key_contributions
 
 
-def contributions(zkey: bytes) -> tuple[Contribution, ...]:
+def read_contributions(zkey: bytes) -> tuple[Contribution, ...]:
     """The contributions that a key lists, not verified. Raises `CeremonyInvalid` (Format)."""
     try:
-        listed = native.zkey_contributions(zkey)
+        records = native.zkey_contributions(zkey)
     except DecodeError as exc:
         raise CeremonyInvalid("Format", str(exc)) from exc
     return tuple(
         Contribution(one_line(name.decode(errors="replace")), hash_, beacon[0] if beacon else None)
-        for name, hash_, beacon in listed
+        for name, hash_, beacon in records
     )
 
 
-def check_name(name: str) -> None:
+def check_contributor_name(name: str) -> None:
     """Raise `InvalidInput` unless a contributor's name is one short line."""
     with suppress(UnicodeEncodeError):
         if name.strip() and name.isprintable() and len(name.encode()) <= MAX_NAME:
@@ -125,10 +127,10 @@ def check_name(name: str) -> None:
     )
 
 
-def contribute(zkey: bytes, name: str) -> bytes:
+def add_contribution(zkey: bytes, name: str) -> bytes:
     """Return the key with one more contribution. Its secret comes from the system, and is wiped.
 
     Verify the key first. Else a stranger chooses the points that are divided by the secret.
     """
-    check_name(name)
+    check_contributor_name(name)
     return native.zkey_contribute(zkey, name.encode())

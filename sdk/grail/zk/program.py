@@ -87,22 +87,29 @@ class Routine:
         self.length, self.constants = program.length, [*program.constants]
         self._codes, operands = program.codes, program.operands
         self._operands = [ORIGIN + r if r >= 0 else 0 for r in operands]
-        given = dict(zip((*program.inputs, *program.constants.values()), count()))
-        self._given = [(at, given[r]) for at, r in enumerate(operands) if r in given]
+        external_indexes = dict(zip((*program.inputs, *program.constants.values()), count()))
+        self._external_operands = [
+            (position, external_indexes[r])
+            for position, r in enumerate(operands)
+            if r in external_indexes
+        ]
         inputs = set(program.inputs)
-        results = operations(bytes(self.length), [r >= 0 or r in inputs for r in operands])
+        results = encode_operations(bytes(self.length), [r >= 0 or r in inputs for r in operands])
         self.ones = int.from_bytes(results, "little")
         """The number that adds 1 to each operand that is the result of an operation."""
 
     def placed(self, distances: Sequence[int], constants: Iterable[int]) -> int:
-        """Return the operations for these distances of inputs and registers of constants."""
-        given, operands = [*(ORIGIN - each for each in distances), *constants], [*self._operands]
-        for at, index in self._given:
-            operands[at] = given[index]
-        return int.from_bytes(operations(self._codes, operands), "little")
+        """Return the packed operations, with the inputs' and constants' registers filled in."""
+        external_registers, operands = (
+            [*(ORIGIN - distance for distance in distances), *constants],
+            [*self._operands],
+        )
+        for position, index in self._external_operands:
+            operands[position] = external_registers[index]
+        return int.from_bytes(encode_operations(self._codes, operands), "little")
 
     def written(self, number: int) -> bytes:
-        """Return the bytes of the operations in a number."""
+        """Return the bytes of operations that are packed into one integer."""
         return number.to_bytes(OPERATION.size * self.length, "little")
 
 
@@ -175,7 +182,12 @@ class Program:
 
     def combine(self, terms: Mapping[int, int], registers: Sequence[int | None]) -> int:
         """Record a sum whose wire w is in `registers[w]`, and return its register."""
-        code, operands, at, total = self.codes.append, self.operands, self.length, None
+        append_code, operands, next_register, total = (
+            self.codes.append,
+            self.operands,
+            self.length,
+            None,
+        )
         for wire, coefficient in terms.items():  # `emit` would take twice the time
             register, op = registers[wire], _ADD
             assert register is not None  # `bind` must set a reserved wire before it is read
@@ -184,15 +196,15 @@ class Program:
             elif coefficient == _MINUS_ONE and total is not None:
                 op = _SUB
             elif coefficient != 1:
-                code(_MUL)
+                append_code(_MUL)
                 operands += (register, self.constant(coefficient), _UNUSED)
-                register, at = at, at + 1
+                register, next_register = next_register, next_register + 1
             if total is not None:
-                code(op)
+                append_code(op)
                 operands += (total, register, _UNUSED)
-                register, at = at, at + 1
+                register, next_register = next_register, next_register + 1
             total = register
-        self.length = at
+        self.length = next_register
         return self.constant(0) if total is None else total
 
     def bits(self, register: int, n: int) -> range:
@@ -212,8 +224,8 @@ class Program:
         """
         if routine not in self._called:
             self._called.add(routine)
-            new = filterfalse(self.constants.__contains__, routine.constants)
-            self.constants.update(zip(new, self._lowest, strict=False))
+            new_constants = filterfalse(self.constants.__contains__, routine.constants)
+            self.constants.update(zip(new_constants, self._lowest, strict=False))
         start = self.length
         self.calls.append(Call(routine, tuple([start - r for r in inputs]), start, len(self.codes)))
         self.length += routine.length
@@ -225,17 +237,24 @@ class Program:
         Returns the new register of each register of the other program.
         """
         start = self.length
-        places = dict(enumerate(range(start, start + part.length)))
-        places.update(zip(part.inputs, inputs, strict=True))
-        places |= {register: self.constant(value) for value, register in part.constants.items()}
-        places |= {register: self.number(value) for value, register in part.numbers.items()}
-        for own, call in part.runs():
-            self.codes += part.codes[own]
-            self.operands += map(places.__getitem__, part.operands[3 * own.start : 3 * own.stop])
-            self.length += own.stop - own.start
+        register_map = dict(enumerate(range(start, start + part.length)))
+        register_map.update(zip(part.inputs, inputs, strict=True))
+        register_map |= {
+            register: self.constant(value) for value, register in part.constants.items()
+        }
+        register_map |= {register: self.number(value) for value, register in part.numbers.items()}
+        for span, call in part.runs():
+            self.codes += part.codes[span]
+            self.operands += map(
+                register_map.__getitem__, part.operands[3 * span.start : 3 * span.stop]
+            )
+            self.length += span.stop - span.start
             if call is not None:
-                self.call(call.routine, [places[call.start - each] for each in call.distances])
-        return places
+                self.call(
+                    call.routine,
+                    [register_map[call.start - distance] for distance in call.distances],
+                )
+        return register_map
 
     def serialize(self, wires: Sequence[int]) -> bytes:
         """Return the program's GWP1 bytes. The value of wire i is in the register `wires[i]`."""
@@ -243,11 +262,11 @@ class Program:
 
     def runs(self) -> Iterator[tuple[slice, Call | None]]:
         """Yield each call with the part of `codes` before it, and at last the rest with None."""
-        at = 0
+        start = 0
         for call in self.calls:
-            yield slice(at, call.after), call
-            at = call.after
-        yield slice(at, len(self.codes)), None
+            yield slice(start, call.after), call
+            start = call.after
+        yield slice(start, len(self.codes)), None
 
 
 class ProgramFile:
@@ -263,44 +282,53 @@ class ProgramFile:
         """The value of wire i is in the register `wires[i]` of `program`."""
         self.program = program
         self.first = first = len(program.inputs) + len(program.constants)
-        self._below = dict(zip((*program.inputs, *program.constants.values()), count()))
-        self._below |= {register: value for value, register in program.numbers.items()}
+        self._negative_registers = dict(
+            zip((*program.inputs, *program.constants.values()), count())
+        )
+        self._negative_registers |= {register: value for value, register in program.numbers.items()}
         constants = [value.to_bytes(32, "little") for value in program.constants]
         counts = struct.pack("<II", len(program.inputs), len(constants))
         self.head = b"".join([MAGIC, counts, *constants, struct.pack("<I", program.length)])
-        self.operands = _numbered(program.operands, first, self._below)
-        self.wires = _numbered(wires, first, self._below)
-        self._placed: dict[tuple[Routine, tuple[int, ...]], int] = {}
+        self.operands = _renumber_registers(program.operands, first, self._negative_registers)
+        self.wires = _renumber_registers(wires, first, self._negative_registers)
+        self._linked_calls: dict[tuple[Routine, tuple[int, ...]], int] = {}
 
     def placed(self, call: Call) -> int:
-        """Return `Routine.placed` for a call. Most calls of a routine have the same result."""
-        if (key := (call.routine, call.distances)) not in self._placed:
+        """Return `Routine.link_operations` for a call, cached: most calls share a result."""
+        if (key := (call.routine, call.distances)) not in self._linked_calls:
             registers = map(self.program.constants.__getitem__, call.routine.constants)
-            self._placed[key] = call.routine.placed(key[1], map(self._below.__getitem__, registers))
-        return self._placed[key]
+            self._linked_calls[key] = call.routine.placed(
+                key[1], map(self._negative_registers.__getitem__, registers)
+            )
+        return self._linked_calls[key]
 
     def __iter__(self) -> Iterator[bytes]:
-        single = operations(self.program.codes, self.operands)
+        inline_operations = encode_operations(self.program.codes, self.operands)
         yield self.head
-        for own, call in self.program.runs():
-            yield single[OPERATION.size * own.start : OPERATION.size * own.stop]
+        for span, call in self.program.runs():
+            yield inline_operations[OPERATION.size * span.start : OPERATION.size * span.stop]
             if call is not None:
                 shift = ORIGIN - self.first - call.start
                 yield call.routine.written(self.placed(call) - shift * call.routine.ones)
         yield struct.pack(f"<I{len(self.wires)}I", len(self.wires), *self.wires)
 
 
-def _numbered(registers: Sequence[int], first: int, below: Mapping[int, int]) -> list[int]:
-    return [first + register if register >= 0 else below[register] for register in registers]
+def _renumber_registers(
+    registers: Sequence[int], first_result: int, negative_registers: Mapping[int, int]
+) -> list[int]:
+    return [
+        first_result + register if register >= 0 else negative_registers[register]
+        for register in registers
+    ]
 
 
-def operations(codes: bytes | bytearray, operands: Sequence[int]) -> bytes:
+def encode_operations(codes: bytes | bytearray, operands: Sequence[int]) -> bytes:
     """Return the bytes of operations. Each has a code and three operands."""
-    packed, found = struct.pack(f"<{len(operands)}I", *operands), bytearray(13 * len(codes))
-    found[:: OPERATION.size] = codes
+    packed, buffer = struct.pack(f"<{len(operands)}I", *operands), bytearray(13 * len(codes))
+    buffer[:: OPERATION.size] = codes
     for i in range(12):  # interleave: each 1-byte code is followed by 12 bytes of operands
-        found[i + 1 :: OPERATION.size] = packed[i::12]
-    return bytes(found)
+        buffer[i + 1 :: OPERATION.size] = packed[i::12]
+    return bytes(buffer)
 
 
 def evaluate(program: bytes, inputs: Sequence[int]) -> list[int]:
@@ -315,20 +343,20 @@ def evaluate(program: bytes, inputs: Sequence[int]) -> list[int]:
     if not all(0 <= value < MODULUS for value in inputs):
         raise InvalidInput("witness program: an input is not in [0, r)")
     registers = list(inputs)
-    at = 12
+    offset = 12
     for _ in range(n_constants):
-        registers.append(int.from_bytes(program[at : at + 32], "little"))
-        at += 32
-    (n_operations,) = struct.unpack_from("<I", program, at)
-    at += 4
-    end = at + n_operations * OPERATION.size
-    for op, a, b, c in OPERATION.iter_unpack(program[at:end]):
-        registers.append(_apply(op, registers, a, b, c))
+        registers.append(int.from_bytes(program[offset : offset + 32], "little"))
+        offset += 32
+    (n_operations,) = struct.unpack_from("<I", program, offset)
+    offset += 4
+    end = offset + n_operations * OPERATION.size
+    for op, a, b, c in OPERATION.iter_unpack(program[offset:end]):
+        registers.append(_evaluate_operation(op, registers, a, b, c))
     (n_wires,) = struct.unpack_from("<I", program, end)
     return [registers[r] for r in struct.unpack_from(f"<{n_wires}I", program, end + 4)]
 
 
-def _apply(op: int, registers: list[int], a: int, b: int, c: int) -> int:
+def _evaluate_operation(op: int, registers: list[int], a: int, b: int, c: int) -> int:
     x = registers[a]
     if op == Op.MUL:
         return x * registers[b] % MODULUS

@@ -29,7 +29,7 @@ Terms = Mapping[int, int]
 
 Constraint = tuple[Terms, Terms, Terms]
 
-TERM = 36
+TERM_BYTES = 36
 """Bytes of a term in an `.r1cs` file: a wire, then a coefficient."""
 
 _PRIME = MODULUS.to_bytes(32, "little")
@@ -60,9 +60,11 @@ class R1cs:
 
     def serialize(self) -> bytes:
         """Return the `.r1cs` file. The label of each wire in the file is the wire's number."""
-        body = sums_bytes(self.constraints)
+        body = encode_constraint_sums(self.constraints)
         counts = self.n_wires, self.n_public, len(self.constraints)
-        return b"".join([file_head(*counts, sum(map(len, body))), *body, file_tail(self.n_wires)])
+        return b"".join(
+            [encode_r1cs_head(*counts, sum(map(len, body))), *body, encode_r1cs_tail(self.n_wires)]
+        )
 
 
 def inverse(value: int) -> int:
@@ -83,42 +85,42 @@ def witness_file(witness: Sequence[int]) -> bytes:
         raise InvalidInput("witness: a value is not in [0, r)")
     header = struct.pack("<I", 32) + _PRIME + struct.pack("<I", len(witness))
     body = [value.to_bytes(32, "little") for value in witness]
-    start = b"wtns" + struct.pack("<II", 2, 2) + _section(1, len(header)) + header
-    return b"".join([start, _section(2, 32 * len(body)), *body])
+    start = b"wtns" + struct.pack("<II", 2, 2) + _encode_section_header(1, len(header)) + header
+    return b"".join([start, _encode_section_header(2, 32 * len(body)), *body])
 
 
-def sum_bytes(terms: Terms) -> bytes:
-    """Return a combination as it stands in an `.r1cs` file."""
+def encode_sum(terms: Terms) -> bytes:
+    """Encode a linear combination as in an `.r1cs` file."""
     if len(terms) == 1:  # as most are
         [(wire, factor)] = terms.items()
-        return (factor << 64 | wire << 32 | 1).to_bytes(4 + TERM, "little")
-    entries = [(terms[wire] << 32 | wire).to_bytes(TERM, "little") for wire in sorted(terms)]
+        return (factor << 64 | wire << 32 | 1).to_bytes(4 + TERM_BYTES, "little")
+    entries = [(terms[wire] << 32 | wire).to_bytes(TERM_BYTES, "little") for wire in sorted(terms)]
     return len(terms).to_bytes(4, "little") + b"".join(entries)
 
 
-def sums_bytes(constraints: Sequence[Constraint]) -> list[bytes]:
+def encode_constraint_sums(constraints: Sequence[Constraint]) -> list[bytes]:
     """Return the bytes of each combination, three for a constraint."""
-    parts = [*chain.from_iterable(constraints)]
+    sums = [*chain.from_iterable(constraints)]
     # serialize each combination only once: a squared combination appears several times
-    distinct = dict(zip(map(id, parts), parts, strict=True))
-    written = dict(zip(distinct, map(sum_bytes, distinct.values()), strict=True))
-    return [*map(written.__getitem__, map(id, parts))]
+    distinct = dict(zip(map(id, sums), sums, strict=True))
+    encodings = dict(zip(distinct, map(encode_sum, distinct.values()), strict=True))
+    return [*map(encodings.__getitem__, map(id, sums))]
 
 
-def file_head(n_wires: int, n_public: int, count: int, size: int) -> bytes:
+def encode_r1cs_head(n_wires: int, n_public: int, count: int, size: int) -> bytes:
     """Return an `.r1cs` file's bytes before its `count` constraints of `size` bytes."""
     outputs = 0  # all our public wires are inputs
     numbers = n_wires, outputs, n_public, n_wires - 1 - n_public, n_wires, count
     header = struct.pack("<I", 32) + _PRIME + struct.pack("<IIIIQI", *numbers)
-    head = b"r1cs" + struct.pack("<II", 1, 3) + _section(1, len(header)) + header
-    return head + _section(2, size)
+    head = b"r1cs" + struct.pack("<II", 1, 3) + _encode_section_header(1, len(header)) + header
+    return head + _encode_section_header(2, size)
 
 
-def file_tail(n_wires: int) -> bytes:
+def encode_r1cs_tail(n_wires: int) -> bytes:
     """Return an `.r1cs` file's bytes after its constraints: each wire's number as its label."""
-    return _section(3, 8 * n_wires) + struct.pack(f"<{n_wires}Q", *range(n_wires))
+    return _encode_section_header(3, 8 * n_wires) + struct.pack(f"<{n_wires}Q", *range(n_wires))
 
 
-def _section(kind: int, size: int) -> bytes:
+def _encode_section_header(kind: int, size: int) -> bytes:
     """Return the start of a section in iden3's formats."""
     return struct.pack("<IQ", kind, size)

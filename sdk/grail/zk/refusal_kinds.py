@@ -22,37 +22,41 @@ _MESSAGES = {
     RefusalKind.UNKNOWN_TOKEN: ".+ is none of the app's tokens",
 }
 
-_WHOLE = r"(.{{1,200}}(:|, line )\d+: )?({})( \(.*\))?"
+_FULL_ERROR_PATTERN = r"(.{{1,200}}(:|, line )\d+: )?({})( \(.*\))?"
 """Where constants break a rule, a description has the whole error: place, rule and values."""
 
-_PATTERNS = {kind: re.compile(_WHOLE.format(message)) for kind, message in _MESSAGES.items()}
+_PATTERNS = {
+    kind: re.compile(_FULL_ERROR_PATTERN.format(message)) for kind, message in _MESSAGES.items()
+}
 
-_LONGEST = 1_000
+_MAX_MESSAGE_LENGTH = 1_000
 """The compiler writes no longer message. A stranger's description may have one."""
 
 
 @lru_cache(maxsize=1024)
-def kind_of(message: str) -> RefusalKind:
+def classify_rule_message(message: str) -> RefusalKind:
     """Return a rule's kind. An author's message that only mentions such words is a `RULE`."""
-    patterns = _PATTERNS.items() if len(message) <= _LONGEST else ()
-    return next((kind for kind, each in patterns if each.fullmatch(message)), RefusalKind.RULE)
+    patterns = _PATTERNS.items() if len(message) <= _MAX_MESSAGE_LENGTH else ()
+    return next(
+        (kind for kind, pattern in patterns if pattern.fullmatch(message)), RefusalKind.RULE
+    )
 
 
-def with_field(message: str, field: str) -> str:
+def insert_field_name(message: str, field: str) -> str:
     """Return the message of an overflow with the name of the field whose value does not fit."""
     return re.sub("^the number(?= does not fit)", lambda _: f"the field {field}", message)
 
 
-def names_token(message: str, parameter: str) -> bool:
+def is_unknown_token_message(message: str, parameter: str) -> bool:
     """Whether this is the rule that a parameter is one of the app's tokens."""
     return message == f"{parameter} is none of the app's tokens"
 
 
-def names_a_bound_twice(message: str) -> bool:
+def is_duplicate_bound_message(message: str) -> bool:
     """Whether this is the rule that `pay=` and `get=` of a call have different tokens."""
     return re.fullmatch("the bounds of .+ name a token twice", message) is not None
 
 
-def is_reentry(message: str) -> bool:
+def is_reentry_message(message: str) -> bool:
     """Whether this is the rule that no app is called during its own action."""
     return message.endswith(" would be called in the middle of its own action")

@@ -40,7 +40,7 @@ inputs fits."""
 CURVES = {"bn128", "bn254", "altbn128", "altbn254"}
 """The accepted names of the curve, in lower case and without dashes."""
 
-_DIGITS = 78
+_MAX_DIGITS = 78
 """Maximum number of decimal digits of a 256-bit number."""
 
 
@@ -50,16 +50,16 @@ _DIGITS = 78
 def verification_key_json(vk: bytes) -> str:
     """Write a verifying key as snarkjs' `verification_key.json`. Raises: DecodeError."""
     values = [str(value) for value in native.vk_points(vk)]
-    ic = [_g1_json(values[at : at + 2]) for at in range(14, len(values), 2)]
-    return _dump(
+    ic = [_g1_to_json(values[start : start + 2]) for start in range(14, len(values), 2)]
+    return _dump_json(
         {
             "protocol": "groth16",
             "curve": "bn128",
             "nPublic": len(ic) - 1,
-            "vk_alpha_1": _g1_json(values[0:2]),
-            "vk_beta_2": _g2_json(values[2:6]),
-            "vk_gamma_2": _g2_json(values[6:10]),
-            "vk_delta_2": _g2_json(values[10:14]),
+            "vk_alpha_1": _g1_to_json(values[0:2]),
+            "vk_beta_2": _g2_to_json(values[2:6]),
+            "vk_gamma_2": _g2_to_json(values[6:10]),
+            "vk_delta_2": _g2_to_json(values[10:14]),
             "IC": ic,
         }
     )
@@ -67,31 +67,31 @@ def verification_key_json(vk: bytes) -> str:
 
 def verification_key_from_json(text: str | bytes) -> bytes:
     """Return the verifying key in a `verification_key.json`. Raises: DecodeError."""
-    key = _groth16(text, "verification key")
+    key = _load_groth16_json(text, "verification key")
     if "G1" in key:
-        key = _key_of_gnark(key)
-    ic = _list(key, "IC")
+        key = _convert_gnark_key(key)
+    ic = _get_nonempty_list(key, "IC")
     if str(key.get("nPublic", len(ic) - 1)) != str(len(ic) - 1):
         raise DecodeError(
             f"verification key: got nPublic {key.get('nPublic')!r}, expected {len(ic) - 1} "
             f"for {len(ic)} IC points"
         )
-    coordinates = [*_g1(key.get("vk_alpha_1"), "vk_alpha_1")]
+    coordinates = [*_parse_g1_point(key.get("vk_alpha_1"), "vk_alpha_1")]
     for name in ("vk_beta_2", "vk_gamma_2", "vk_delta_2"):
-        coordinates += _g2(key.get(name), name)
+        coordinates += _parse_g2_point(key.get(name), name)
     for point in ic:
-        coordinates += _g1(point, "IC")
+        coordinates += _parse_g1_point(point, "IC")
     return native.vk_from_points(coordinates)
 
 
 def proof_json(proof: bytes) -> str:
     """Write a proof as snarkjs' `proof.json`. Raises: ProofInvalid."""
     values = [str(value) for value in native.proof_points(proof)]
-    return _dump(
+    return _dump_json(
         {
-            "pi_a": _g1_json(values[0:2]),
-            "pi_b": _g2_json(values[2:6]),
-            "pi_c": _g1_json(values[6:8]),
+            "pi_a": _g1_to_json(values[0:2]),
+            "pi_b": _g2_to_json(values[2:6]),
+            "pi_c": _g1_to_json(values[6:8]),
             "protocol": "groth16",
             "curve": "bn128",
         }
@@ -103,16 +103,16 @@ def proof_from_json(text: str | bytes) -> bytes:
 
     Raises: DecodeError; ProofInvalid when a point is not on its curve or is the identity.
     """
-    proof = _groth16(text, "proof")
+    proof = _load_groth16_json(text, "proof")
     if isinstance(proof.get("proof"), dict):  # proof and public inputs are in one file
         proof = proof["proof"]
     if "Ar" in proof:
-        proof = _proof_of_gnark(proof)
+        proof = _convert_gnark_proof(proof)
     return native.proof_from_points(
         [
-            *_g1(proof.get("pi_a"), "pi_a"),
-            *_g2(proof.get("pi_b"), "pi_b"),
-            *_g1(proof.get("pi_c"), "pi_c"),
+            *_parse_g1_point(proof.get("pi_a"), "pi_a"),
+            *_parse_g2_point(proof.get("pi_b"), "pi_b"),
+            *_parse_g1_point(proof.get("pi_c"), "pi_c"),
         ]
     )
 
@@ -120,144 +120,147 @@ def proof_from_json(text: str | bytes) -> bytes:
 def public_json(publics: Sequence[int]) -> str:
     """Write a `public.json` of snarkjs. Raises: InvalidInput unless all values are in [0, r)."""
     native.scalars(publics)
-    return _dump([str(value) for value in publics])
+    return _dump_json([str(value) for value in publics])
 
 
 def public_from_json(text: str | bytes) -> tuple[int, ...]:
     """Return the public inputs in a `public.json`. Raises: DecodeError, also for a value >= r."""
-    values = _load(text, "public inputs")
+    values = _load_json(text, "public inputs")
     if isinstance(values, dict):  # proof and public inputs are in one file
-        named = ("publicSignals", "pub_signals", "public_signals", "public")
-        values = next((values[name] for name in named if name in values), None)
+        field_names = ("publicSignals", "pub_signals", "public_signals", "public")
+        values = next((values[name] for name in field_names if name in values), None)
     if not isinstance(values, list):
         raise DecodeError("public inputs: expected a list")
-    numbers = tuple(_number(value, "public input") for value in values)
+    numbers = tuple(_parse_integer(value, "public input") for value in values)
     if any(number >= native.R for number in numbers):
         raise NotCanonical("public inputs: a value is r or more")
     return numbers
 
 
-def _dump(value: object) -> str:
+def _dump_json(value: object) -> str:
     text = json.dumps(value, indent=1) + "\n"
     if len(text) > MAX_JSON:  # `_load` must be able to read it
         raise InvalidInput(f"got {len(text)} bytes of JSON, expected at most {MAX_JSON}")
     return text
 
 
-def _load(text: str | bytes, what: str) -> Any:
+def _load_json(text: str | bytes, label: str) -> Any:
     if len(text) > MAX_JSON:
-        raise DecodeError(f"{what}: got {len(text)} bytes of JSON, expected at most {MAX_JSON}")
+        raise DecodeError(f"{label}: got {len(text)} bytes of JSON, expected at most {MAX_JSON}")
     try:
         text = saved_text(text) if isinstance(text, bytes) else text
-        return json.loads(text.lstrip("\ufeff"), parse_float=_whole_or_float)
+        return json.loads(text.lstrip("\ufeff"), parse_float=_parse_int_or_float)
     except json.JSONDecodeError as exc:
-        why = f"{exc.msg}, line {exc.lineno}" if text.strip() else "it is empty"
-        raise DecodeError(f"{what}: not JSON: {why}") from exc
+        reason = f"{exc.msg}, line {exc.lineno}" if text.strip() else "it is empty"
+        raise DecodeError(f"{label}: not JSON: {reason}") from exc
     except (ValueError, RecursionError) as exc:
-        raise DecodeError(f"{what}: not JSON") from exc
+        raise DecodeError(f"{label}: not JSON") from exc
 
 
-def _whole_or_float(text: str) -> int | float:
+def _parse_int_or_float(text: str) -> int | float:
     """Read 1.0 as 1. Some programs write it so, because both are the same number in JavaScript."""
     number = float(text)
     return int(number) if text.endswith(".0") and abs(number) < 1 << 53 else number
 
 
-def _groth16(text: str | bytes, what: str) -> Mapping[str, Any]:
-    value = _load(text, what)
+def _load_groth16_json(text: str | bytes, label: str) -> Mapping[str, Any]:
+    value = _load_json(text, label)
     if not isinstance(value, dict):
-        raise DecodeError(f"{what}: expected an object")
+        raise DecodeError(f"{label}: expected an object")
     protocol, curve = (str(value.get(n, "")).lower() for n in ("protocol", "curve"))
-    same = re.sub("[-_]", "", curve)
-    if protocol not in ("", "groth16") or (curve and same not in CURVES):
+    normalized_curve = re.sub("[-_]", "", curve)
+    if protocol not in ("", "groth16") or (curve and normalized_curve not in CURVES):
         kind = f"{protocol or 'groth16'} over {curve or 'bn128'}"
-        raise DecodeError(f"{what}: got {kind:.80}, expected groth16 over bn128")
+        raise DecodeError(f"{label}: got {kind:.80}, expected groth16 over bn128")
     return value
 
 
-def _proof_of_gnark(proof: Mapping[str, Any]) -> Mapping[str, Any]:
+def _convert_gnark_proof(proof: Mapping[str, Any]) -> Mapping[str, Any]:
     """Convert a proof in gnark's JSON to snarkjs' names. Raises `DecodeError`."""
     if proof.get("Commitments"):
         raise DecodeError("proof: it uses gnark's commitments, which are not part of Groth16")
     names = {"pi_a": "Ar", "pi_b": "Bs", "pi_c": "Krs"}
-    return {ours: _of_gnark(proof.get(name)) for ours, name in names.items()}
+    return {
+        snarkjs_name: _convert_gnark_point(proof.get(gnark_name))
+        for snarkjs_name, gnark_name in names.items()
+    }
 
 
-def _key_of_gnark(key: Mapping[str, Any]) -> Mapping[str, Any]:
+def _convert_gnark_key(key: Mapping[str, Any]) -> Mapping[str, Any]:
     """Convert a verifying key in gnark's JSON to snarkjs' names. Raises `DecodeError`."""
     if key.get("PublicAndCommitmentCommitted"):
         raise DecodeError(
             "verification key: its circuit uses gnark's commitments, which are not part of Groth16"
         )
-    first, second = key["G1"], key.get("G2")
-    if not isinstance(first, dict) or not isinstance(second, dict):
+    g1_points, g2_points = key["G1"], key.get("G2")
+    if not isinstance(g1_points, dict) or not isinstance(g2_points, dict):
         raise DecodeError("verification key: expected G1 and G2 with their points")
     return {
-        "vk_alpha_1": _of_gnark(first.get("Alpha")),
-        "vk_beta_2": _of_gnark(second.get("Beta")),
-        "vk_gamma_2": _of_gnark(second.get("Gamma")),
-        "vk_delta_2": _of_gnark(second.get("Delta")),
-        "IC": [_of_gnark(point) for point in _list(first, "K")],
+        "vk_alpha_1": _convert_gnark_point(g1_points.get("Alpha")),
+        "vk_beta_2": _convert_gnark_point(g2_points.get("Beta")),
+        "vk_gamma_2": _convert_gnark_point(g2_points.get("Gamma")),
+        "vk_delta_2": _convert_gnark_point(g2_points.get("Delta")),
+        "IC": [_convert_gnark_point(point) for point in _get_nonempty_list(g1_points, "K")],
     }
 
 
-def _of_gnark(value: object) -> object:
+def _convert_gnark_point(value: object) -> object:
     """Convert gnark's points {X, Y} and elements {A0, A1} to lists."""
     for names in (("X", "Y"), ("A0", "A1")):
         if isinstance(value, dict) and set(names) <= value.keys():
-            return [_of_gnark(value[name]) for name in names]
+            return [_convert_gnark_point(value[name]) for name in names]
     return value
 
 
-def _list(value: Mapping[str, Any], name: str) -> list[Any]:
-    found = value.get(name)
-    if not isinstance(found, list) or not found:
+def _get_nonempty_list(value: Mapping[str, Any], name: str) -> list[Any]:
+    items = value.get(name)
+    if not isinstance(items, list) or not items:
         raise DecodeError(f"{name}: expected a list")
-    return found
+    return items
 
 
-def _number(value: object, what: str) -> int:
+def _parse_integer(value: object, label: str) -> int:
     if isinstance(value, int) and not isinstance(value, bool) and value >= 0:
         return value
     if isinstance(value, str) and re.fullmatch("0[xX][0-9a-fA-F]{1,64}", value):
         return int(value, 16)
     if not isinstance(value, str) or not value.isascii() or not value.isdecimal():
-        raise DecodeError(f"{what}: got {value!r:.40}, expected a whole number as text")
-    if len(value) > _DIGITS or str(int(value)) != value:
-        raise NotCanonical(f"{what}: not a canonical decimal number of 256 bits")
+        raise DecodeError(f"{label}: got {value!r:.40}, expected a whole number as text")
+    if len(value) > _MAX_DIGITS or str(int(value)) != value:
+        raise NotCanonical(f"{label}: not a canonical decimal number of 256 bits")
     return int(value)
 
 
-def _affine(point: object, what: str, *one: int) -> TypeGuard[list[Any]]:
-    """Return whether a point has two coordinates. A third coordinate must be equal to `one`."""
+def _is_affine_point(point: object, label: str, *expected_z: int) -> TypeGuard[list[Any]]:
+    """Return whether a point has two coordinates, or a third that equals `expected_z`."""
     if not isinstance(point, list) or len(point) != 3:
         return isinstance(point, list) and len(point) == 2
-    third = point[2] if isinstance(point[2], list) else [point[2]]
-    return tuple(_number(part, what) for part in third) == one
+    z_parts = point[2] if isinstance(point[2], list) else [point[2]]
+    return tuple(_parse_integer(part, label) for part in z_parts) == expected_z
 
 
-def _g1(point: object, what: str) -> tuple[int, int]:
-    if not _affine(point, what, 1):
-        raise DecodeError(f"{what}: expected [x, y, 1]; the identity point is not allowed")
-    return _number(point[0], what), _number(point[1], what)
+def _parse_g1_point(point: object, label: str) -> tuple[int, int]:
+    if not _is_affine_point(point, label, 1):
+        raise DecodeError(f"{label}: expected [x, y, 1]; the identity point is not allowed")
+    return _parse_integer(point[0], label), _parse_integer(point[1], label)
 
 
-def _g2(point: object, what: str) -> tuple[int, int, int, int]:
-    if not _affine(point, what, 1, 0):
-        raise DecodeError(f"{what}: expected [[x0, x1], [y0, y1], [1, 0]]")
+def _parse_g2_point(point: object, label: str) -> tuple[int, int, int, int]:
+    if not _is_affine_point(point, label, 1, 0):
+        raise DecodeError(f"{label}: expected [[x0, x1], [y0, y1], [1, 0]]")
     parts: list[int] = []
     for part in point[:2]:
         if not isinstance(part, list) or len(part) != 2:
-            raise DecodeError(f"{what}: expected [c0, c1]")
-        parts += [_number(element, what) for element in part]
+            raise DecodeError(f"{label}: expected [c0, c1]")
+        parts += [_parse_integer(element, label) for element in part]
     return parts[0], parts[1], parts[2], parts[3]
 
 
-def _g1_json(values: Sequence[str]) -> list[str]:
+def _g1_to_json(values: Sequence[str]) -> list[str]:
     return [*values, "1"]
 
 
-def _g2_json(values: Sequence[str]) -> list[list[str]]:
+def _g2_to_json(values: Sequence[str]) -> list[list[str]]:
     return [[values[0], values[1]], [values[2], values[3]], ["1", "0"]]
 
 
@@ -304,13 +307,13 @@ def read_r1cs(raw: bytes) -> R1cs:
     coefficients are added, as provers do.
     """
     info = native.r1cs_info(raw)  # checks the whole file, so the code below need not
-    body = _section(raw, 2)
-    at = 0
+    body = _read_section(raw, 2)
+    offset = 0
     constraints: list[Constraint] = []
     for _ in range(info.constraints):
         parts: list[Terms] = []
         for _ in range(3):
-            terms, at = _combination(body, at)
+            terms, offset = _read_linear_combination(body, offset)
             parts.append(terms)
         constraints.append((parts[0], parts[1], parts[2]))
     return R1cs(n_wires=info.wires, n_public=info.publics, constraints=tuple(constraints))
@@ -359,24 +362,24 @@ class Zkey:
         return Proved(*self._native.prove(wtns))
 
 
-def _combination(body: bytes, at: int) -> tuple[dict[int, int], int]:
-    count = int.from_bytes(body[at : at + 4], "little")
-    at += 4
+def _read_linear_combination(body: bytes, offset: int) -> tuple[dict[int, int], int]:
+    count = int.from_bytes(body[offset : offset + 4], "little")
+    offset += 4
     terms: dict[int, int] = {}
-    for start in range(at, at + 36 * count, 36):
+    for start in range(offset, offset + 36 * count, 36):
         wire = int.from_bytes(body[start : start + 4], "little")
         coefficient = int.from_bytes(body[start + 4 : start + 36], "little")
         terms[wire] = (terms.get(wire, 0) + coefficient) % native.R
-    return terms, at + 36 * count
+    return terms, offset + 36 * count
 
 
-def _section(raw: bytes, kind: int) -> bytes:
-    at = 12
-    while at < len(raw):
-        found = int.from_bytes(raw[at : at + 4], "little")
-        size = int.from_bytes(raw[at + 4 : at + 12], "little")
-        at += 12
-        if found == kind:
-            return raw[at : at + size]
-        at += size
+def _read_section(raw: bytes, kind: int) -> bytes:
+    offset = 12
+    while offset < len(raw):
+        section_kind = int.from_bytes(raw[offset : offset + 4], "little")
+        size = int.from_bytes(raw[offset + 4 : offset + 12], "little")
+        offset += 12
+        if section_kind == kind:
+            return raw[offset : offset + size]
+        offset += size
     raise Truncated(f"the file has no section of kind {kind}")

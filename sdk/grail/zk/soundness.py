@@ -17,8 +17,8 @@ from functools import lru_cache
 
 from grail.zk.r1cs import MODULUS, Constraint, R1cs, inverse, value_of
 
-Row = dict[int, int]
-Partial = dict[int, int]
+JacobianRow = dict[int, int]
+PartialWitness = dict[int, int]
 
 
 def free_signals(
@@ -30,49 +30,51 @@ def free_signals(
     depends on them, such as the inverse that `is_zero` lets the prover choose. An empty result
     means that no other witness is close to this witness. There may still be distant witnesses.
     """
-    rows = [row for c in r1cs.constraints if (row := _derivative(c, witness, given))]
-    moving = _propagated(rows, set(range(1, r1cs.n_wires)).difference(given))
-    return tuple(sorted(_not_fixed(rows, moving).difference(auxiliary)))
+    rows = [row for c in r1cs.constraints if (row := _differentiate_constraint(c, witness, given))]
+    undetermined = _remove_determined_wires(rows, set(range(1, r1cs.n_wires)).difference(given))
+    return tuple(sorted(_find_undetermined_wires(rows, undetermined).difference(auxiliary)))
 
 
-def _derivative(constraint: Constraint, witness: Sequence[int], given: Collection[int]) -> Row:
-    """Return the coefficients of the derivative of a * b - c, without the given wires."""
+def _differentiate_constraint(
+    constraint: Constraint, witness: Sequence[int], input_wires: Collection[int]
+) -> JacobianRow:
+    """Return the coefficients of the derivative of a * b - c, without the input wires."""
     a, b, c = constraint
     a_value, b_value = value_of(a, witness), value_of(b, witness)
-    row: Row = {}
+    row: JacobianRow = {}
     for terms, factor in ((a, b_value), (b, a_value), (c, MODULUS - 1)):
         for wire, coefficient in terms.items():
-            if wire and wire not in given:
+            if wire and wire not in input_wires:
                 row[wire] = (row.get(wire, 0) + coefficient * factor) % MODULUS
     return {wire: coefficient for wire, coefficient in row.items() if coefficient}
 
 
-def _propagated(rows: list[Row], unknown: set[int]) -> set[int]:
+def _remove_determined_wires(rows: list[JacobianRow], unknown: set[int]) -> set[int]:
     """Repeatedly remove the wires that a single row determines. Returns the remaining wires."""
-    at: dict[int, list[Row]] = {}
+    rows_by_wire: dict[int, list[JacobianRow]] = {}
     for row in rows:
         for wire in row:
-            at.setdefault(wire, []).append(row)
-    ready = [next(iter(row)) for row in rows if len(row) == 1]
-    while ready:
-        wire = ready.pop()
+            rows_by_wire.setdefault(wire, []).append(row)
+    pending_wires = [next(iter(row)) for row in rows if len(row) == 1]
+    while pending_wires:
+        wire = pending_wires.pop()
         if wire not in unknown:
             continue
         unknown.discard(wire)
-        for row in at.get(wire, ()):
+        for row in rows_by_wire.get(wire, ()):
             row.pop(wire, None)
             if len(row) == 1:
-                ready.append(next(iter(row)))
+                pending_wires.append(next(iter(row)))
     return unknown
 
 
-def _not_fixed(rows: list[Row], unknown: set[int]) -> set[int]:
+def _find_undetermined_wires(rows: list[JacobianRow], unknown: set[int]) -> set[int]:
     """Return the wires that the remaining rows do not determine, by Gauss-Jordan elimination."""
-    pivots: dict[int, Row] = {}
+    pivots: dict[int, JacobianRow] = {}
     for original in rows:
         row = dict(original)
         for wire in [w for w in row if w in pivots]:
-            _subtract(row, pivots[wire], row[wire])
+            _subtract_scaled_row(row, pivots[wire], row[wire])
         if not row:
             continue
         pivot = min(row)
@@ -80,13 +82,13 @@ def _not_fixed(rows: list[Row], unknown: set[int]) -> set[int]:
         row = {wire: coefficient * scale % MODULUS for wire, coefficient in row.items()}
         for other in pivots.values():
             if pivot in other:
-                _subtract(other, row, other[pivot])
+                _subtract_scaled_row(other, row, other[pivot])
         pivots[pivot] = row
-    fixed = {wire for wire, row in pivots.items() if len(row) == 1}
-    return unknown - fixed
+    determined_wires = {wire for wire, row in pivots.items() if len(row) == 1}
+    return unknown - determined_wires
 
 
-def _subtract(row: Row, other: Mapping[int, int], factor: int) -> None:
+def _subtract_scaled_row(row: JacobianRow, other: Mapping[int, int], factor: int) -> None:
     for wire, coefficient in other.items():
         value = (row.get(wire, 0) - factor * coefficient) % MODULUS
         if value:
@@ -98,21 +100,23 @@ def _subtract(row: Row, other: Mapping[int, int], factor: int) -> None:
 # ---------------------------------------------------------------------- all witnesses
 
 
-def solutions(r1cs: R1cs, given: Mapping[int, int]) -> Iterator[Partial]:
+def solutions(r1cs: R1cs, given: Mapping[int, int]) -> Iterator[PartialWitness]:
     """Yield every witness that has these values on the given wires.
 
     A wire that a solution leaves out can have any value. The time doubles with each bit that the
     given wires do not determine.
     """
-    known = {0: 1, **given}
-    left = [_reduced(constraint, known) for constraint in r1cs.constraints]
-    yield from _search([c for c in left if c is not None], known)
+    assignment = {0: 1, **given}
+    remaining = [_reduce_constraint(constraint, assignment) for constraint in r1cs.constraints]
+    yield from _search_witnesses([c for c in remaining if c is not None], assignment)
 
 
-def _search(constraints: list[Constraint], known: Partial) -> Iterator[Partial]:
+def _search_witnesses(
+    constraints: list[Constraint], assignment: PartialWitness
+) -> Iterator[PartialWitness]:
     """Assign the wires one by one, beginning with wires that have only one possible value."""
     while True:
-        fixed: tuple[int, int] | None = None
+        forced_value: tuple[int, int] | None = None
         choice: tuple[int, tuple[int, ...]] | None = None
         for constraint in constraints:
             unknown = {wire for part in constraint for wire in part if wire}
@@ -124,78 +128,80 @@ def _search(constraints: list[Constraint], known: Partial) -> Iterator[Partial]:
                     return
                 continue
             (wire,) = unknown
-            roots = _roots(constraint, wire)
+            roots = _solve_for_wire(constraint, wire)
             if roots is None:
                 continue  # the constraint holds for every value
             if not roots:
                 return
             if len(roots) == 1:
-                fixed = (wire, roots[0])
+                forced_value = (wire, roots[0])
                 break
             choice = choice or (wire, roots)
-        if fixed is None:
+        if forced_value is None:
             break
-        known = {**known, fixed[0]: fixed[1]}
-        constraints = _with(constraints, *fixed)
+        assignment = {**assignment, forced_value[0]: forced_value[1]}
+        constraints = _substitute_wire(constraints, *forced_value)
     if choice is None:
-        yield known
+        yield assignment
         return
     wire, roots = choice
     for root in roots:
-        yield from _search(_with(constraints, wire, root), {**known, wire: root})
+        yield from _search_witnesses(
+            _substitute_wire(constraints, wire, root), {**assignment, wire: root}
+        )
 
 
-def _with(constraints: list[Constraint], wire: int, value: int) -> list[Constraint]:
+def _substitute_wire(constraints: list[Constraint], wire: int, value: int) -> list[Constraint]:
     """Replace a wire by its value in all constraints. Constraints that now hold are left out."""
-    changed = []
+    remaining = []
     for constraint in constraints:
         if any(wire in part for part in constraint):
-            reduced = _reduced(constraint, {0: 1, wire: value})
+            reduced = _reduce_constraint(constraint, {0: 1, wire: value})
             if reduced is not None:
-                changed.append(reduced)
+                remaining.append(reduced)
         else:
-            changed.append(constraint)
-    return changed
+            remaining.append(constraint)
+    return remaining
 
 
-def _reduced(constraint: Constraint, known: Partial) -> Constraint | None:
+def _reduce_constraint(constraint: Constraint, assignment: PartialWitness) -> Constraint | None:
     """Return a constraint with its known wires replaced by their values, or None if it holds."""
     parts = []
     for part in constraint:
-        folded: Row = {}
+        terms: JacobianRow = {}
         constant = 0
         for wire, coefficient in part.items():
-            if wire in known:
-                constant += coefficient * known[wire]
+            if wire in assignment:
+                constant += coefficient * assignment[wire]
             else:
-                folded[wire] = coefficient
+                terms[wire] = coefficient
         if constant % MODULUS:
-            folded[0] = constant % MODULUS
-        parts.append(folded)
+            terms[0] = constant % MODULUS
+        parts.append(terms)
     a, b, c = parts
     if not a or not b:  # a zero factor makes the product zero
         return ({}, {}, c) if c else None
     return (a, b, c)
 
 
-def _roots(constraint: Constraint, wire: int) -> tuple[int, ...] | None:
+def _solve_for_wire(constraint: Constraint, wire: int) -> tuple[int, ...] | None:
     """Solve a constraint for its only unknown wire. Returns None if every value satisfies it."""
     (a0, a1), (b0, b1), (c0, c1) = ((part.get(0, 0), part.get(wire, 0)) for part in constraint)
     square = a1 * b1 % MODULUS
     linear = (a0 * b1 + a1 * b0 - c1) % MODULUS
     constant = (a0 * b0 - c0) % MODULUS
     if square:
-        return _quadratic(square, linear, constant)
+        return _solve_quadratic(square, linear, constant)
     if linear:
         return (-constant * inverse(linear) % MODULUS,)
     return () if constant else None
 
 
 @lru_cache(maxsize=4096)
-def _quadratic(square: int, linear: int, constant: int) -> tuple[int, ...]:
+def _solve_quadratic(square: int, linear: int, constant: int) -> tuple[int, ...]:
     """Return the roots of square w^2 + linear w + constant. For a boolean, they are 0 and 1."""
     half = linear * inverse(2 * square) % MODULUS
-    root = _square_root((half * half - constant * inverse(square)) % MODULUS)
+    root = _compute_modular_sqrt((half * half - constant * inverse(square)) % MODULUS)
     if root is None:
         return ()
     return tuple(sorted({(root - half) % MODULUS, (-root - half) % MODULUS}))
@@ -208,7 +214,7 @@ _NON_RESIDUE = 5
 """5 has no square root in the field, so a power of it generates the 2^28-th roots of unity."""
 
 
-def _square_root(value: int) -> int | None:
+def _compute_modular_sqrt(value: int) -> int | None:
     """Return a square root by the Tonelli-Shanks algorithm, or None if there is none."""
     if value == 0:
         return 0
@@ -218,11 +224,11 @@ def _square_root(value: int) -> int | None:
     order, unity = _TWO_ADICITY, pow(_NON_RESIDUE, odd, MODULUS)
     power, root = pow(value, odd, MODULUS), pow(value, (odd + 1) // 2, MODULUS)
     while power != 1:
-        least, square = 0, power
+        squarings, square = 0, power
         while square != 1:
             square = square * square % MODULUS
-            least += 1
-        step = pow(unity, 1 << (order - least - 1), MODULUS)
-        order, unity = least, step * step % MODULUS
+            squarings += 1
+        step = pow(unity, 1 << (order - squarings - 1), MODULUS)
+        order, unity = squarings, step * step % MODULUS
         power, root = power * unity % MODULUS, root * step % MODULUS
     return root

@@ -10,46 +10,46 @@ from grail.zk.blocks import Block
 from grail.zk.r1cs import ONE, Constraint
 
 
-def restricted(
-    rows: list[Constraint], blocks: list[Block], given: Collection[int]
+def find_restricted_wires(
+    rows: list[Constraint], blocks: list[Block], input_wires: Collection[int]
 ) -> tuple[set[int], list[Block]]:
-    """Return the wires of the constraints that no free choice satisfies, and such blocks.
+    """Return the wires and the blocks of constraints that no free choice can satisfy.
 
-    A constraint is dropped if it can always be solved for a wire that is not `given`, and that no
+    A constraint is dropped if it can always be solved for a wire that is not `input_wires`, and that no
     other constraint has. That may free more wires. A block with outputs is dropped as a whole.
     """
-    computing = [block for block in blocks if block.template.outputs]
-    kept = [block for block in blocks if not block.template.outputs]
-    fixed = {ONE, *given}.union(*(block.wires for block in kept))
-    live = dict(enumerate([{*a, *b, *c} for a, b, c in rows]))
-    for i, (template, shift, *_) in enumerate(computing, len(rows)):
-        live[i] = {wire + shift for wire in (*template.inputs, *template.outputs)}
+    output_blocks = [block for block in blocks if block.template.outputs]
+    live_blocks = [block for block in blocks if not block.template.outputs]
+    fixed_wires = {ONE, *input_wires}.union(*(block.wires for block in live_blocks))
+    live_rows = dict(enumerate([{*a, *b, *c} for a, b, c in rows]))
+    for i, (template, shift, *_) in enumerate(output_blocks, len(rows)):
+        live_rows[i] = {wire + shift for wire in (*template.inputs, *template.outputs)}
     # For each wire: how many live constraints have it, and the sum of their indices.
-    uses, where = Counter(chain.from_iterable(live.values())), defaultdict[int, int](int)
-    for index, wires in live.items():
-        for wire in wires - fixed:
-            where[wire] += index
+    uses, index_sums = Counter(chain.from_iterable(live_rows.values())), defaultdict[int, int](int)
+    for index, wires in live_rows.items():
+        for wire in wires - fixed_wires:
+            index_sums[wire] += index
 
     def is_free(wire: int, index: int) -> bool:
         if index < len(rows):
-            return _always_solvable(rows[index], wire)
-        template, shift, *_ = computing[index - len(rows)]
+            return _is_always_solvable(rows[index], wire)
+        template, shift, *_ = output_blocks[index - len(rows)]
         return all(uses[output + shift] == 1 for output in template.outputs)
 
-    loose = [wire for wire in where if uses[wire] == 1]
-    while loose:
-        wire = loose.pop()
-        if uses[wire] == 1 and is_free(wire, index := where[wire]):
-            for other in live.pop(index):
+    candidates = [wire for wire in index_sums if uses[wire] == 1]
+    while candidates:
+        wire = candidates.pop()
+        if uses[wire] == 1 and is_free(wire, index := index_sums[wire]):
+            for other in live_rows.pop(index):
                 uses[other] -= 1
-                if other not in fixed:
-                    where[other] -= index
-                    loose.append(other)
-    kept += [block for i, block in enumerate(computing, len(rows)) if i in live]
-    return {wire for wire, count in uses.items() if count}, kept
+                if other not in fixed_wires:
+                    index_sums[other] -= index
+                    candidates.append(other)
+    live_blocks += [block for i, block in enumerate(output_blocks, len(rows)) if i in live_rows]
+    return {wire for wire, count in uses.items() if count}, live_blocks
 
 
-def _always_solvable(constraint: Constraint, wire: int) -> bool:
+def _is_always_solvable(constraint: Constraint, wire: int) -> bool:
     """Return whether this wire can satisfy the constraint for any values of the other wires."""
     a, b, c = constraint
     if wire in c:

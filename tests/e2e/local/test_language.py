@@ -10,7 +10,7 @@ import pytest
 import grail
 from grail import SATS, U64, Guarded, Owner, PooledApp, Seal, Secret, action, mul_div
 from grail.errors import InvalidInput, Unsatisfied
-from grail.zk.gadgets.wide import BY_ZERO
+from grail.zk.gadgets.wide import DIVISION_BY_ZERO
 
 pytestmark = pytest.mark.devnet
 
@@ -87,7 +87,7 @@ def test_a_division_has_pythons_result_however_wide_its_divisor_may_be(app) -> N
 def test_a_refused_division_says_why(app) -> None:
     with pytest.raises(Unsatisfied, match="64 bits"):
         app.scaled(1_000, 7)
-    with pytest.raises(Unsatisfied, match=f"{BY_ZERO} \\("):
+    with pytest.raises(Unsatisfied, match=f"{DIVISION_BY_ZERO} \\("):
         app.scaled(1, 0)
 
 

@@ -88,17 +88,27 @@ def test_a_cluster_lists_parents_first_whichever_member_is_named(waiting, monkey
     call, node = net.network.portal.call, net.network.node
     raws = [call(node.getrawtransaction, txid) for txid in swaps]
     for txid in swaps:
-        assert codec.decode(call(clusters.answer, node, clusters.ask(txid))) == raws
-    assert codec.decode(call(clusters.answer, node, codec.encode(bytes(32)))) == []
+        assert (
+            codec.decode(
+                call(clusters.serve_cluster_request, node, clusters.encode_cluster_request(txid))
+            )
+            == raws
+        )
+    assert codec.decode(call(clusters.serve_cluster_request, node, codec.encode(bytes(32)))) == []
     monkeypatch.setattr(clusters, "MAX_COUNT", 1)
-    assert codec.decode(call(clusters.answer, node, clusters.ask(swaps[0]))) == raws[:1]
+    assert (
+        codec.decode(
+            call(clusters.serve_cluster_request, node, clusters.encode_cluster_request(swaps[0]))
+        )
+        == raws[:1]
+    )
 
 
 @settings(max_examples=sample_size(50))
 @given(st.binary(max_size=80) | st.lists(st.binary(max_size=80), max_size=3).map(codec.encode))
 def test_other_bytes_are_refused_as_a_request_and_as_a_cluster(market, body):
     network = market[0].network
-    for read in (clusters.answer, clusters.take):
+    for read in (clusters.serve_cluster_request, clusters.submit_cluster):
         try:
             network.portal.call(read, network.node, body)
         except DecodeError:

@@ -12,7 +12,7 @@ from grail.bitcoin.network import REGTEST
 from grail.connection.connection import Connection
 from grail.crypto.schnorr import KeyPair
 from grail.errors import GrailError, InvalidInput
-from grail.wallet.seed_words import secret_of
+from grail.wallet.seed_words import derive_first_secret
 from grail_host.founding.progress import StartAfresh, StatementInvalid
 
 
@@ -64,7 +64,7 @@ def test_results_go_to_another_process_whole(net: Connection) -> None:
 
 def test_D6_no_key_travels_with_a_result(net: Connection) -> None:
     alice = net.wallet("alice")
-    secret = secret_of(alice.words(), REGTEST)
+    secret = derive_first_secret(alice.words(), REGTEST)
     assert KeyPair(secret).public == alice.inner.account.internal_key
     for result in (alice.balance(), alice.coins(), alice.pay(1_000, "alice")):
         sent = pickle.dumps(result)

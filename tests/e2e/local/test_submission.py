@@ -88,7 +88,7 @@ def test_S23_an_honest_user_raises_a_strangers_low_fee_on_a_guarded_coin(
     others = [each for each in vault() if each.outpoint != largest]
     monkeypatch.setattr(net.session, "vault", lambda: [c for c in vault() if c not in others])
     with monkeypatch.context() as stingy:
-        stingy.setattr("grail.wallet.fee_rates.usual", lambda *_: 1)
+        stingy.setattr("grail.wallet.fee_rates.compute_default_rate", lambda *_: 1)
         cheap = use(life.bob, 1_500)
     assert cheap.fee == cheap.vsize
     net.session.outbox.drop(cheap.txid)  # as if it came from another machine

@@ -14,8 +14,8 @@ from grail.errors import Unavailable
 
 @pytest.fixture(autouse=True)
 def _no_threads(monkeypatch):
-    monkeypatch.setattr(browser, "HERE", True)
-    monkeypatch.setattr(anyio.to_thread, "run_sync", browser.run_in_place)
+    monkeypatch.setattr(browser, "IN_BROWSER", True)
+    monkeypatch.setattr(anyio.to_thread, "run_sync", browser.run_sync_inline)
     monkeypatch.setattr(threading.Thread, "start", lambda _: pytest.fail("a thread was started"))
 
 

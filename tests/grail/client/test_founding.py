@@ -69,7 +69,7 @@ def test_faucet_and_deploy_pay_what_a_dearer_node_asks(monkeypatch, estimate, ra
         policy = await build_configuration(
             node, REGTEST, paid.outpoint(0), app.vk, operators=4, quorum=3
         )
-        monkeypatch.setattr(fee_rates, "estimate", estimated)
+        monkeypatch.setattr(fee_rates, "fetch_fee_estimate", estimated)
         deployed = await publish_deploy(node, policy, app, roster, ALICE)
         assert deployed.fee // deployed.tx.vsize == rate
 

@@ -19,7 +19,7 @@ from grail.errors import InvalidInput
 from grail.storage.store import WALLETS
 from grail.types import OutPoint, TxOut
 from grail.wallet.account import Account
-from grail.wallet.seed_words import RECEIVE, new_words, secrets_of
+from grail.wallet.seed_words import RECEIVE, derive_secrets, generate_mnemonic
 from grail_devnet.local.connection import LocalConnection
 
 
@@ -31,8 +31,8 @@ def net() -> Iterator[LocalConnection]:
 
 def test_the_search_goes_on_while_it_finds_used_addresses(net: LocalConnection) -> None:
     """The addresses 90 and 180 are empty again, and still count."""
-    words, bob = new_words(), net.wallet("bob")
-    keys = secrets_of(words, REGTEST, RECEIVE, 271)
+    words, bob = generate_mnemonic(), net.wallet("bob")
+    keys = derive_secrets(words, REGTEST, RECEIVE, 271)
     for index in (90, 180, 270):
         other = Account("other", KeyPair(keys[index]), REGTEST)
         txid = bob.pay(10_000 + index, other.address).txid
@@ -49,7 +49,7 @@ def test_the_search_goes_on_while_it_finds_used_addresses(net: LocalConnection) 
 
 
 def test_a_passphrase_gives_the_key_that_another_library_derives() -> None:
-    words = new_words()
+    words = generate_mnemonic()
     root = bip32.rootxprv_from_seed(Mnemonic.to_seed(words, "mañana 7"))
     account = Account.from_words("alice", MAINNET, words, "mañana 7")
     assert to_address(account.script, "bc") == address_from_der_path(root, "m/86h/0h/0h/0/0")
@@ -58,7 +58,7 @@ def test_a_passphrase_gives_the_key_that_another_library_derives() -> None:
 def test_D6_a_passphrase_opens_its_wallet_and_is_not_stored(
     net: LocalConnection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    words, notes = new_words(), list[str]()
+    words, notes = generate_mnemonic(), list[str]()
     net.wallet("bob").pay(7_000, Account.from_words("x", REGTEST, words, "tango").address)
     monkeypatch.setattr(notebook, "note", notes.append)
     hidden = net.restore("hidden", words, passphrase="tango")

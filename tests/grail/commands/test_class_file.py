@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from grail.commands.class_file import loaded
+from grail.commands.class_file import load_app_class
 from grail.errors import InvalidInput
 
 TILL = """
@@ -35,7 +35,7 @@ def test_a_module_beside_the_file_is_found(tmp_path: Path) -> None:
     (tmp_path / "fees_beside.py").write_text("LIMIT = 500")
     path = tmp_path / "till.py"
     path.write_text(f"from fees_beside import LIMIT\n{TILL}")
-    assert loaded(f"{path}:Till").__name__ == "Till"
+    assert load_app_class(f"{path}:Till").__name__ == "Till"
 
 
 def test_a_module_in_the_current_folder_is_found(
@@ -43,14 +43,14 @@ def test_a_module_in_the_current_folder_is_found(
 ) -> None:
     (tmp_path / "till_by_name.py").write_text(TILL)
     monkeypatch.chdir(tmp_path)
-    assert loaded("till_by_name:Till").__module__ == "till_by_name"
+    assert load_app_class("till_by_name:Till").__module__ == "till_by_name"
 
 
 @pytest.mark.parametrize("name", ["types", "secrets", "grail", "my-till"])
 def test_a_file_may_be_called_like_any_module(name: str, tmp_path: Path) -> None:
     path = tmp_path / f"{name}.py"
     path.write_text(TILL)
-    assert loaded(f"{path}:Till").__name__ == "Till"
+    assert load_app_class(f"{path}:Till").__name__ == "Till"
     assert sys.modules["types"] is types
     import secrets  # the SDK imports some modules late
 
@@ -62,7 +62,7 @@ def test_what_the_file_prints_is_apart_from_the_result(
 ) -> None:
     path = tmp_path / "loud.py"
     path.write_text(f"{TILL}\nprint('ready')")
-    loaded(f"{path}:Till")
+    load_app_class(f"{path}:Till")
     assert capsys.readouterr() == ("", "ready\n")
 
 
@@ -79,13 +79,13 @@ def test_an_error_of_the_file_names_its_line(text: str, said: str, tmp_path: Pat
     path = tmp_path / "broken.py"
     path.write_text(text)
     with pytest.raises(InvalidInput, match=said):
-        loaded(f"{path}:Till")
+        load_app_class(f"{path}:Till")
 
 
 def test_a_class_file_as_windows_saves_it(tmp_path):
     source = "import grail\r\nclass Saved(grail.PooledApp):\r\n    n: grail.U64 = 0\r\n"
     (tmp_path / "saved.PY").write_text(source, "utf-8-sig")
-    assert loaded(f"{tmp_path / 'saved.PY'}:Saved").__name__ == "Saved"
+    assert load_app_class(f"{tmp_path / 'saved.PY'}:Saved").__name__ == "Saved"
     (tmp_path / "wide.py").write_text(source, "utf-16")
     with pytest.raises(InvalidInput, match="UTF-16"):
-        loaded(f"{tmp_path / 'wide.py'}:Saved")
+        load_app_class(f"{tmp_path / 'wide.py'}:Saved")

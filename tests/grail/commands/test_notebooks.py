@@ -42,5 +42,5 @@ def test_a_folder_that_is_there_is_left_alone(here: Path) -> None:
 
 
 def test_the_next_step_installs_what_is_missing(monkeypatch) -> None:
-    monkeypatch.setattr("grail.commands.notebooks.NEEDED", ("json", "absent_lab"))
+    monkeypatch.setattr("grail.commands.notebooks.REQUIRED_PACKAGES", ("json", "absent_lab"))
     assert "next: pip install absent_lab, then jupyter lab" in shell.grail("notebooks").stdout

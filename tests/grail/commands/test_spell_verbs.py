@@ -15,8 +15,8 @@ import upstream_real as real
 from typer.testing import CliRunner, Result
 
 from grail.bitcoin.tx import Tx
-from grail.cli import build, only
-from grail.commands.terminal import exit_code
+from grail.cli import build, prune_unused_commands
+from grail.commands.terminal import get_exit_code
 from grail.errors import GrailError
 from grail.protocol.charms.upstream import item, versions
 from grail.protocol.charms.upstream.keys import VARIABLE
@@ -29,7 +29,7 @@ V12 = "tx/v12_op_return_283559062cb6.hex"
 
 
 def grail(*arguments: str) -> Result:
-    return CliRunner().invoke(only(build(), arguments), list(arguments))
+    return CliRunner().invoke(prune_unused_commands(build(), arguments), list(arguments))
 
 
 def shown_of(tx: Tx, folder: Path, keys: str) -> dict[str, Any]:
@@ -45,7 +45,7 @@ def shown_of(tx: Tx, folder: Path, keys: str) -> dict[str, Any]:
 def code(result: Result) -> int:
     """The exit code that the command ends with."""
     error = result.exception
-    return exit_code(error) if isinstance(error, GrailError) else result.exit_code
+    return get_exit_code(error) if isinstance(error, GrailError) else result.exit_code
 
 
 @pytest.fixture

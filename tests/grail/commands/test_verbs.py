@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner, Result
 
-from grail.cli import build, only
-from grail.commands.shared_options import amounts
-from grail.commands.spell import WANTED
+from grail.cli import build, prune_unused_commands
+from grail.commands.shared_options import parse_token_amount
+from grail.commands.spell import TX_INPUT_HINT
 from grail.errors import InvalidInput, Unavailable
 
 VERBS = [
@@ -42,7 +42,7 @@ def empty(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def grail(*arguments: str) -> Result:
-    return CliRunner().invoke(only(build(), arguments), arguments)
+    return CliRunner().invoke(prune_unused_commands(build(), arguments), arguments)
 
 
 @pytest.mark.parametrize("verb", VERBS, ids=" ".join)
@@ -78,12 +78,12 @@ def test_values_out_of_range_are_refused_by_the_shell(verb: list[str]) -> None:
 @pytest.mark.parametrize("text", ["zkBTC", "zkBTC:", "zkBTC:-1", "zkBTC:1.5", ":", "a:b"])
 def test_amounts_are_token_and_units(text: str) -> None:
     with pytest.raises(InvalidInput, match="expected TOKEN:UNITS"):
-        amounts(text)
+        parse_token_amount(text)
 
 
 def test_amount_of_a_whole_app() -> None:
     app = f"t/{'00' * 32}/{'11' * 32}"
-    assert amounts(f"{app}:7") == (app, 7)
+    assert parse_token_amount(f"{app}:7") == (app, 7)
 
 
 def test_spell_of_a_file_is_read_without_a_network(vectors: Path, tmp_path: Path) -> None:
@@ -106,7 +106,7 @@ def test_spell_of_a_bad_file_is_one_error(content: str, tmp_path: Path) -> None:
     path.write_text(content)
     found = grail("spell", "show", str(path)).exception
     assert isinstance(found, InvalidInput)
-    assert found.hint == WANTED
+    assert found.hint == TX_INPUT_HINT
 
 
 def test_spell_of_no_file_names_it() -> None:

@@ -17,7 +17,7 @@ from grail.bitcoin.network import REGTEST
 from grail.commands import wallet_backup
 from grail.storage.store import WALLETS
 from grail.wallet.account import Account
-from grail.wallet.seed_words import new_words
+from grail.wallet.seed_words import generate_mnemonic
 from grail_devnet.local.connection import LocalConnection
 
 
@@ -71,7 +71,7 @@ def test_a_new_wallet_is_told_of_its_words_once() -> None:
 def test_a_card_of_several_lines_and_its_passphrase_are_read(
     net: LocalConnection, monkeypatch: pytest.MonkeyPatch, terminal: bool
 ) -> None:
-    words = new_words()
+    words = generate_mnemonic()
     text = "\n".join(words.split()) + "\n\n my cat \n"
     keyboard, screen = os.openpty()
     with os.fdopen(keyboard, "wb", 0) as typing, os.fdopen(screen) as tty:
@@ -91,13 +91,13 @@ def test_words_typed_as_two_lines_of_twelve_are_all_read(monkeypatch: pytest.Mon
         typing.write(line.encode())
         later = threading.Timer(0.3, typing.write, [f"{line}\n".encode()])
         later.start()
-        text, _ = wallet_backup._typed(with_passphrase=False)
+        text, _ = wallet_backup._prompt_for_mnemonic(with_passphrase=False)
         later.join()
     assert text == 2 * line
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be"])
 def test_words_as_windows_saves_them(net, monkeypatch, encoding):
-    words = new_words()
+    words = generate_mnemonic()
     assert restore(monkeypatch, f"{words}\r\n", "saved", encoding).returncode == 0
     assert net.wallet("saved").address == Account.from_words("saved", REGTEST, words).address

@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner, Result
 
-from grail.cli import build, only
+from grail.cli import build, prune_unused_commands
 from grail.commands import input_files, zk
-from grail.commands.terminal import exit_code
+from grail.commands.terminal import get_exit_code
 from grail.errors import (
     DecodeError,
     GrailError,
@@ -56,7 +56,7 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def grail(line: str) -> Result:
     words = ["zk", *shlex.split(line)]
-    return CliRunner().invoke(only(build(), words), words)
+    return CliRunner().invoke(prune_unused_commands(build(), words), words)
 
 
 def fails(line: str) -> GrailError:
@@ -126,7 +126,7 @@ def test_a_proof_of_something_else_is_exit_code_1() -> None:
     found = fails(VERIFY)
     assert isinstance(found, ProofInvalid)
     assert str(found) == "proof.json: proof does not verify"
-    assert exit_code(found) == 1
+    assert get_exit_code(found) == 1
 
 
 @pytest.mark.parametrize("value", [33 + R, R, 2 * R - 1])
@@ -134,20 +134,20 @@ def test_Z4_public_inputs_that_are_not_reduced(value: int) -> None:
     Path("public.json").write_text(json.dumps([str(value)]))
     found = fails(VERIFY)
     assert str(found) == "public.json: public inputs: a value is r or more"
-    assert exit_code(found) == 2
+    assert get_exit_code(found) == 2
 
 
 def test_a_witness_that_breaks_the_circuit() -> None:
     Path("witness.wtns").write_bytes(witness_file([1, 34, 3, 11]))
     found = fails(PROVE)
     assert isinstance(found, ProofInvalid)
-    assert found.hint == zk.CHECK
+    assert found.hint == zk.CHECK_HINT
     assert not Path("p.json").exists()
     assert not Path("u.json").exists()
     broken = fails(CHECK)
     assert isinstance(broken, Unsatisfied)
     assert str(broken) == "witness.wtns: constraint 0 of circuit.r1cs does not hold"
-    assert exit_code(broken) == exit_code(found) == 1
+    assert get_exit_code(broken) == get_exit_code(found) == 1
 
 
 BAD: dict[str, tuple[str, str, bytes, type[GrailError]]] = {
@@ -173,7 +173,7 @@ def test_bad_files_are_one_line_that_names_them(case: str) -> None:
     Path(name).write_bytes(content)
     found = fails(line)
     assert type(found) is kind
-    assert exit_code(found) == 2
+    assert get_exit_code(found) == 2
     assert str(found).startswith(f"{name}: ")
     assert "\n" not in str(found)
 
@@ -282,7 +282,7 @@ def test_the_command_itself_exits_with_these_codes() -> None:
     worse = subprocess.run([*run, *PROVE.split()], capture_output=True, text=True, check=False)
     assert (worse.returncode, worse.stdout) == (2, "")
     assert worse.stderr == (
-        f"grail: witness.wtns: wtns: 4 bytes expected\n  hint: {input_files.CUT}\n"
+        f"grail: witness.wtns: wtns: 4 bytes expected\n  hint: {input_files.TRUNCATED_HINT}\n"
     )
     Path("witness.wtns").write_bytes(b"wasm" + bytes(99))
     none = subprocess.run([*run, *PROVE.split()], capture_output=True, text=True, check=False)

@@ -18,7 +18,7 @@ def played(prices, app=None):
 
 
 def test_a_subscript_counts_zeros():
-    assert cells.number("$0.0₅5000", ".") == 0.000005
+    assert cells.parse_number("$0.0₅5000", ".") == 0.000005
 
 
 def test_a_download_that_is_cut_in_a_price_gets_a_warning(tmp_path):

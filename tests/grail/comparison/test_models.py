@@ -13,7 +13,7 @@ from concentrated_liquidity import Q96, RangePool
 
 import grail
 from grail import U64, Call, Token, action
-from grail.comparison.play import PARTS, Play
+from grail.comparison.play import FEE_MEASURES, Backtest
 
 
 class Unstated(grail.PooledApp):
@@ -116,16 +116,16 @@ def judged(kind, seed, *, stated, steps=12):
     traders = grail.Traders(size=10 ** chance.uniform(-4, -2), seed=seed)
     books, missed, halves = [], [0.0], []
 
-    class Watched(Play):
-        def step(self, market, *rest):
+    class Watched(Backtest):
+        def run_step(self, market_price, *rest):
             if not books:
-                books.append(Accounts(model, self.market))
-            books[0].begin(market)
-            super().step(market, *rest)
+                books.append(Accounts(model, self.market_price))
+            books[0].begin(market_price)
+            super().run_step(market_price, *rest)
             books[0].end()
 
         def take_arbitrage(self):
-            market = Fraction(self.market)
+            market = Fraction(self.market_price)
             best, had = best_profit(model, market), books[0].value(model.held)
             super().take_arbitrage()
             gained = had - books[0].value(model.held)
@@ -136,22 +136,22 @@ def judged(kind, seed, *, stated, steps=12):
                     rounding += had / 10**15
                 missed.append(float((best - gained - rounding) / best))
 
-        def trade(self, side, fill):
+        def execute_trade(self, side, fill):
             books[0].trade(side, fill.paid, fill.taken)
-            halves.append(min(self.market, 1) / 2)
-            return super().trade(side, fill)
+            halves.append(min(self.market_price, 1) / 2)
+            return super().execute_trade(side, fill)
 
     with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
-        patch.setattr("grail.comparison.play.Play", Watched)
+        patch.setattr("grail.comparison.play.Backtest", Watched)
         [found] = grail.compare([app], walk, traders=traders).measured.values()
     true, warned = books[0].figures(), " ".join(str(each.message) for each in said)
     assert found["result"][-1] == pytest.approx(float(true["result"]), abs=1e-14)
     if math.isnan(found["fees"][-1]):
-        assert all(math.isnan(n) for key in PARTS for n in found[key])
+        assert all(math.isnan(n) for key in FEE_MEASURES for n in found[key])
         assert "Trades(" in warned
         return Verdict(0, max(missed), True, warned)
-    error = max(abs(found[key][-1] - true[key]) for key in PARTS)
+    error = max(abs(found[key][-1] - true[key]) for key in FEE_MEASURES)
     fees, rounding = true["fees"] + 1e-12, sum(halves) / books[0].value(books[0].first)
     return Verdict(error / fees, max(missed), False, warned, rounding / fees)
 

@@ -14,7 +14,7 @@ import pytest
 import yaml
 
 import grail
-from grail.comparison.estimates import estimate, t_quantile
+from grail.comparison.estimates import compute_t_quantile, estimate_mean
 from grail.errors import InvalidInput
 
 WALK = grail.random_walk(5, volatility=0.02, seed=3)
@@ -39,12 +39,12 @@ def in_this_process():
 
 @pytest.mark.parametrize(("freedom", "t"), [(1, 12.706), (2, 4.303), (5, 2.571), (120, 1.980)])
 def test_the_quantiles_are_those_of_the_tables(freedom, t):
-    assert t_quantile(freedom) == pytest.approx(t, abs=5e-4)
+    assert compute_t_quantile(freedom) == pytest.approx(t, abs=5e-4)
 
 
 def test_the_intervals_of_small_samples_cover_the_mean_19_times_in_20():
     chance = random.Random(0)
-    found = [estimate([chance.gauss(7, 2) for _ in range(4)]) for _ in range(4_000)]
+    found = [estimate_mean([chance.gauss(7, 2) for _ in range(4)]) for _ in range(4_000)]
     assert sum(each.low < 7 < each.high for each in found) == pytest.approx(3_800, abs=45)
 
 

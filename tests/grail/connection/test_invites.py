@@ -70,7 +70,7 @@ def world(started, monkeypatch, tmp_path):
 def refused(world, invite=None, kind=RuleBroken):
     with pytest.raises(kind) as caught:
         world.join(invite)
-    assert not list(network_file.joined_folder().iterdir())
+    assert not list(network_file.get_joined_folder().iterdir())
     return caught.value
 
 
@@ -86,7 +86,7 @@ def urls(file) -> set[str]:
 def test_a_user_joins_without_a_token_and_is_told_what_that_proves(world) -> None:
     joined = world.join()
     assert verdicts(world, joined) == ["attested"] * 4
-    assert network_file.find_any() == joined.file
+    assert network_file.find_devnet_or_joined() == joined.file
     assert {(o.url, o.certificate) for o in joined.file.operators} == {
         (seat.card.url, seat.card.certificate) for seat in world.seats
     }
@@ -270,7 +270,7 @@ def test_joining_again_keeps_the_wallets_and_mends_the_files(world) -> None:
 
 
 def test_a_name_never_leads_to_another_networks_wallets(world) -> None:
-    taken = network_file.joined_folder() / "club"
+    taken = network_file.get_joined_folder() / "club"
     taken.mkdir(mode=0o700)
     (taken / invites.CONFIGURATION_FILE).write_text(configured(world, max_fee=1))
     network_file.folder_of("dev").mkdir(mode=0o700)
@@ -298,7 +298,7 @@ def test_a_session_finds_new_and_moved_operators_and_signs(world) -> None:
     file = world.join().file
     replace(file, operators=file.operators[2:]).save()  # as if two had just got their seats
     with grail.connect() as net, world.net.undo():
-        assert net.session.file == file == network_file.find_any()
+        assert net.session.file == file == network_file.find_devnet_or_joined()
         alice = net.wallet("alice")
         world.net.faucet(alice.address, 1_000_000)
         deposit = alice.deposit(100_000)
@@ -309,7 +309,7 @@ def test_a_session_finds_new_and_moved_operators_and_signs(world) -> None:
         world.seats[0].up = False
         world.move(world.seats[1], "https://new.invalid")
         alice.peg_in(deposit)
-        assert "https://new.invalid" in urls(network_file.find_any())
+        assert "https://new.invalid" in urls(network_file.find_devnet_or_joined())
 
 
 def test_an_old_file_is_checked_again_and_a_replayed_card_cuts_nobody_off(world) -> None:
@@ -323,7 +323,7 @@ def test_an_old_file_is_checked_again_and_a_replayed_card_cuts_nobody_off(world)
     assert not world.asked
     os.utime(file.folder / network_file.FILE, (0, 0))
     grail.connect().close()
-    assert urls(network_file.find_any()) == {seat.card.url for seat in world.seats}
+    assert urls(network_file.find_devnet_or_joined()) == {seat.card.url for seat in world.seats}
 
 
 def test_a_wallet_opens_while_all_operators_are_down(world) -> None:
@@ -354,12 +354,14 @@ def test_an_open_session_does_not_undo_a_later_join(world) -> None:
     with grail.join(world.invite(), **NODE) as net:
         grail.join(world.invite(), **NODE | {"node": "http://other.invalid"}).close()
         assert net.roster.state.quorum == 3
-    assert network_file.find_any().node_url == "http://other.invalid"
+    assert network_file.find_devnet_or_joined().node_url == "http://other.invalid"
 
 
 def test_the_command_joins_and_its_verbs_then_find_the_network(world) -> None:
     def run(*words):
-        result = CliRunner().invoke(cli.only(cli.build(), words), words, catch_exceptions=False)
+        result = CliRunner().invoke(
+            cli.prune_unused_commands(cli.build(), words), words, catch_exceptions=False
+        )
         return json.loads(result.stdout)
 
     options = "--node", NODE["node"], "--cookie", NODE["cookie"], "--name", "club", "--json"

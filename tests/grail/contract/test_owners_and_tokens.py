@@ -128,8 +128,10 @@ def test_an_owner_that_is_left_out_may_default_to_nobody(world):
     assert (app.state.heir == NOBODY, app.state.signers[0] != NOBODY) == (True, True)
     assert "new: Owner = NOBODY" in str(inspect.signature(app.replace))
     method = app.replace.method
-    assert arguments.parameters(app.inner, method)[0].default == ""
-    assert arguments.read(app.inner, method, {"new": ""}) == {}  # an empty field of a form
+    assert arguments.describe_parameters(app.inner, method)[0].default == ""
+    assert (
+        arguments.parse_json_arguments(app.inner, method, {"new": ""}) == {}
+    )  # an empty field of a form
 
 
 def test_nobody_can_be_named_but_not_paid(world):

@@ -16,7 +16,7 @@ def hand_in(tmp_path, monkeypatch):
 
     def copied(name, to="", *, solved=True):
         monkeypatch.chdir(mkdtemp(dir=tmp_path))
-        results.keep("1a fee", solved=solved, hints=0)
+        results.record_attempt("1a fee", solved=solved, hints=0)
         return shutil.copy(course.hand_in(name).path, tmp_path / "handed" / to)
 
     (tmp_path / "handed").mkdir()
@@ -72,11 +72,11 @@ def test_a_raw_file_among_the_hand_ins_does_not_hide_who_is_missing(
     elif other == "folder":
         (handed / "Ann").mkdir()
         monkeypatch.chdir(handed / "Ann")
-        results.keep("1a fee", solved=False, hints=0)
+        results.record_attempt("1a fee", solved=False, hints=0)
     else:
         (handed / "Ann.zip").write_bytes(b"PK")
     monkeypatch.chdir(handed)
-    results.keep("1a fee", solved=True, hints=0)
+    results.record_attempt("1a fee", solved=True, hints=0)
     found = course.collect(handed)
     assert "Di" in found.without_results
     assert len(found.students) == 3
@@ -86,7 +86,7 @@ def test_nobody_is_missing_in_a_students_own_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "pictures").mkdir()
     (tmp_path / "01.ipynb").write_text("{}")
-    results.keep("1a fee", solved=True, hints=0)
+    results.record_attempt("1a fee", solved=True, hints=0)
     course.hand_in("Ann")
-    results.keep("1b choose", solved=True, hints=0)
+    results.record_attempt("1b choose", solved=True, hints=0)
     assert not course.collect(tmp_path).without_results

@@ -18,7 +18,7 @@ import grail
 from grail import U64, Owner, PooledApp, Token, action, course
 from grail.contract.audit import report
 from grail.course.exercise import Exercise, Result
-from grail.course.results import FILE, ClassResults
+from grail.course.results import RESULTS_FILE, ClassResults
 from grail.errors import InvalidInput
 
 LESSONS = sorted((Path(__file__).parents[3] / "notebooks" / "course").glob("*.ipynb"))
@@ -97,7 +97,7 @@ def test_a_lesson_runs_and_its_exercises_have_solutions(
         answered.raise_error()
         assert answered.result.solved, str(answered.result)
     capsys.readouterr()
-    done = Path(FILE)
+    done = Path(RESULTS_FILE)
     if done.exists():
         assert all(each["solved"] for each in json.loads(done.read_text()).values())
 
@@ -234,7 +234,7 @@ def test_a_teacher_sees_who_solved_what(tmp_path: Path, monkeypatch: Any) -> Non
                 ]
             )
     (tmp_path / "cy").mkdir()
-    (tmp_path / "cy" / FILE).write_text("[1, 2")
+    (tmp_path / "cy" / RESULTS_FILE).write_text("[1, 2")
     for name in ("di", ".git", "__MACOSX"):
         (tmp_path / name).mkdir()
     (tmp_path / "ed.zip").write_bytes(b"PK")

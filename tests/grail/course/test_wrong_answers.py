@@ -12,7 +12,7 @@ import grail
 from grail import U64, Owner, PooledApp, Token, action, course
 from grail.course.bank import Bank
 from grail.course.exercise import Exercise
-from grail.course.results import FILE
+from grail.course.results import RESULTS_FILE
 
 SLOW = pytest.mark.nightly
 
@@ -260,6 +260,6 @@ def test_a_student_has_one_row_whatever_his_subfolders(tmp_path):
     ):
         (tmp_path / place).mkdir(parents=True)
         result = {exercise: {"solved": solved, "tries": 1}}
-        (tmp_path / place / FILE).write_text(json.dumps(result), encoding)
+        (tmp_path / place / RESULTS_FILE).write_text(json.dumps(result), encoding)
     solved = {"solved": True, "tries": 1}
     assert course.collect(tmp_path).students == {"ana": {"1a fee": solved, "4b rob": solved}}

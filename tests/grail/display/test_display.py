@@ -16,7 +16,7 @@ from grail.client.deposits import PendingDeposit
 from grail.client.wallet import Holdings
 from grail.crypto.schnorr import NUMS, KeyPair
 from grail.display import Id, Listed, frame_of, html_table, markup, text_table
-from grail.display.coin_bands import GAP, LINE, THINNEST, WIDEST
+from grail.display.coin_bands import GAP, LINE, MAX_TOTAL_WIDTH, MIN_BAND_WIDTH
 from grail.draft.assembled import Context
 from grail.draft.escrow import Terms
 from grail.payments.flow import MOST, VAULT, Flow, Part
@@ -137,7 +137,14 @@ def test_coins_are_as_wide_as_their_sats_and_the_fee_is_one() -> None:
     wide = [float(low) - float(top) for _, top, _, low, _ in bands]
     assert [look for *_, look in bands] == ["own"] * 4 + ["fee"]
     assert wide == pytest.approx(
-        [WIDEST, WIDEST / 4, WIDEST / 2, THINNEST, WIDEST * 0.24], abs=0.15
+        [
+            MAX_TOTAL_WIDTH,
+            MAX_TOTAL_WIDTH / 4,
+            MAX_TOTAL_WIDTH / 2,
+            MIN_BAND_WIDTH,
+            MAX_TOTAL_WIDTH * 0.24,
+        ],
+        abs=0.15,
     )
     middles = [(float(top) + float(low)) / 2 for _, top, _, low, _ in bands]
     texts = [LINE * lines + GAP for lines in (2, 5, 2, 2)]

@@ -18,7 +18,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from sample_size import sample_size
 
-from grail.display.frames import frame_of_columns, plot
+from grail.display.frames import columns_to_frame, plot_columns
 from grail.errors import InvalidInput
 
 SMALL = {"x": [0, 7, 3, 7, 120], "y": [0, 2, -9, 4, 5], "who": ["a", "b", "a", "b", "b"]}
@@ -45,7 +45,7 @@ def listed(column):
 @given(st.lists(st.tuples(NUMBERS, NUMBERS | st.none(), st.booleans()), max_size=5), NUMBERS)
 def test_columns_compute_as_python_does(rows, number) -> None:
     xs, ys, groups = map(list, zip((1, 2, True), *rows, strict=True))
-    table = frame_of_columns({"x": xs, "y": ys, "group": groups})
+    table = columns_to_frame({"x": xs, "y": ys, "group": groups})
 
     def python(op, a, b):
         undefined = b is None or (b == 0 and op in {operator.floordiv, operator.mod})
@@ -126,7 +126,7 @@ def test_usual_work_gives_what_pandas_own_integers_give(largest) -> None:
     for code in USUAL.strip().replace("\n", "; ").split("; "):
         expected = plain(eval(code, {**names, "f": pd.DataFrame(columns)}))
         try:
-            got = plain(eval(code, {**names, "f": frame_of_columns(columns)}))
+            got = plain(eval(code, {**names, "f": columns_to_frame(columns)}))
         except Exception as exc:  # noqa: BLE001 -- all failures are listed
             got = exc
         if got != expected:
@@ -142,7 +142,7 @@ def test_no_other_operand_makes_a_product_wrap() -> None:
         "at": [big],
         "y": [big],
     }
-    table = frame_of_columns(columns, labels=["at"])
+    table = columns_to_frame(columns, labels=["at"])
     others = (table["at"], table["at"].astype("Int64"), np.array([big]), np.int64(big), table.y)
     for other in others:
         assert (table.x * other)[0] == (other * table.x)[0] == big * big
@@ -155,19 +155,19 @@ def test_no_other_operand_makes_a_product_wrap() -> None:
 
 
 def test_a_parquet_file_names_a_type_that_pandas_knows() -> None:
-    stored = str(frame_of_columns(SMALL).x.dtype)  # pyarrow writes this text
+    stored = str(columns_to_frame(SMALL).x.dtype)  # pyarrow writes this text
     assert pd.api.types.pandas_dtype(stored) == pd.Int64Dtype()
 
 
 def test_a_merge_tells_large_keys_apart_and_joins_gaps() -> None:
-    table = frame_of_columns({"x": [2**70, 2**62 + 1, None, 2**62]})
+    table = columns_to_frame({"x": [2**70, 2**62 + 1, None, 2**62]})
     other = pd.DataFrame({"x": pd.array([None, 2**62], "Int64"), "kind": ["gap", "even"]})
     assert [*table.merge(other, on="x", how="left").kind.fillna("")] == ["", "", "gap", "even"]
     assert [*other[1:].astype({"x": int}).merge(table, on="x").x] == [2**62]
 
 
 def test_a_value_of_a_column_is_exact_and_plain_data() -> None:
-    column = frame_of_columns({"x": [2**62, 3]}).x
+    column = columns_to_frame({"x": [2**62, 3]}).x
     largest, half = column.max(), column[1] / 2
     assert (largest * largest, column.values.prod(), repr(half)) == (2**124, 3 * 2**62, "1.5")  # noqa: PD011
     assert json.loads(json.dumps([largest, half])) == [2**62, 1.5]
@@ -180,28 +180,28 @@ def test_a_value_of_a_column_is_exact_and_plain_data() -> None:
 @pytest.mark.parametrize("gap", [[], [None]])
 def test_a_parquet_file_keeps_the_exact_values(largest: int, gap: list[None]) -> None:
     values = [largest, -largest, 0, *gap]
-    loaded = pd.read_parquet(io.BytesIO(frame_of_columns({"x": values}).to_parquet()))
+    loaded = pd.read_parquet(io.BytesIO(columns_to_frame({"x": values}).to_parquet()))
     assert [None if pd.isna(each) else int(each) for each in loaded.x] == values
 
 
 def test_a_number_that_parquet_cannot_hold_is_refused_with_a_way_out() -> None:
     with pytest.raises(OverflowError, match="astype"):
-        frame_of_columns({"x": [10**76]}).to_parquet()
+        columns_to_frame({"x": [10**76]}).to_parquet()
 
 
 def test_numbers_of_128_bits_can_be_plotted(pyplot) -> None:
-    table = frame_of_columns({"sum": [0, 2**100, None], "$a_$": [1, 2, 3], "who": [*"abc"]})
+    table = columns_to_frame({"sum": [0, 2**100, None], "$a_$": [1, 2, 3], "who": [*"abc"]})
     assert table.plot(y="sum").lines[0].get_ydata()[1] == 2.0**100
     assert pyplot.plot(table["sum"].dropna())[0].get_xydata()[1, 1] == 2.0**100
     assert pyplot.plot(table["sum"].diff())[0].get_xydata()[1, 1] == 2.0**100
     table.plot.scatter("$a_$", "sum")
     table["sum"].plot.bar()
-    first, second = plot(table, ["sum", "$a_$"])
+    first, second = plot_columns(table, ["sum", "$a_$"])
     assert (first.get_title(), list(second.lines[0].get_ydata())) == ("sum", [1, 2, 3])
     first.figure.canvas.draw()
     for names in (["who"], ["summ"], []):
         with pytest.raises(InvalidInput) as caught:
-            plot(table, names)
+            plot_columns(table, names)
         assert "sum" in caught.value.hint
 
 
@@ -214,7 +214,7 @@ pd.to_numeric(f.x * n, downcast="integer")
 
 @pytest.mark.parametrize("value", [7, -7, 2**60 + 1, 2**70 + 1])
 def test_a_frames_number_computes_as_an_int_does(value):
-    f = frame_of_columns({"x": [value, 3]})
+    f = columns_to_frame({"x": [value, 3]})
     for text in WITH_A_NUMBER.strip().replace("\n", "; ").split("; "):
         own, plain = (
             pd.Series(eval(text, {"np": np, "pd": pd, "f": f, "n": n, "third": n / 3}))
@@ -226,7 +226,7 @@ def test_a_frames_number_computes_as_an_int_does(value):
 @pytest.mark.parametrize("make", [np.array, pd.Series])
 @pytest.mark.parametrize(("dtype", "first"), [("uint64", 2**60 + 1), ("int8", 100)])
 def test_a_frames_number_neither_rounds_nor_wraps_an_array(make, dtype, first):
-    number, column = frame_of_columns({"x": [100]}).x[0], make([first], dtype=dtype)
+    number, column = columns_to_frame({"x": [100]}).x[0], make([first], dtype=dtype)
     assert (column + number).tolist() == (number + column).tolist() == [first + 100]
     assert (column * number).tolist() == pytest.approx([first * 100])
     assert (number - column).tolist() == pytest.approx([100 - first])

@@ -11,7 +11,16 @@ from hypothesis import strategies as st
 from sample_size import sample_size
 
 from grail.display import page
-from grail.display.transfers import CREATED, DESTROYED, HEAD, MINER, MOST, SATS, THICKEST, THINNEST
+from grail.display.transfers import (
+    ARROWHEAD_EXTRA_WIDTH,
+    CREATED,
+    DESTROYED,
+    MAX_SHAFT_WIDTH,
+    MAX_TRANSFERS,
+    MIN_SHAFT_WIDTH,
+    MINER,
+    SATS,
+)
 from grail.payments.flow import VAULT, Flow, Part
 from grail.types import OutPoint, Txid
 
@@ -33,7 +42,10 @@ def told(found):
 def arrows(found):
     """The direction, the colour and the shaft's width of each arrow."""
     return [
-        (*each.get("class").split()[1:], int(each.find("svg").get("height")) - HEAD)
+        (
+            *each.get("class").split()[1:],
+            int(each.find("svg").get("height")) - ARROWHEAD_EXTRA_WIDTH,
+        )
         for each in ET.fromstring(found.draw()).iter("div")
         if each.get("class", "").startswith("arrow")
     ]
@@ -58,7 +70,7 @@ def test_in_a_swap_the_tokens_are_thick_and_the_fee_is_thin():
     ways, colours, widths = zip(*arrows(SWAP), strict=True)
     assert ways == ("there", "back", "there")
     assert len(set(colours)) == 3
-    assert widths == (THICKEST, THICKEST, THINNEST)
+    assert widths == (MAX_SHAFT_WIDTH, MAX_SHAFT_WIDTH, MIN_SHAFT_WIDTH)
 
 
 def test_all_coins_are_one_click_away():
@@ -94,7 +106,7 @@ def test_an_arbitrage_begins_and_ends_at_the_pool_that_pays_the_profit():
 def test_amounts_of_one_token_share_a_scale():
     paid = flow([coin("bob", 3_000, TOK=300)], [coin("ann", TOK=100), coin("cy", TOK=200)])
     widths = [width for _, colour, width in arrows(paid) if colour != "fee"]
-    assert widths == [THICKEST, THICKEST // 2]
+    assert widths == [MAX_SHAFT_WIDTH, MAX_SHAFT_WIDTH // 2]
 
 
 def test_six_tokens_have_six_colours():
@@ -120,8 +132,8 @@ def test_units_come_from_and_return_to_the_app_that_issues_them():
 
 def test_a_large_batch_says_how_many_transfers_are_left_out():
     many = flow([coin("bob", 10**9)], [coin(f"p{at}", 10**6) for at in range(1_000)])
-    assert len(arrows(many)) == MOST
-    assert f"{1_000 - MOST} more transfers" in many.draw()
+    assert len(arrows(many)) == MAX_TRANSFERS
+    assert f"{1_000 - MAX_TRANSFERS} more transfers" in many.draw()
 
 
 COINS = st.lists(

@@ -15,13 +15,13 @@ from grail.display.user_input import (
     advice,
     at_a_glance,
     at_least,
+    decode_json_file,
     nearest,
     outpoint,
+    parse_payment,
     pasted,
-    payment,
     saved_base64,
     saved_hex,
-    saved_json,
     saved_text,
     txid,
     whole,
@@ -198,15 +198,20 @@ def test_to_take_at_least_nothing_is_to_name_no_limit(said: object, counts: int 
 @given(st.integers(1, 21 * 10**14), st.sampled_from(["amount={}", "label=Tea&amount={}00&x=1"]))
 def test_a_link_pays_exactly_its_amount(sats, query):
     link = f"bitcoin:{ADDRESS}?" + query.format(f"{sats // 10**8}.{sats % 10**8:08}")
-    assert payment(link, None) == payment(None, link) == payment(sats, link) == (sats, ADDRESS)
+    assert (
+        parse_payment(link, None)
+        == parse_payment(None, link)
+        == parse_payment(sats, link)
+        == (sats, ADDRESS)
+    )
     with pytest.raises(InvalidInput):
-        payment(sats + 1, link)
+        parse_payment(sats + 1, link)
 
 
 @pytest.mark.parametrize("amount", ["", "1,5", "1e3", "-1", "0.000000001", "1&amount=2", "9" * 99])
 def test_a_link_with_an_unclear_amount_is_refused(amount):
     with pytest.raises(InvalidInput):
-        payment(None, f"bitcoin:{ADDRESS}?amount={amount}")
+        parse_payment(None, f"bitcoin:{ADDRESS}?amount={amount}")
 
 
 def test_a_point_before_three_digits_has_two_meanings():
@@ -225,4 +230,4 @@ def test_no_hint_reads_a_decimal_comma_as_a_separator_of_thousands(text):
 )
 def test_a_file_that_is_no_clear_json_is_refused(raw):
     with pytest.raises(InvalidInput):
-        saved_json(raw)
+        decode_json_file(raw)

@@ -13,7 +13,7 @@ from keeper_world import Scene
 import grail
 from grail.display import notebook
 from grail.errors import DecodeError, InvalidInput, NotOnThisNetwork, TooNew, WrongArguments
-from grail.keeper.progress import Cursor, Progress
+from grail.keeper.progress import Cursor, KeeperProgress
 
 
 def test_handlers_run_after_each_block_in_order_and_once_after_a_travel(scene):
@@ -335,21 +335,21 @@ def test_only_a_chain_can_wait_for_blocks(sim):
         sim.erin.keep().run()
 
 
-PROGRESS = Progress("id", {"ab": 5}, {"h": Cursor(1, 2, "c", ["c/0"], {"c/0": ["key"]})})
+PROGRESS = KeeperProgress("id", {"ab": 5}, {"h": Cursor(1, 2, "c", ["c/0"], {"c/0": ["key"]})})
 
 
 @given(st.integers(0, 200), st.integers(0, 9), st.text('0[]{}",:n', max_size=3))
 def test_damaged_progress_is_refused_or_read_whole(at, cut, put):
     raw = PROGRESS.serialize()
     try:
-        read = Progress.parse(raw[:at] + put.encode() + raw[at + cut :], "file")
+        read = KeeperProgress.parse(raw[:at] + put.encode() + raw[at + cut :], "file")
     except DecodeError:
         assert cut or put
     else:
-        assert Progress.parse(read.serialize(), "file") == read
+        assert KeeperProgress.parse(read.serialize(), "file") == read
         assert cut or put or read == PROGRESS
 
 
 def test_the_progress_of_a_later_release_is_refused():
     with pytest.raises(TooNew):
-        Progress.parse(b'{"format": 2}', "file")
+        KeeperProgress.parse(b'{"format": 2}', "file")

@@ -206,7 +206,7 @@ def test_the_command_waits_for_a_node_that_is_away_at_its_start(chain, monkeypat
     chain.net.network.kill("bitcoind")
     clock = SimpleNamespace(sleep=lambda _: chain.net.network.restart("bitcoind"))
     monkeypatch.setattr(process, "time", clock)
-    process.serve(lambda: nullcontext(chain.net), "erin", setup, print)
+    process.run_keeper(lambda: nullcontext(chain.net), "erin", setup, print)
     assert chain.paid == 1_000
 
 
@@ -214,7 +214,7 @@ def test_the_command_waits_for_a_node_that_is_away_at_its_start(chain, monkeypat
 def test_the_command_refuses_wrong_arguments_before_it_connects(words):
     module = SimpleNamespace(setup=lambda _keeper, _net, market: market)
     with pytest.raises(InvalidInput):
-        process.setup_of(module, "bot.py", words)
+        process.load_setup_function(module, "bot.py", words)
 
 
 def test_another_program_cannot_keep_the_wallet_under_another_name(chain, tmp_path):
@@ -242,10 +242,10 @@ def test_a_forked_worker_neither_keeps_nor_releases_the_lock(chain, tmp_path, mo
 def test_a_lock_ends_with_its_block_although_a_handle_stays_open(tmp_path):
     with (tmp_path / "lock").open("w") as first, (tmp_path / "lock").open() as second:
         with file_locks.unlocking(first.fileno()):
-            file_locks.lock(first.fileno())
+            file_locks.lock_file(first.fileno())
             with pytest.raises(BlockingIOError):
-                file_locks.lock(second.fileno(), wait=False)
-        file_locks.lock(second.fileno(), wait=False)
+                file_locks.lock_file(second.fileno(), wait=False)
+        file_locks.lock_file(second.fileno(), wait=False)
 
 
 def test_prints_stay_out_of_the_commands_json(chain, tmp_path, monkeypatch, capsys):
@@ -256,7 +256,7 @@ def test_prints_stay_out_of_the_commands_json(chain, tmp_path, monkeypatch, caps
         "    keeper.on_block(lambda: print('handler'))\n"
         "    keeper.on_block(keeper.stop)\n"
     )
-    monkeypatch.setattr(wallet_commands, "opened", lambda _: nullcontext(chain.net))
+    monkeypatch.setattr(wallet_commands, "open_network", lambda _: nullcontext(chain.net))
     wallet_commands.keep(str(file), wallet="erin", as_json=True)
     output = capsys.readouterr()
     assert [json.loads(line)["text"] for line in output.out.splitlines()][-1] == "stopped"

@@ -14,7 +14,12 @@ from hypothesis import strategies as st
 from grail.bitcoin.network import REGTEST, SIGNET
 from grail.errors import GrailError, InvalidInput, NodeUnfit, Unavailable
 from grail.node.node import WARMING_UP, Node
-from grail.node.own_node import NodeChain, examine, keep_login, pinned_header
+from grail.node.own_node import (
+    NodeChain,
+    check_node_requirements,
+    find_pinned_header,
+    move_login_to_file,
+)
 from grail.types import OutPoint, Txid
 
 URL, SECRET = "http://node.test:1", "s3cr3t"
@@ -58,20 +63,23 @@ def node(handler, url=f"http://me:{SECRET}@node.test:1", cookie="") -> Node:
 
 def refusal(kind, client, *expected, **options) -> str:
     with pytest.raises(kind) as caught:
-        anyio.run(lambda: examine(client, *expected, **options))
+        anyio.run(lambda: check_node_requirements(client, *expected, **options))
     said = f"{caught.value} {caught.value.hint}"
     assert SECRET not in said
     return said
 
 
 def test_a_fit_node_tells_its_chain_and_challenge() -> None:
-    assert anyio.run(examine, node(answering(FIT))) == OURS
-    assert anyio.run(examine, node(answering(FIT)), OURS) == OURS
+    assert anyio.run(check_node_requirements, node(answering(FIT))) == OURS
+    assert anyio.run(check_node_requirements, node(answering(FIT)), OURS) == OURS
 
 
 def test_a_regtest_node_with_an_old_tip_is_fit() -> None:
     idle = FIT["getblockchaininfo"] | {"chain": "regtest", "initialblockdownload": True}
-    assert anyio.run(examine, node(answering(FIT | {"getblockchaininfo": idle}))).chain == REGTEST
+    assert (
+        anyio.run(check_node_requirements, node(answering(FIT | {"getblockchaininfo": idle}))).chain
+        == REGTEST
+    )
 
 
 @pytest.mark.parametrize(
@@ -102,13 +110,13 @@ def test_all_forbidden_calls_are_named_and_a_wallet_needs_fewer() -> None:
     assert "getblock,x to -rpcwhitelist" in said
     client = node(answering(FIT, {"gettxspendingprevout"}))
     refusal(NodeUnfit, client)
-    assert anyio.run(lambda: examine(client, operator=False)) == OURS
+    assert anyio.run(lambda: check_node_requirements(client, operator=False)) == OURS
 
 
 def test_the_call_for_fee_estimates_is_asked_for_with_the_others_but_not_required() -> None:
     said = refusal(NodeUnfit, node(answering(FIT, {"getblock", "estimatesmartfee"})))
     assert "getblock,estimatesmartfee" in said
-    assert anyio.run(examine, node(answering(FIT, {"estimatesmartfee"}))) == OURS
+    assert anyio.run(check_node_requirements, node(answering(FIT, {"estimatesmartfee"}))) == OURS
 
 
 def test_a_wrong_port_a_wrong_login_and_a_starting_node_name_their_cause() -> None:
@@ -139,7 +147,7 @@ def test_a_login_file_is_read_as_editors_save_it(tmp_path, encoding) -> None:
         return answering(FIT)(request)
 
     (tmp_path / "login").write_bytes("me:ö:1\r\n".encode(encoding))
-    assert anyio.run(examine, node(handler, URL, tmp_path / "login")) == OURS
+    assert anyio.run(check_node_requirements, node(handler, URL, tmp_path / "login")) == OURS
 
 
 @given(st.sampled_from(["http://", "", "//", "http:/"]), *[st.text("/?#@:[]% 1a", max_size=3)] * 2)
@@ -152,10 +160,10 @@ def test_no_password_in_a_url_is_shown(scheme, before, after) -> None:
 
 
 def test_a_login_moves_from_the_url_into_a_private_file(tmp_path) -> None:
-    url, file = keep_login("http://me:p%40ss@node.test:1", None, tmp_path / "login")
+    url, file = move_login_to_file("http://me:p%40ss@node.test:1", None, tmp_path / "login")
     assert (url, file.read_text(), file.stat().st_mode & 0o077) == (URL, "me:p@ss", 0)
     with pytest.raises(InvalidInput):
-        keep_login(URL, None, tmp_path / "other")
+        move_login_to_file(URL, None, tmp_path / "other")
 
 
 @pytest.mark.parametrize(
@@ -180,5 +188,7 @@ def test_the_pinned_header_is_below_the_coin(chain, coin, pinned) -> None:
             info | {"chainwork": "00"} if verbose else "00" * 48 + block
         ),
     }
-    found = anyio.run(pinned_header, node(answering(results)), chain, OutPoint(Txid(bytes(32)), 0))
+    found = anyio.run(
+        find_pinned_header, node(answering(results)), chain, OutPoint(Txid(bytes(32)), 0)
+    )
     assert found.height == int.from_bytes(found.header.serialize()[48:], "big") == pinned

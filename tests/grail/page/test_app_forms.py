@@ -18,8 +18,8 @@ from grail import I64, U64, U128, Owner, PooledApp, Token, action
 from grail.apps.batch.rules import Exchange
 from grail.apps.lending.bank import Bank
 from grail.page.api.apps import Coin
-from grail.page.app_forms import _offered
-from grail.page.chart import figure
+from grail.page.app_forms import _iter_coin_options
+from grail.page.chart import format_figure
 
 HOSTILE = "<img src=x onerror=f()>"
 
@@ -231,10 +231,10 @@ def test_a_signed_price_is_pasted_as_python_prints_it(served, tab):
     ],
 )
 def test_a_figure_has_five_significant_digits(number, text):
-    assert figure(number) == text
+    assert format_figure(number) == text
 
 
 @pytest.mark.parametrize(("owner", "label"), [(True, "yes"), ("a\u202eb", "a\\u202eb")])
 def test_a_coins_field_called_owner_may_have_any_type(owner, label):
     coin = Coin("Box", "1", {"owner": owner}, {})
-    assert [*_offered([coin], "Box")] == [("1", f"Box 1 of {label}")]
+    assert [*_iter_coin_options([coin], "Box")] == [("1", f"Box 1 of {label}")]

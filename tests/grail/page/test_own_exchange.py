@@ -11,7 +11,7 @@ from tabs import expect
 import grail
 from grail import U64, Call, Map, Owner, PooledApp, Token, action
 from grail.apps.batch.rules import Exchange
-from grail.page.forms import prose
+from grail.page.forms import render_docstring
 
 STRANGER = "bcrt1qzyg3zyg3zyg3zyg3zyg3zyg3zyg3zyg3lgth6c"
 
@@ -194,7 +194,9 @@ def test_a_bound_and_shares_to_burn_have_their_units(served):
 
 
 def test_D5_backticks_in_a_docstring_mark_code_and_nothing_else_is_markup(served):
-    assert prose("`<i>` <b> ``a`` `") == "<code>&lt;i&gt;</code> &lt;b&gt; <code>a</code> `"
+    assert (
+        render_docstring("`<i>` <b> ``a`` `") == "<code>&lt;i&gt;</code> &lt;b&gt; <code>a</code> `"
+    )
     html = view(served, "apps/AMM")
     assert "<code>token0</code>" in html
     assert "<code>amount</code>" in html

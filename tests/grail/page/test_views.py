@@ -14,7 +14,7 @@ import pytest
 from grail.apps.token.transactions import draft_transfer
 from grail.bitcoin.network import REGTEST
 from grail.connection.connection import Connection
-from grail.page.transactions import LARGEST
+from grail.page.transactions import MAX_COIN_ROWS
 from grail.page.views import ACTIONS, VIEWS
 from grail.payments.request_log import LoggedRequest
 from grail.quorum.report import REFUSED
@@ -135,7 +135,7 @@ def test_a_deposit_is_drawn_as_guarded_from_the_start(net: Connection, page: Pag
 def test_tokens_of_a_wallet_show_among_many_larger_coins(net: Connection, page: Page) -> None:
     alice, bob = net.wallet("alice"), net.wallet("bob")
     alice.issue(1_000_000, "TOK")
-    for _ in range(LARGEST):
+    for _ in range(MAX_COIN_ROWS):
         bob.pay(5_000, alice)
     shown = httpx.get(f"{page.url}wallets/alice", timeout=30).text
     assert "1,000,000 TOK" in shown.partition('id="coins"')[2].partition("</section>")[0]

@@ -23,4 +23,4 @@ def test_the_longest_list_that_verifies_fits_a_wallet_s_download():
     longest = with_links(chain()[0], [link] * 10_000)
     assert len(longest) - len(chain()[0]) <= files.MAX_CONTRIBUTIONS_BYTES
     with pytest.raises(CeremonyInvalid, check=lambda exc: exc.number is None):
-        phase2.contributions(with_links(chain()[0], [link] * 10_001))
+        phase2.read_contributions(with_links(chain()[0], [link] * 10_001))

@@ -20,9 +20,9 @@ from grail.storage.network_file import (
     NetworkFile,
     Operator,
     find,
-    find_any,
+    find_devnet_or_joined,
     folder_of,
-    joined_folder,
+    get_joined_folder,
     load,
     running,
     start_time,
@@ -216,7 +216,7 @@ def joined(name: str) -> NetworkFile:
     """A network that was joined by an invite."""
     like = network("model")
     shutil.rmtree(like.folder)
-    folder = private_folder(joined_folder() / name)
+    folder = private_folder(get_joined_folder() / name)
     made = replace(
         like,
         name=name,
@@ -235,7 +235,7 @@ def test_a_joined_network_has_a_format_that_released_versions_refuse() -> None:
     assert load(saved.folder) == saved
     assert json.loads((saved.folder / FILE).read_text())["format"] == 2
     assert json.loads((network("one").folder / FILE).read_text())["format"] == 1
-    moved = saved.folder.rename(joined_folder() / "guild")
+    moved = saved.folder.rename(get_joined_folder() / "guild")
     assert (load(moved).name, load(moved).charter) == ("guild", moved / "charter")
 
 
@@ -247,18 +247,18 @@ def test_a_devnet_with_a_ceremonys_keys_has_a_format_that_released_versions_refu
 
 def test_a_joined_network_is_the_default_only_if_there_is_no_other_network() -> None:
     joined("club")
-    assert find_any().name == find_any("club").name == "club"
+    assert find_devnet_or_joined().name == find_devnet_or_joined("club").name == "club"
     with pytest.raises(Unavailable):
-        find_any("clbu")
+        find_devnet_or_joined("clbu")
     devnet = network("one")
-    assert (find_any().name, find_any("club").name) == ("one", "club")
+    assert (find_devnet_or_joined().name, find_devnet_or_joined("club").name) == ("one", "club")
     replace(devnet, manager=ENDED).save()
     with pytest.raises(Unavailable):  # a script for the devnet must not spend the club's coins
-        find_any()
+        find_devnet_or_joined()
     shutil.rmtree(devnet.folder)
     joined("guild")
     with pytest.raises(InvalidInput):
-        find_any()
+        find_devnet_or_joined()
 
 
 def test_a_devnet_is_never_taken_for_a_joined_network_of_its_name() -> None:
@@ -267,4 +267,4 @@ def test_a_devnet_is_never_taken_for_a_joined_network_of_its_name() -> None:
         find("club")
     network("club")
     with pytest.raises(InvalidInput):
-        find_any("club")
+        find_devnet_or_joined("club")

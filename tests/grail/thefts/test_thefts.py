@@ -12,7 +12,7 @@ import grail
 from grail.errors import InvalidInput, NodeError
 from grail.node.node import VERIFY_ERROR, VERIFY_REJECTED, WARMING_UP
 from grail.thefts.attempt import SILENT, Theft
-from grail.thefts.gates import GATES, gate_of
+from grail.thefts.gates import GATES, find_gate_index
 from grail_enclave.rules.signing_rules import RULES, rule_names
 
 LOOT = {
@@ -132,7 +132,7 @@ def test_what_cannot_be_tried_says_why(world: World) -> None:
 
 
 def test_the_gates_have_every_check_once_and_in_order() -> None:
-    places = [gate_of(name) for name in dict.fromkeys(rule_names(RULES))]
+    places = [find_gate_index(name) for name in dict.fromkeys(rule_names(RULES))]
     assert None not in places
     assert len({name for gate in GATES for name in gate.refusals}) == len(
         [name for gate in GATES for name in gate.refusals]

@@ -157,7 +157,7 @@ def test_wrong_arguments_are_refused(given):
     ],
 )
 def test_the_exit_code_follows_the_verdict(monkeypatch, promise, expected, codes):
-    monkeypatch.setattr(commands, "loaded", lambda _: written("self.a += 2", promise))
+    monkeypatch.setattr(commands, "load_app_class", lambda _: written("self.a += 2", promise))
     words = ["verify", "app.py:App", "--json"]
     runs = [
         CliRunner().invoke(commands.verbs, each) for each in (words, [*words, "--allow-undecided"])

@@ -41,9 +41,9 @@ def tree():
 def test_a_loop_can_fetch_each_member_before_the_walk_reads_it(tree):
     session, trunk, branch = tree
     fetched, seen = {}, []
-    for member in family.members(session.ledger, trunk, fetched.get):
+    for member in family.iter_family_members(session.ledger, trunk, fetched.get):
         fetched[member.vk] = load_description(session, Contract(bytes(32), member.vk))
-        [of] = family.classes_at(Trunk, member)
+        [of] = family.find_member_classes(Trunk, member)
         assert of.__name__ == fetched[member.vk].name
         seen.append(member)
     assert [(each.role, each.path) for each in seen] == [
@@ -53,10 +53,12 @@ def test_a_loop_can_fetch_each_member_before_the_walk_reads_it(tree):
         ("child", ("branch", "Leaf")),
     ]
     assert seen[1].contract == seen[3].parent.contract == branch
-    assert [each.__name__ for each in family.classes(Trunk)] == [e.name for e in fetched.values()]
+    assert [each.__name__ for each in family.list_family_classes(Trunk)] == [
+        e.name for e in fetched.values()
+    ]
 
 
 def test_a_member_without_a_description_ends_its_branch(tree):
     session, trunk, _ = tree
     only = {trunk.vk: load_description(session, trunk)}
-    assert len([*family.members(session.ledger, trunk, only.get)]) == 3
+    assert len([*family.iter_family_members(session.ledger, trunk, only.get)]) == 3

@@ -29,12 +29,16 @@ from grail.wallet import fee_rates
     ],
 )
 def test_the_usual_rate(minimum, estimate, rate):
-    assert fee_rates.usual(minimum, estimate) == rate
+    assert fee_rates.compute_default_rate(minimum, estimate) == rate
 
 
 @given(st.integers(0, 10**7), st.none() | st.integers(0, 10**7))
 def test_the_node_takes_the_usual_rate_and_the_lowest_one(minimum, estimate):
-    assert fee_rates.usual(minimum, estimate) >= fee_rates.lowest(minimum) >= minimum / 1_000
+    assert (
+        fee_rates.compute_default_rate(minimum, estimate)
+        >= fee_rates.round_up_to_sat_per_vb(minimum)
+        >= minimum / 1_000
+    )
 
 
 def answering(answer):
@@ -57,9 +61,9 @@ def answering(answer):
     ],
 )
 def test_a_node_without_an_estimate_stops_no_payment(answer, estimate):
-    assert anyio.run(fee_rates.estimate, answering(answer)) == estimate
+    assert anyio.run(fee_rates.fetch_fee_estimate, answering(answer)) == estimate
 
 
 def test_a_node_that_is_down_is_not_taken_for_one_without_an_estimate():
     with pytest.raises(Unavailable):
-        anyio.run(fee_rates.estimate, answering(Unavailable("down")))
+        anyio.run(fee_rates.fetch_fee_estimate, answering(Unavailable("down")))

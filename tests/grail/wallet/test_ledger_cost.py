@@ -20,7 +20,9 @@ def test_a_stranger_s_many_inputs_from_one_parent_cost_linear_time(monkeypatch) 
     inputs = tuple(TxIn(OutPoint(parent.txid, n)) for n in range(count))
     says = envelope._says_spell
     monkeypatch.setattr(envelope, "_says_spell", lambda raw: looked.append(raw) or says(raw))
-    assert watch.select([parent, Tx(2, inputs, (plain,))], (), {parent.txid: parent}) == [0]
+    assert watch.select_relevant_txs(
+        [parent, Tx(2, inputs, (plain,))], (), {parent.txid: parent}
+    ) == [0]
     ledger = Ledger.__new__(Ledger)
     ledger._heights, ledger._parents, ledger._prevouts = {}, {}, {}
     ledger.transaction = AsyncMock(return_value=parent)

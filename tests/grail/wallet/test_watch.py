@@ -25,7 +25,7 @@ from grail.types import TxOut
 from grail.wallet import ledger as ledgers
 from grail.wallet.account import Account
 from grail.wallet.ledger import Ledger
-from grail.wallet.seed_words import RECEIVE, secrets_of
+from grail.wallet.seed_words import RECEIVE, derive_secrets
 
 
 @pytest.fixture(scope="module")
@@ -42,7 +42,7 @@ def net(shared):
 
 def selective(net, monkeypatch) -> Connection:
     """A second program, which reads the chain as on a signet: from the pinned header on."""
-    monkeypatch.setattr(ledgers, "LOOK_BACK", 0)
+    monkeypatch.setattr(ledgers, "LOOKBACK_BLOCKS", 0)
     other = net.connect()
     session = other.session
     session.ledger = Ledger(
@@ -108,12 +108,12 @@ def test_a_new_script_makes_the_ledger_read_again(net, monkeypatch) -> None:
     ledger = other.session.ledger
     assert other.height == net.height
     assert ledger.coins(eve.script) == []
-    assert ledger.watch([eve.script])
+    assert ledger.watch_scripts([eve.script])
     eve.pay(1_000_000, Account.generate("x", REGTEST).address)
     net.mine()
     assert other.height == net.height
     assert ledger.coins(eve.script) == net.session.ledger.coins(eve.script)
-    assert not ledger.watch([eve.script])
+    assert not ledger.watch_scripts([eve.script])
 
 
 def test_a_spend_that_pays_nothing_back_is_seen_and_undone(net, monkeypatch) -> None:
@@ -191,7 +191,7 @@ def test_a_coin_whose_spend_is_skipped_is_not_shown_as_unspent(net, monkeypatch)
     net.mine(2)
     assert other.height == net.height
     assert other.session.ledger.coins(eve.script) == []
-    assert not other.session.ledger.is_followed(change.outpoint)
+    assert not other.session.ledger.is_spend_tracked(change.outpoint)
     assert other.wait(gone.txid, 2, seconds=0) == 2  # the ledger has skipped it
 
 
@@ -210,7 +210,7 @@ def test_a_payment_is_lost_if_a_skipped_rival_takes_its_parents_coin(net, monkey
 def test_restored_words_show_the_coins_at_their_other_addresses(net, monkeypatch) -> None:
     words, other = "abandon " * 11 + "about", selective(net, monkeypatch)
     monkeypatch.setattr(restoring, "GAP_LIMIT", 3)
-    secrets = secrets_of(words, REGTEST, RECEIVE, 6, "")
+    secrets = derive_secrets(words, REGTEST, RECEIVE, 6, "")
     for index in (2, 5):  # the second is beyond the first gap limit
         script = taproot.output(KeyPair(secrets[index]).public).script_pubkey
         net.faucet(to_address(script, REGTEST.hrp), 40_000)

@@ -10,7 +10,7 @@ import pytest
 
 import grail
 from grail.payments.hints import WAIT_FOR_BLOCK_HINT
-from grail.web.hints import api_hint
+from grail.web.hints import rewrite_hint_for_api
 
 
 @pytest.mark.parametrize(
@@ -28,7 +28,7 @@ from grail.web.hints import api_hint
     ],
 )
 def test_a_hint_keeps_the_advice_that_a_client_can_follow(hint, said):
-    assert api_hint(hint) == said
+    assert rewrite_hint_for_api(hint) == said
 
 
 def test_no_hint_of_a_payment_reaches_a_client_with_a_python_call():
@@ -38,4 +38,4 @@ def test_no_hint_of_a_payment_reaches_a_client_with_a_python_call():
     call = re.compile(r"\b(wallet|net|app)\.\w+\(")
     hints = [text for text in texts if call.search(text) and "Python" not in text]
     assert len(hints) > 5
-    assert [hint for hint in hints if call.search(api_hint(hint))] == []
+    assert [hint for hint in hints if call.search(rewrite_hint_for_api(hint))] == []

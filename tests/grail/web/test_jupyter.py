@@ -17,7 +17,7 @@ import pytest
 
 from grail.calls.sync_calls import Portal
 from grail.web import jupyter
-from grail.web.jupyter_extension import MOST_STREAMS
+from grail.web.jupyter_extension import MAX_STREAMS
 from grail.web.server import Page
 from grail.web.site import Action, PageResponse, View
 
@@ -33,8 +33,8 @@ def hub():
         patch.setenv("TMPDIR", str(home))
         lab = stack.enter_context(jupyter_lab.running(home, hub=True, program="jupyter_server"))
         url = httpx.URL(lab.url).copy_with(host="127.0.0.1")
-        patch.setenv(jupyter.FOLDER, str(next(home.glob("grail-*"))))
-        patch.setenv(jupyter.PREFIX, f"{url.raw_path.decode()}grail/")
+        patch.setenv(jupyter.SOCKET_FOLDER_ENV, str(next(home.glob("grail-*"))))
+        patch.setenv(jupyter.URL_PREFIX_ENV, f"{url.raw_path.decode()}grail/")
         net = SimpleNamespace(session=None, portal=Portal(), name="test")
         stack.callback(net.portal.close)
         paid = []
@@ -105,21 +105,21 @@ def test_pages_leave_jupyter_some_of_the_browsers_connections(hub):
     with ExitStack() as stack:
         oldest, *_ = (
             stack.enter_context(hub.http.stream("GET", hub.path, headers=headers))
-            for _ in range(MOST_STREAMS + 1)
+            for _ in range(MAX_STREAMS + 1)
         )
         assert b"Front" in oldest.read()  # it has ended
 
 
 def test_a_kernel_that_hangs_leaves_jupyter_some_of_the_browsers_connections(hub):
     asked = (
-        f"GET {os.environ[jupyter.PREFIX]}1/token/ HTTP/1.1\r\nHost: 127.0.0.1\r\n"
+        f"GET {os.environ[jupyter.URL_PREFIX_ENV]}1/token/ HTTP/1.1\r\nHost: 127.0.0.1\r\n"
         f"Authorization: {LOGIN['Authorization']}\r\nAccept: text/event-stream\r\n\r\n"
     )
     with ExitStack() as stack:
         kernel = stack.enter_context(closing(jupyter.JupyterSocket(1))).sockets[0]
         kernel.settimeout(60)
         tabs = []
-        for _ in range(MOST_STREAMS + 1):
+        for _ in range(MAX_STREAMS + 1):
             tab = socket.create_connection(("127.0.0.1", hub.http.base_url.port), timeout=60)
             tabs.append(stack.enter_context(tab))
             tab.sendall(asked.encode())
@@ -128,8 +128,8 @@ def test_a_kernel_that_hangs_leaves_jupyter_some_of_the_browsers_connections(hub
 
 
 def test_without_jupyters_help_the_cell_says_what_to_do(monkeypatch, tmp_path):
-    monkeypatch.setenv(jupyter.PREFIX, "/grail/")
-    monkeypatch.setenv(jupyter.FOLDER, str(tmp_path / "gone"))
-    cell = jupyter.JupyterSocket(8000).cell("token")
+    monkeypatch.setenv(jupyter.URL_PREFIX_ENV, "/grail/")
+    monkeypatch.setenv(jupyter.SOCKET_FOLDER_ENV, str(tmp_path / "gone"))
+    cell = jupyter.JupyterSocket(8000).render_cell("token")
     assert 'src="http://localhost:8000/token/"' in cell
     assert "restart the server" in cell

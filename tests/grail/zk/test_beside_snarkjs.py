@@ -161,18 +161,18 @@ def test_our_first_key_is_snarkjs_byte_for_byte(node: reference.Snarkjs, circuit
     """The last circuit fills its domain, and the powers of tau are no larger than it needs."""
     ptau = node.path("quick.ptau", ptau_file.quick(5))
     node.run("first", node.path("any.r1cs", circuit), ptau, "first.zkey")
-    assert powers().first_key(circuit) == node.path("first.zkey").read_bytes()
+    assert powers().create_initial_key(circuit) == node.path("first.zkey").read_bytes()
 
 
 def test_each_tool_contributes_after_the_other_and_verifies(node: reference.Snarkjs) -> None:
     ptau, circuit = reference.powers_of_tau(node, 8), mixed_circuit(3)
-    ours = phase2.Powers(ptau.read_bytes(), 5)
+    ours = phase2.PowersOfTau(ptau.read_bytes(), 5)
     ours.check()
     node.run("first", node.path("any.r1cs", circuit), ptau, "0.zkey")
-    node.path("1.zkey", phase2.contribute(ours.first_key(circuit), "ann"))
+    node.path("1.zkey", phase2.add_contribution(ours.create_initial_key(circuit), "ann"))
     ben = node.run("contribute", "1.zkey", "2.zkey", "b\u00e9n")
     beacon = node.run("beacon", "2.zkey", "3.zkey", "block", "c0ffee")
-    last = phase2.contribute(node.path("3.zkey").read_bytes(), "cat")
+    last = phase2.add_contribution(node.path("3.zkey").read_bytes(), "cat")
     assert node.run("follows", "0.zkey", ptau, node.path("4.zkey", last))["holds"] is True
     listed = ours.verify(circuit, last)
     assert [each.name for each in listed] == ["ann", "b\u00e9n", "block", "cat"]

@@ -44,7 +44,7 @@ def test_Z7_the_first_key_does_not_prove():
 
 
 def test_each_contribution_has_a_new_secret():
-    again = phase2.contribute(chain()[0], "ann")
+    again = phase2.add_contribution(chain()[0], "ann")
     assert sections(again)[2][-G2:] != sections(chain()[1])[2][-G2:]
 
 
@@ -52,20 +52,20 @@ def test_each_contribution_has_a_new_secret():
 @given(st.integers(0, 1 << 32), st.integers(1, 29))
 def test_the_first_key_has_the_points_of_the_paper(seed, rows):
     r1cs = mixed_circuit(seed, rows)
-    basis = lagrange(1 << phase2.power_for(r1cs))
+    basis = lagrange(1 << phase2.compute_min_ptau_power(r1cs))
     u, v, w = sums = [[0] * 10 for _ in range(3)]
     u[:3] = basis[rows : rows + 3]
     for value, row in zip(basis, snarkjs.read_r1cs(r1cs).constraints, strict=False):
         for side, terms in zip(sums, row, strict=True):
             for wire, coefficient in terms.items():
                 side[wire] = (side[wire] + coefficient * value) % R
-    key = powers().first_key(r1cs)
+    key = powers().create_initial_key(r1cs)
     parts = sections(key)
     mixed = [(BETA * a + ALPHA * b + c) % R for a, b, c in zip(u, v, w, strict=True)]
     assert parts[3] + parts[8] == generator_multiples(1, mixed)
     assert parts[5] + parts[6] == generator_multiples(1, u + v)
     assert parts[7] == generator_multiples(2, v)
-    assert len(powers().verify(r1cs, phase2.contribute(key, "ann"))) == 1
+    assert len(powers().verify(r1cs, phase2.add_contribution(key, "ann"))) == 1
 
 
 @pytest.mark.parametrize(
@@ -75,22 +75,22 @@ def test_the_first_key_has_the_points_of_the_paper(seed, rows):
 )
 def test_Z9_the_key_of_another_circuit_is_refused(row, rule):
     other = R1cs(CIRCUIT.n_wires, CIRCUIT.n_public, (row,)).serialize()
-    assert refusal(phase2.contribute(powers().first_key(other), "eve"))[0] == rule
+    assert refusal(phase2.add_contribution(powers().create_initial_key(other), "eve"))[0] == rule
 
 
 def test_Z9_a_product_with_another_private_wire_is_refused():
     other = R1cs(6, 3, (({4: 1}, {5: 1}, {3: 1, 4: 1}),)).serialize()
-    first = powers().first_key(other)
-    assert refusal(phase2.contribute(first, "eve"))[0] == "Circuit"
+    first = powers().create_initial_key(other)
+    assert refusal(phase2.add_contribution(first, "eve"))[0] == "Circuit"
     disguised = changed(first, 10, lambda _: sections(chain()[0])[10])
-    assert refusal(phase2.contribute(disguised, "eve"))[0] == "Points"
+    assert refusal(phase2.add_contribution(disguised, "eve"))[0] == "Points"
 
 
 def test_Z9_a_key_from_other_powers_of_tau_is_refused():
     parts = sections(quick(5))
-    other = phase2.Powers(joined({**parts, 4: parts[5], 14: parts[15]}), 5)
+    other = phase2.PowersOfTau(joined({**parts, 4: parts[5], 14: parts[15]}), 5)
     other.check()
-    assert refusal(phase2.contribute(other.first_key(R1CS), "eve"))[0] == "Header"
+    assert refusal(phase2.add_contribution(other.create_initial_key(R1CS), "eve"))[0] == "Header"
 
 
 @pytest.mark.parametrize(
@@ -110,7 +110,7 @@ def test_Z9_a_dropped_moved_or_reused_link_is_refused(order, expected):
 
 
 def test_Z9_a_proof_from_another_ceremony_is_refused():
-    foreign = phase2.contribute(powers().first_key(mixed_circuit(1)), "ann")
+    foreign = phase2.add_contribution(powers().create_initial_key(mixed_circuit(1)), "ann")
     assert refusal(with_links(chain()[1], links(foreign))) == ("Transcript", 1, "ann")
 
 
@@ -122,8 +122,8 @@ def test_Z9_a_contributor_must_know_the_secret():
 
 def test_Z9_a_delta_that_leaves_out_earlier_secrets_is_refused():
     """Eve lists ann, but hands on a key whose whole delta she knows."""
-    own = phase2.contribute(chain()[0], "eve")
-    ann, eve = links(phase2.contribute(chain()[1], "eve"))
+    own = phase2.add_contribution(chain()[0], "eve")
+    ann, eve = links(phase2.add_contribution(chain()[1], "eve"))
     assert refusal(with_links(own, [ann, put(eve, 0, links(own)[0][:G1])])) == ("Link", 2, "eve")
 
 
@@ -151,7 +151,7 @@ def test_Z9_points_that_skipped_a_contribution_are_refused(kind):
 
 def test_Z9_a_delta_in_G2_that_no_contribution_made_is_refused():
     """L and H fit that delta, and the list fits the delta in G1."""
-    own, listed = phase2.contribute(chain()[0], "eve"), links(chain()[1])
+    own, listed = phase2.add_contribution(chain()[0], "eve"), links(chain()[1])
     false = changed(own, 2, lambda header: put(header, len(header) - G1 - G2, listed[0][:G1]))
     assert refusal(with_links(false, listed))[0] == "Delta"
 
@@ -174,7 +174,7 @@ def flipped_is_refused(place, bit):
     names = [key.index(b"\x01\x03" + name, -1000) + 2 for name in (b"ann", b"ben")]
     if any(place - start in range(3) for start in names):  # no hash covers a name
         hashes = [each.hash for each in powers().verify(R1CS, false)]
-        assert hashes == [each.hash for each in phase2.contributions(key)]
+        assert hashes == [each.hash for each in phase2.read_contributions(key)]
     else:
         refusal(false)
 
@@ -203,12 +203,12 @@ def test_any_parameters_are_read_or_refused_by_number(kind, parameters):
     ann, ben = links(chain()[2])
     key = with_links(chain()[2], [ann, ben[:384] + more])
     try:
-        listed = phase2.contributions(key)
+        listed = phase2.read_contributions(key)
     except CeremonyInvalid:
         assert refusal(key)[:2] == ("Format", 2)
     else:
         assert kind == (listed[1].beacon is not None)
-        assert listed[1].hash == phase2.contributions(chain()[2])[1].hash
+        assert listed[1].hash == phase2.read_contributions(chain()[2])[1].hash
 
 
 @given(st.integers(1, 3000))
@@ -219,12 +219,12 @@ def test_a_key_that_is_cut_short_is_refused(lacking):
 @pytest.mark.parametrize("name", ["", " ", "a\nb", "\x1b[2J", "é" * 33, "\udc80"], ids=ascii)
 def test_a_name_is_one_short_line(name):
     with pytest.raises(InvalidInput):
-        phase2.contribute(chain()[0], name)
+        phase2.add_contribution(chain()[0], name)
 
 
 def ptau_refusal(raw, power=3):
     with pytest.raises(CeremonyInvalid) as caught:
-        phase2.Powers(raw, power).check()
+        phase2.PowersOfTau(raw, power).check()
     return caught.value.rule
 
 
@@ -248,7 +248,7 @@ def test_Z9_an_extra_element_in_the_last_block_of_the_powers_is_refused():
         block = [(value + more * pow(root, at, R)) % R for at, value in enumerate(lagrange(16))]
         return joined({**parts, 12: parts[12][: 15 * G1] + generator_multiples(1, block)})
 
-    phase2.Powers(hiding(0), 3).check()
+    phase2.PowersOfTau(hiding(0), 3).check()
     assert ptau_refusal(hiding(ALPHA * BETA)) == "PtauDamaged"
 
 
@@ -256,4 +256,4 @@ def test_only_a_published_hash_is_the_hermez_ceremony(monkeypatch):
     assert not powers().hermez
     assert {len(bytes.fromhex(each)) for each in hermez.HASHES.values()} == {64}
     monkeypatch.setitem(hermez.HASHES, 5, hashlib.blake2b(quick(5)).hexdigest())
-    assert phase2.Powers(quick(5), 3).hermez
+    assert phase2.PowersOfTau(quick(5), 3).hermez

@@ -12,7 +12,7 @@ import grail
 from grail import I64, SATS, U64, Map, PooledApp, Token, action
 from grail.contract.pooled_compiler import describe
 from grail.errors import RefusalKind, Unsatisfied
-from grail.zk.refusal_kinds import kind_of
+from grail.zk.refusal_kinds import classify_rule_message
 
 
 class Refusing(PooledApp):
@@ -120,7 +120,7 @@ RELEASED = {
 
 @pytest.mark.parametrize(("message", "kind"), RELEASED.items())
 def test_the_rules_of_released_descriptions_have_their_kinds(message, kind):
-    assert kind_of(message) == kind
+    assert classify_rule_message(message) == kind
 
 
 def test_the_shipped_pool_has_no_range_check_without_a_kind():

@@ -11,7 +11,7 @@ from grail.zk import slices
 from grail.zk.circuit import Circuit, Field
 from grail.zk.program import OPERATION, Op
 from grail.zk.r1cs import MODULUS
-from grail.zk.slices import Slice
+from grail.zk.slices import CircuitSlice
 
 
 def random_circuit(random):
@@ -40,7 +40,9 @@ def test_a_slice_agrees_with_the_whole_circuit(most, monkeypatch):
         wanted = random.sample(range(system.n_wires), 3)
         checked = random.sample(range(len(system.constraints)), 3)
         inputs = [random.choice([0, 1, 7, random.randrange(MODULUS)]) for _ in range(4)]
-        wires, failed = Slice(lambda whole=whole: whole, r1cs, program, wanted, checked).run(inputs)
+        wires, failed = CircuitSlice(lambda whole=whole: whole, r1cs, program, wanted, checked).run(
+            inputs
+        )
         expected = whole.run(inputs)[0]
         assert [wires[each] for each in wanted] == [expected[each] for each in wanted]
         broken = [index for index in checked if not holds(system, index, expected)]
@@ -63,7 +65,9 @@ def test_a_slice_leaves_out_other_operations_and_ignores_what_the_circuit_lacks(
     r1cs, program = circuit.r1cs().serialize(), circuit.program()
     sizes, real = [], native.program_run
     monkeypatch.setattr(native, "program_run", lambda p, i: sizes.append(len(p)) or real(p, i))
-    part = Slice(lambda: native.Circuit(r1cs, program), r1cs, program, [wire, 10**9], [10**9])
+    part = CircuitSlice(
+        lambda: native.Circuit(r1cs, program), r1cs, program, [wire, 10**9], [10**9]
+    )
     wires, failed = part.run([21])
     assert (wires[wire], wires[wire + 1], wires[10**9], failed) == (42, 0, 0, None)
     assert sizes[0] < 10 * OPERATION.size

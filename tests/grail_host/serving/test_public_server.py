@@ -17,7 +17,7 @@ import pytest
 from public_world import BOB, EVE, IDENTITY, NAME, process_of, public_host, settings_of
 
 from grail.errors import InvalidInput, Unavailable
-from grail.http import pinned
+from grail.http import get_pinned_ssl_context
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame
 from grail.quorum.transport import Host, HttpTransport
@@ -198,7 +198,7 @@ SLOW = SimpleNamespace(
 @pytest.mark.parametrize("kind", vars(SLOW))
 def test_D25_slow_strangers_do_not_shut_out_a_peer(world, tmp_path, kind):
     sent = getattr(SLOW, kind)
-    tls = None if sent is None else pinned(IDENTITY.certificate)
+    tls = None if sent is None else get_pinned_ssl_context(IDENTITY.certificate)
 
     async def main():
         async with (

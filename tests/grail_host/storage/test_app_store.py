@@ -157,7 +157,7 @@ def test_S36_a_room_stays_within_its_size_and_loses_no_kept_file(steps):
         else:
             with full():
                 files.put(name, raw, claim)
-        sizes = {each: apps.on_disk(files.size(each)) for each in files}
+        sizes = {each: apps.on_disk(files.get_size(each)) for each in files}
         assert kept == {*filter(files.is_kept, sizes)}
         assert files.used == sum(sizes.values()) <= files.capacity
         assert sum(sizes[each] for each in sizes.keys() - kept) <= files.share

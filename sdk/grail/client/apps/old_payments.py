@@ -27,7 +27,7 @@ class OpenPaymentWarning(AppWarning):
 
 
 def warn_of_unconstrained_payments(
-    ledger: Ledger, name: str, app: Contract, get_description: family.Described
+    ledger: Ledger, name: str, app: Contract, get_description: family.DescriptionLookup
 ) -> None:
     """Warn if the callers of an app can be robbed."""
     if actions := find_unconstrained_actions(ledger, app, get_description):
@@ -41,12 +41,12 @@ def warn_of_unconstrained_payments(
 
 
 def find_unconstrained_actions(
-    ledger: Ledger, app: Contract, get_description: family.Described
+    ledger: Ledger, app: Contract, get_description: family.DescriptionLookup
 ) -> list[str]:
     """Return an app's external actions that leave an amount unconstrained, even in a callee."""
     if (description := get_description(app.vk)) is None or not description.offers:
         return []
-    root, *relatives = family.members(ledger, app, get_description)
+    root, *relatives = family.iter_family_members(ledger, app, get_description)
     members_by_link = {
         (m.parent.key, m.role is family.Role.CHILD, m.index): m for m in relatives if m.parent
     }

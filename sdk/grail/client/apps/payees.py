@@ -23,7 +23,7 @@ from grail.protocol.charms.bundle import Bundle
 from grail.protocol.charms.fact_list import OWN, ZKBTC, AppRef, FieldRef, Name
 from grail.protocol.charms.state import kind_of
 from grail.types import TxOut
-from grail.wallet.app_addresses import receiving_apps
+from grail.wallet.app_addresses import find_payable_apps
 from grail.wallet.ledger import Ledger
 from grail.wallet.payee import owner_here
 
@@ -73,7 +73,7 @@ def check_payments_collectable(
     paying_calls = [call for call in calls if call.outcome.way.payments]
     if paying_calls:
         _check_apps_can_receive(session, calls, label)
-    apps = receiving_apps(session.ledger) if paying_calls else {}
+    apps = find_payable_apps(session.ledger) if paying_calls else {}
     scripts, show = {script_fe(script): script for script in apps}, session.labels.show
     for call in paying_calls:
         outcome = call.outcome
@@ -137,7 +137,7 @@ def _has_owner_in_state(app: AppOnChain, owner: int) -> bool:
 
 def check_plain_payment(session: Session, script: bytes, token: App | None, units: int) -> None:
     """Raise `InvalidInput` if `script` is the address of an app that never collects this token."""
-    app, show = receiving_apps(session.ledger).get(script), session.labels.show
+    app, show = find_payable_apps(session.ledger).get(script), session.labels.show
     if app is not None and not _can_collect(session.ledger, app, script, token):
         amount_text = amount(units, "sats" if token is None else show(token))
         report_lost_payment("this wallet", show(app.token), amount_text, is_user_chosen=True)

@@ -108,7 +108,9 @@ async def _apply_ceremony_keys(
 async def rebuild_missing_family(session: Session, reader: AppReader, app: type[Pooled]) -> None:
     """Store an app that was opened by its class, and rebuild what no host has of its family."""
     await _store_description(session, reader.description)
-    editions = [_compile_editions(member_class) for member_class in family.classes(app)[1:]]
+    editions = [
+        _compile_editions(member_class) for member_class in family.list_family_classes(app)[1:]
+    ]
     while (missing := await _find_missing_vks(session, reader.contract)) and editions:
         candidates = [*filter(None, (next(versions, None) for versions in editions))]
         if not candidates:
@@ -138,9 +140,11 @@ async def _find_missing_vks(session: Session, contract: Contract) -> set[bytes]:
     """Fetch an app's family. Returns the vks that no host has, and that may belong to it."""
     await session.refresh()
     ledger, known_apps = session.ledger, session.known_apps
-    missing = ledger.missing_at(ledger.record.guarded(contract, session.network))
+    missing = ledger.find_missing_bundles_for_scripts(
+        ledger.record.guarded(contract, session.network)
+    )
     descriptions = dict[bytes, Description | None]()
-    for member in family.members(ledger, contract, descriptions.get):
+    for member in family.iter_family_members(ledger, contract, descriptions.get):
         if member.vk is None:
             missing |= ledger.missing_bundles()
         elif member.parent is None:

@@ -14,7 +14,7 @@ from grail.client.app_history import MAX_ROWS, ROWS_AT_EACH_END, AppEvent, histo
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.exchanges.on_chain import build_current_market, build_market_at
 from grail.display import Cell, Html, Table, picture, tag
-from grail.display.frames import frame_of_columns, plot
+from grail.display.frames import columns_to_frame, plot_columns
 from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput
 from grail.payments.block_state import charms_at
@@ -59,11 +59,11 @@ class Prices(Table, list[PricePoint]):
         columns = {
             name: [point[index] for point in self] for index, name in enumerate(PricePoint._fields)
         }
-        return frame_of_columns(columns, labels=["height"])
+        return columns_to_frame(columns, labels=["height"])
 
     def plot(self, **style: Any) -> Any:
         """Plot the price over the actions, or with `x="height"`. Returns matplotlib's axes."""
-        return plot(self.to_frame().rename_axis("action"), ["price"], **style)
+        return plot_columns(self.to_frame().rename_axis("action"), ["price"], **style)
 
     def _title(self) -> str:
         truncation_note = f"\nthe first and the last {ROWS_AT_EACH_END} of {len(self):,} actions; to_frame() has all"

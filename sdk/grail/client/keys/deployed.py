@@ -102,7 +102,7 @@ async def _fetch_ceremony_members(app: AsyncDeployedApp) -> list[tuple[str, Comp
     await app.session.refresh()
     descriptions = {app.contract.vk: app.description}
     apps = {app.contract.vk: ("", app.description.compiled)}
-    for member in family.members(app.session.ledger, app.contract, descriptions.get):
+    for member in family.iter_family_members(app.session.ledger, app.contract, descriptions.get):
         if member.role is family.Role.CALLEE or member.vk in apps:
             continue
         path, description = ".".join(member.path), None
@@ -132,7 +132,7 @@ async def send_keys(
     main_utxo, descriptions = app.now().pool, {compiled.vk: app.description}
     assert main_utxo is not None
     results, seen_vks = dict[str, str](), set[bytes | None]()
-    for member in family.members(session.ledger, app.contract, descriptions.get):
+    for member in family.iter_family_members(session.ledger, app.contract, descriptions.get):
         if member.role is family.Role.CALLEE or member.vk in seen_vks:
             continue
         seen_vks.add(member.vk)

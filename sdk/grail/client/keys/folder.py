@@ -20,7 +20,7 @@ from grail.display import notebook
 from grail.display.user_input import as_given
 from grail.errors import GrailError, InvalidInput, TooLarge, WrongArguments
 from grail.protocol.requests.files import MAX_FILE
-from grail.storage.hashed_files import HashedFiles, user_files
+from grail.storage.hashed_files import HashedFiles, open_download_cache
 
 
 def read_folder_path(keys: object) -> Path:
@@ -70,7 +70,7 @@ def _cache_keys(app: CompiledApp) -> None:
     """Store the keys in the user's cache, where the author's later programs look first."""
     with suppress(GrailError):
         for circuit in app.circuits.values():
-            user_files().put(circuit.pk)
+            open_download_cache().put(circuit.pk)
 
 
 def attach_verified_keys(app: CompiledApp, ceremony: Keys) -> CompiledApp:

@@ -9,7 +9,7 @@ import anyio
 
 from grail.contract.keys.key_file import get_zkey_hashes
 from grail.display import Cell, Table
-from grail.display.progress import transferring
+from grail.display.progress import show_transfer_progress
 from grail.errors import GrailError
 from grail.payments.session import Session
 from grail.protocol.charms.bundle import Bundle
@@ -88,7 +88,7 @@ async def upload_keys(
         except TimeoutError:
             results[host] = "no answer in time"
 
-    with transferring(f"sending the keys of {name}", shown=show_progress) as progress:
+    with show_transfer_progress(f"sending the keys of {name}", visible=show_progress) as progress:
         async with anyio.create_task_group() as group:
             for host in range(len(keys)):
                 group.start_soon(upload_to_host, host)

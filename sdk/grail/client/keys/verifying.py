@@ -34,7 +34,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.bundle import Bundle
 from grail.wallet import family
-from grail.wallet.family import Member, Role
+from grail.wallet.family import FamilyMember, Role
 
 Folders = str | PathLike[str] | Sequence[str | PathLike[str]] | None
 
@@ -100,10 +100,10 @@ class VerifiedApp(Table):
     def __str__(self) -> str:
         return "\n\n".join([super().__str__(), *map(str, self.ceremonies)])
 
-    def _parts(self) -> list[Html]:
+    def _render_parts(self) -> list[Html]:
         return [
-            *super()._parts(),
-            *(part for ceremony in self.ceremonies for part in ceremony._parts()),
+            *super()._render_parts(),
+            *(part for ceremony in self.ceremonies for part in ceremony._render_parts()),
         ]  # noqa: SLF001 -- both are tables
 
 
@@ -120,7 +120,7 @@ async def verify_app(
     await session.refresh()
     label, members = session.labels.show(contract.token), list[VerifiedMember]()
     name = "the app" if "/" in label else label
-    for member in family.members(session.ledger, contract, descriptions.get):
+    for member in family.iter_family_members(session.ledger, contract, descriptions.get):
         path = ".".join((name, *member.path))
         if member.vk is None:
             raise Unavailable(
@@ -160,9 +160,11 @@ class _FamilyVerifier:
         self._app, self._folders = app, [*map(folder.read_folder_path, paths)]
         self._ceremonies: dict[type[Pooled], list[Keys]] = {}
 
-    def verify_member(self, name: str, member: Member, deployed: Description) -> VerifiedMember:
+    def verify_member(
+        self, name: str, member: FamilyMember, deployed: Description
+    ) -> VerifiedMember:
         """Raise `Incorrect` unless a member's class and keys give exactly its vk."""
-        bundle, classes = deployed.compiled.bundle, family.classes_at(self._app, member)
+        bundle, classes = deployed.compiled.bundle, family.find_member_classes(self._app, member)
         candidates = (_copy_first_entries(describe(app_class), deployed) for app_class in classes)
         expected = next(
             (candidate for candidate in candidates if candidate.bundle.about == bundle.about), None
@@ -188,11 +190,11 @@ class _FamilyVerifier:
             f"{name} has {_format_bundle_difference(bundle, keyed_app.bundle)} than its class gets from {source}"
         )
 
-    def _find_ceremonies(self, name: str, member: Member) -> list[Keys]:
+    def _find_ceremonies(self, name: str, member: FamilyMember) -> list[Keys]:
         """Return the ceremonies for a member's class. Children and minters share their app's."""
         while member.parent is not None and member.role is not Role.CALLEE:
             member = member.parent
-        [app] = family.classes_at(self._app, member)
+        [app] = family.find_member_classes(self._app, member)
         if app not in self._ceremonies:
             errors = list[str]()
             self._ceremonies[app] = [*self._verify_matching_folders(app, errors)]

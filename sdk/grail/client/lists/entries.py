@@ -34,7 +34,7 @@ from grail.contract.abi.scalars import Integer, TextType
 from grail.contract.abi.types import Scalar, prefix_errors
 from grail.contract.forms.packed import is_record
 from grail.contract.maps.journal import Column, MapShape, Numbers
-from grail.display.progress import say
+from grail.display.progress import print_status_line
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, escaped
 
@@ -147,7 +147,7 @@ def read_list_argument(name: str, list_type: ListOf, data: object, read: Read) -
                 hint="the app's class has fixed this limit",
             )
     if parsed.notes:
-        say(parsed.format_summary())
+        print_status_line(parsed.format_summary())
     for warning in parsed.warnings:
         warn(AppWarning(f"{name}: {warning}"))
     rows = tuple((*entry.key, *entry.values)[: len(types)] for entry in parsed.entries)

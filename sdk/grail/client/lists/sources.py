@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from grail.client.lists.json_tables import find_json_table
 from grail.contract.secret import Secret
-from grail.display.user_input import as_given, saved_json, saved_text
+from grail.display.user_input import as_given, decode_json_file, saved_text
 from grail.errors import InvalidInput, TooLarge
 
 MAX_FILE_BYTES = 32_000_000
@@ -164,9 +164,9 @@ def _parse_file(raw: bytes, suffix: str, spec: RowSpec) -> RowSource:
     text = _decode_text(raw)
     if re.match(r'\s*\{\s*".*\}[ \t\r]*\n\s*\{', text):  # JSON Lines
         lines = filter(str.strip, text.split("\n"))
-        return _read_json_rows(saved_json(f"[{','.join(lines)}]".encode()), spec)
+        return _read_json_rows(decode_json_file(f"[{','.join(lines)}]".encode()), spec)
     if suffix.lower() == ".json" or re.match(r'\s*(\{\s*["}]|\[\s*(["\[{]|[\d\s,.]*\]\s*$))', text):
-        return _read_json_rows(saved_json(raw), spec)
+        return _read_json_rows(decode_json_file(raw), spec)
     text, delimiter = _detect_delimiter(text, spec)
     return RowSource(
         RowLayout.TEXT, _collect_rows(_iter_csv_rows(text, delimiter)), delimiter=delimiter

@@ -25,7 +25,7 @@ from grail.contract.call import DEPLOY
 from grail.contract.description import Description, ExecutionPath
 from grail.contract.maps.journal import MapShape, pack_entries
 from grail.contract.maps.journal_bytes import MAX_INITIAL_ENTRY_BYTES
-from grail.display.progress import say
+from grail.display.progress import print_status_line
 from grail.draft.draft import CARRIER
 from grail.errors import TooLarge
 from grail.payments.session import Session
@@ -90,7 +90,7 @@ def report_entries(
             *parsed.list_warnings_if_empty(pays_in=pays_in),
             *_iter_non_sender_warnings(parsed, find_script),
         ]
-        say(parsed.format_summary())
+        print_status_line(parsed.format_summary())
         for warning in warnings:
             warn(AppWarning(f"{parsed.shape.name}: {warning}"))
 

@@ -20,7 +20,7 @@ from grail.contract.abi.names import NameLookup, Names, Resolver
 from grail.contract.abi.record import Record, format_inline
 from grail.contract.abi.types import Kind, Scalar, prefix_errors
 from grail.errors import InvalidInput
-from grail.markup import is_member
+from grail.markup import is_enum_member
 
 PREFIX = "Type_"
 MAX_MEMBERS = 256
@@ -69,7 +69,7 @@ class EnumType(Defined):
 
     def from_python(self, value: object, resolver: Resolver | None = None) -> int:
         """Take a member, or its name. With the enum's class, also its value."""
-        if is_member(value):
+        if is_enum_member(value):
             is_own = type(value).__name__ == self.written
             number = self._parse_member(value.name or str(value.value)) if is_own else None
         else:
@@ -262,7 +262,7 @@ class OptionalType(Compound):
 
 def parse_none_cell(type_: Scalar, cell: object) -> object:
     """Return None if the type is optional and the cell is empty or `none`; else the cell."""
-    if isinstance(type_, OptionalType) and isinstance(cell, str) and not is_member(cell):
+    if isinstance(type_, OptionalType) and isinstance(cell, str) and not is_enum_member(cell):
         return None if cell.strip() in {"", "none", "None"} else cell
     return cell
 

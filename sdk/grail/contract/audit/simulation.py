@@ -66,7 +66,7 @@ from grail.contract.values import (
 )
 from grail.errors import InvalidInput, RefusalKind
 from grail.zk import location
-from grail.zk.refusal_kinds import kind_of
+from grail.zk.refusal_kinds import classify_rule_message
 
 PEOPLE = ("alice", "bob", "carol", "dave")
 """The users of the app. alice deploys the app."""
@@ -387,7 +387,7 @@ class Refusal(Exception):
     @property
     def is_overflow(self) -> bool:
         """Whether a number was too large for its field, or for the circuit."""
-        return kind_of(self.message) is RefusalKind.OVERFLOW
+        return classify_rule_message(self.message) is RefusalKind.OVERFLOW
 
 
 @dataclass(slots=True)

@@ -49,7 +49,7 @@ from grail.contract.values import (
     current_plain_call,
     loaded,
 )
-from grail.markup import is_member
+from grail.markup import is_enum_member
 
 
 class View:
@@ -247,7 +247,7 @@ def _convert_argument(chain: Chain, value: Any, hint: object) -> Any:
 
 def _convert_result(chain: Chain, value: Any) -> Any:
     """Convert a method's result. Raises `TypeError` for a coin, a map and the like."""
-    if is_member(value):
+    if is_enum_member(value):
         return member_in(get_original_class(type(value)), value)
     if isinstance(value, numbers.PlainNumber):
         return int(value)

@@ -69,7 +69,7 @@ class LongText(Split, Text):
                 enforce_zero(piece, too_long(cls.SIZE))
             if bits_above := cls.BITS % PIECE_BITS:
                 top = pieces[-cls.COUNT]
-                wide.narrowed(top, bits_above, too_long(cls.SIZE), piece=top)
+                wide.narrow_to_bits(top, bits_above, too_long(cls.SIZE), piece=top)
         return cls.proven(*pieces[-cls.COUNT :])
 
     @classmethod

@@ -58,7 +58,7 @@ def create_ceremony(
         write_new_file(draft / PTAU, raw)
         for circuit in circuits:
             step(circuit.file("zkey"))
-            zkey = _run_interruptibly(powers.first_key, circuit.r1cs)
+            zkey = _run_interruptibly(powers.create_initial_key, circuit.r1cs)
             write_new_file(draft / circuit.file("r1cs"), circuit.r1cs)
             write_new_file(draft / circuit.file("zkey"), zkey)
             keys.append(_describe_key(folder, circuit, zkey, ()))
@@ -77,7 +77,7 @@ def contribute(
     The new contribution is the last of `contributors`. The keys are replaced only when all new ones
     are on the disk. Raises `CeremonyInvalid`, `InvalidInput` or `Unavailable`.
     """
-    phase2.check_name(name)
+    phase2.check_contributor_name(name)
     records.create_folder()
     folder, circuits = Path(folder), layout.list_circuits(apps)
     manifest, own_records = layout.load_manifest(folder, circuits), records.load_records()
@@ -87,11 +87,11 @@ def contribute(
         previous, keys = _verify_keys(folder, manifest, circuits, step), []
         for circuit, key in zip(circuits, previous.keys, strict=True):
             step(f"contribute to {circuit.file('zkey')}")
-            zkey = _run_interruptibly(phase2.contribute, key.read(), name)
+            zkey = _run_interruptibly(phase2.add_contribution, key.read(), name)
             _remove_file(_get_staging_path(key.path))  # a killed contributor may have left it
             stack.callback(_remove_file, _get_staging_path(key.path))
             write_new_file(_get_staging_path(key.path), zkey)
-            keys.append(_describe_key(folder, circuit, zkey, phase2.contributions(zkey)))
+            keys.append(_describe_key(folder, circuit, zkey, phase2.read_contributions(zkey)))
         for key in keys:
             with _translate_write_errors(key.path):
                 _get_staging_path(key.path).replace(key.path)
@@ -164,24 +164,28 @@ def _verify_keys(
         step(f"verify {circuit.file('zkey')}")
         zkey = read_file(path := folder / circuit.file("zkey"))
         with attribute_errors_to_file(path):
-            keys.append(_describe_key(folder, circuit, zkey, phase2.contributions(zkey)))
+            keys.append(_describe_key(folder, circuit, zkey, phase2.read_contributions(zkey)))
             if not records.is_verified(*(hashes := _hash_key_inputs(powers, circuit, keys[-1]))):
                 _run_interruptibly(powers.verify, circuit.r1cs, zkey)
                 records.mark_verified(*hashes)
     return Keys(folder, powers.hash, hashlib.sha256(raw).digest(), powers.hermez, tuple(keys), ())
 
 
-def _load_powers_of_tau(path: Path, raw: bytes, circuits: Sequence[ActionCircuit]) -> phase2.Powers:
-    power = max(phase2.power_for(circuit.r1cs) for circuit in circuits)
+def _load_powers_of_tau(
+    path: Path, raw: bytes, circuits: Sequence[ActionCircuit]
+) -> phase2.PowersOfTau:
+    power = max(phase2.compute_min_ptau_power(circuit.r1cs) for circuit in circuits)
     with attribute_errors_to_file(path):
-        powers = _run_interruptibly(phase2.Powers, raw, power)
+        powers = _run_interruptibly(phase2.PowersOfTau, raw, power)
         if not powers.hermez and not records.is_verified(powers.hash, bytes([power])):
             _run_interruptibly(powers.check)
             records.mark_verified(powers.hash, bytes([power]))
     return powers
 
 
-def _hash_key_inputs(powers: phase2.Powers, circuit: ActionCircuit, key: Key) -> tuple[bytes, ...]:
+def _hash_key_inputs(
+    powers: phase2.PowersOfTau, circuit: ActionCircuit, key: Key
+) -> tuple[bytes, ...]:
     """Return the hashes of all inputs of a key's verification."""
     return powers.hash, hashlib.sha256(circuit.r1cs).digest(), key.sha256
 
@@ -211,7 +215,7 @@ def _run_interruptibly(work: Callable[..., T], *arguments: object) -> T:
         except BaseException as exc:  # noqa: BLE001 -- the caller gets it
             result.set_exception(exc)
 
-    browser.start(run, "grail-ceremony")
+    browser.start_background_task(run, "grail-ceremony")
     return result.result()
 
 
@@ -265,7 +269,7 @@ def _lock_folder(folder: Path) -> Iterator[None]:
         handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         try:
-            file_locks.lock(handle, wait=False)
+            file_locks.lock_file(handle, wait=False)
         except BlockingIOError:
             raise Unavailable(
                 f"{folder}: somebody else is contributing now", hint="wait for your turn"

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from grail.contract.compiler import CompiledApp
-from grail.display.user_input import saved_json
+from grail.display.user_input import decode_json_file
 from grail.errors import CeremonyInvalid, DecodeError, InvalidInput, TooLarge, TooNew, one_line
 from grail.storage.private_files import unreadable, unwritable
 
@@ -91,7 +91,7 @@ class Manifest:
     @classmethod
     def parse(cls, raw: bytes) -> Manifest:
         """Read `manifest.json`. Raises `DecodeError`."""
-        body = saved_json(raw)
+        body = decode_json_file(raw)
         if isinstance(body, dict):
             TooNew.check(MANIFEST, body.get("format"), FORMAT)
         match body:

@@ -12,7 +12,7 @@ from grail.contract.language.doubts import Doubt
 from grail.contract.values import Signed
 from grail.errors import RefusalKind
 from grail.zk.circuit import Circuit
-from grail.zk.refusal_kinds import kind_of
+from grail.zk.refusal_kinds import classify_rule_message
 
 _subtraction_lines: WeakKeyDictionary[type, set[tuple[str, int]]] = WeakKeyDictionary()
 """For each class, the lines at which its last trace has subtracted unsigned numbers."""
@@ -24,7 +24,7 @@ def record_subtractions(app: type, circuits: Iterable[Circuit]) -> None:
         (rule.file, rule.line)
         for circuit in circuits
         for rule in circuit.statements
-        if len(rule.operands) == 2 and kind_of(rule.message) is RefusalKind.UNDERFLOW
+        if len(rule.operands) == 2 and classify_rule_message(rule.message) is RefusalKind.UNDERFLOW
     }
 
 

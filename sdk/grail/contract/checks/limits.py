@@ -82,7 +82,7 @@ def check_fields(utxo_class: type[Held]) -> None:
             fields[name].assigned(value)
         except (InvalidInput, Unsatisfied) as exc:
             hint = exc.hint or "choose a default that fits the type, or a type such as U128"
-            problem = location.without_place(exc)
+            problem = location.format_without_location(exc)
             raise InvalidInput(f"{utxo_class.__name__}.{name}: {problem}", hint=hint) from None
 
 

@@ -33,7 +33,7 @@ from grail.contract.plain.app import PlainApp
 from grail.contract.traced.call import TracedCall
 from grail.contract.traced.other_apps import CompiledClass
 from grail.errors import InvalidInput
-from grail.zk.refusal_kinds import names_a_bound_twice
+from grail.zk.refusal_kinds import is_duplicate_bound_message
 
 FIRST_SAMPLES = 16
 """Number of random samples of each method."""
@@ -280,7 +280,7 @@ class _MethodFuzzer:
             case.python_run,
             run_on_circuits(self._app, self._method, case.sample),
         )
-        if not case.is_rejected and names_a_bound_twice(circuit_run.message):
+        if not case.is_rejected and is_duplicate_bound_message(circuit_run.message):
             return False  # a dict of Python has dropped one of two equal keys, so it cannot refuse
         if circuit_run.result != python_run.result:
             raise _make_mismatch_error(

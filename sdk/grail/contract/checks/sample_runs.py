@@ -33,7 +33,7 @@ from grail.contract.values import BIAS
 from grail.errors import AmountTooLarge
 from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, Name, pool_facts
 from grail.zk.r1cs import MODULUS
-from grail.zk.refusal_kinds import is_reentry
+from grail.zk.refusal_kinds import is_reentry_message
 
 SampleResult = dict[str, Any]
 """What a call comes to, by subject. A refusal has only the subject `REJECTED`."""
@@ -74,7 +74,7 @@ def run_as_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
             method.name, pool, values, maps, height=height, sender=sender, around=context
         )
     except Refusal as rejection:
-        if is_reentry(rejection.message) or (
+        if is_reentry_message(rejection.message) or (
             rejection.callers and rejection.message in _OUTPUT_REJECTIONS
         ):
             raise NoSample(rejection.message) from None

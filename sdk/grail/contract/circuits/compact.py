@@ -18,9 +18,9 @@ from typing import NamedTuple
 
 from grail.errors import DecodeError, TooLarge
 from grail.zk.blocks import Block, R1csFile, Template
-from grail.zk.program import OPERATION, ORIGIN, Op, ProgramFile, Routine, operations
-from grail.zk.r1cs import TERM
-from grail.zk.slices import Source
+from grail.zk.program import OPERATION, ORIGIN, Op, ProgramFile, Routine, encode_operations
+from grail.zk.r1cs import TERM_BYTES
+from grail.zk.slices import ProgramReader
 
 MAX_EXPANDED = 1_280_000_000
 """Maximum number of bytes in all constraint systems of an app."""
@@ -39,7 +39,7 @@ ShortCircuit = tuple[list[bytes], list[bytes]]
 
 CircuitFiles = tuple[R1csFile, ProgramFile]
 
-_WIRE_INCREMENT = (1).to_bytes(TERM, "little")
+_WIRE_INCREMENT = (1).to_bytes(TERM_BYTES, "little")
 _ONE_TERM = struct.pack("<II", 1, 1)
 """The start of a sum that has only the wire 1."""
 
@@ -136,7 +136,7 @@ def _iter_distinct_sums(raw: bytes, max_count: int) -> Iterator[bytes]:
     """Yield the distinct sums of a short form that has `max_count` uses."""
     offset = 0
     while offset < len(raw):
-        end = offset + 4 + TERM * int.from_bytes(raw[offset : offset + 4], "little")
+        end = offset + 4 + TERM_BYTES * int.from_bytes(raw[offset : offset + 4], "little")
         if end > len(raw) or (max_count := max_count - 1) < 0:
             raise DecodeError("a circuit's sums are cut short, or not all used")
         yield raw[offset:end]
@@ -147,7 +147,7 @@ def _make_wire_increment(count: int, has_constant: bool) -> int:
     """Return the number that adds 1 to each wire of a sum, except the constant wire 0."""
     return (
         int.from_bytes(_WIRE_INCREMENT * (count - has_constant), "little")
-        << 32 + 8 * TERM * has_constant
+        << 32 + 8 * TERM_BYTES * has_constant
     )
 
 
@@ -220,14 +220,14 @@ def _build_template_table(template: Template) -> _SumTable:
 
 def _normalize_sum(raw: bytes) -> tuple[bytes, int]:
     """Shift a sum's wires to start at 1. Also returns its lowest wire, or 0 if it has none."""
-    if len(raw) == 4 + TERM:  # as most sums have one term
+    if len(raw) == 4 + TERM_BYTES:  # as most sums have one term
         lowest_wire = int.from_bytes(raw[4:8], "little")
         return _ONE_TERM + raw[8:] if lowest_wire else raw, lowest_wire
     has_constant = raw[4:8] == bytes(4)  # a sum's wires are sorted
-    offset = 4 + TERM * has_constant
+    offset = 4 + TERM_BYTES * has_constant
     lowest_wire = int.from_bytes(raw[offset : offset + 4], "little")
     shifted = int.from_bytes(raw, "little") - (lowest_wire - 1) * _cached_wire_increment(
-        len(raw) // TERM, has_constant
+        len(raw) // TERM_BYTES, has_constant
     )
     return shifted.to_bytes(len(raw), "little"), lowest_wire
 
@@ -246,7 +246,9 @@ def shorten_circuit(r1cs: bytes, program: bytes) -> ShortCircuit:
         while offset < end and len(batch) < 1_000:
             batch.append(
                 r1cs[
-                    offset : offset + 4 + TERM * int.from_bytes(r1cs[offset : offset + 4], "little")
+                    offset : offset
+                    + 4
+                    + TERM_BYTES * int.from_bytes(r1cs[offset : offset + 4], "little")
                 ]
             )
             offset += len(batch[-1])
@@ -276,7 +278,7 @@ def _iter_relative_program(file: ProgramFile) -> Iterator[bytes]:
         operands[i::3] = [
             b - a if a >= first_result else a for a, b in zip(operands[i::3], bases, strict=True)
         ]
-    plain_operations = operations(program.codes, operands)
+    plain_operations = encode_operations(program.codes, operands)
     yield file.head
     for span, call in runs:
         yield plain_operations[OPERATION.size * span.start : OPERATION.size * span.stop]
@@ -315,7 +317,7 @@ def _expand_sums(raw: bytes, uses: bytes) -> Iterator[bytes]:
     numbers = [number for (number,) in struct.iter_unpack("<I4x", uses)]
     distinct = [*islice(_iter_distinct_sums(raw, len(raw)), max(numbers, default=-1) + 1)]
     starts_run = [
-        index % 16 == 0 and len(raw_sum) > 4 * TERM for index, raw_sum in enumerate(distinct)
+        index % 16 == 0 and len(raw_sum) > 4 * TERM_BYTES for index, raw_sum in enumerate(distinct)
     ]
     cuts = compress(range(len(numbers)), map(starts_run.__getitem__, numbers))
     runs = [*pairwise([0, *islice(cuts, _MAX_RUNS), len(numbers)])]
@@ -338,7 +340,7 @@ def _expand_sums(raw: bytes, uses: bytes) -> Iterator[bytes]:
             base += step
             normalized, increment, size = shiftable[number]
             yield (shifted := (normalized + base * increment).to_bytes(size, "little"))
-            if repeats_often and (capacity := capacity - size - TERM) > 0:
+            if repeats_often and (capacity := capacity - size - TERM_BYTES) > 0:
                 sums.append(shifted)
         if sums and capacity > 0:
             writers[run] = Template.of_sums(sums).writer(), first, base - first
@@ -346,14 +348,14 @@ def _expand_sums(raw: bytes, uses: bytes) -> Iterator[bytes]:
 
 def _prepare_sum_for_shift(raw: bytes) -> tuple[int, int, int]:
     """Return a sum as a number, the number that moves its wires by one, and its size in bytes."""
-    count = len(raw) // TERM
+    count = len(raw) // TERM_BYTES
     increment = (_cached_wire_increment if count < 256 else _make_wire_increment)(
         count, count > 0 and raw[4:8] == bytes(4)
     )
     return int.from_bytes(raw, "little"), increment, len(raw)
 
 
-class ShortSource(Source):
+class ShortSource(ProgramReader):
     """Reads single operations of a well-formed program in short form, without expanding it."""
 
     def __init__(self, program: Folded) -> None:
@@ -361,12 +363,12 @@ class ShortSource(Source):
         steps = struct.unpack_from(f"<{self.wires}i", self._raw, self._end + 4)
         self._registers = [*accumulate(steps)]
 
-    def register(self, wire: int) -> int:
+    def read_wire_register(self, wire: int) -> int:
         """Return the register that holds a wire."""
         return int(self._registers[wire])
 
-    def _operation(self, register: int) -> tuple[int, list[int], list[int]]:
-        code, *operands = super()._operation(register)
+    def _read_operation(self, register: int) -> tuple[int, list[int], list[int]]:
+        code, *operands = super()._read_operation(register)
         base = _RELATIVE + register
         registers, plain = ([base - a if a >> 31 else a for a in group] for group in operands)
         return code, registers, plain
@@ -424,4 +426,4 @@ def _pack_uniform_operands(values: Sequence[int]) -> int:
     """Return operations as a number. Operation i has the code 0 and the operands `values[i]`."""
     operands = [0] * (3 * len(values))
     operands[::3] = operands[1::3] = operands[2::3] = [*values]
-    return int.from_bytes(operations(bytes(len(values)), operands), "little")
+    return int.from_bytes(encode_operations(bytes(len(values)), operands), "little")

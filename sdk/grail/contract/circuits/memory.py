@@ -42,7 +42,7 @@ _lru_sizes: OrderedDict[tuple[weakref.ref[Forms], Hashable], int] = OrderedDict(
 
 def get_quota_bytes(share: float) -> float:
     """Return the number of bytes in a share. Raises `InvalidInput` for a malformed setting."""
-    return share * settings.number("GRAIL_CACHE_MB", CACHE_MB) * 10**6
+    return share * settings.read_env_number("GRAIL_CACHE_MB", CACHE_MB) * 10**6
 
 
 def release_free_memory() -> None:

@@ -7,16 +7,16 @@ from functools import cached_property
 
 from grail.contract.circuits.circuit_bytes import CircuitBytes, ShortBytes, sha256_chunks
 from grail.contract.circuits.compact import ShortSource
-from grail.zk.slices import Slice, Source
+from grail.zk.slices import CircuitSlice, ProgramReader
 
 
-def read_program(circuit: CircuitBytes) -> Source:
+def read_program(circuit: CircuitBytes) -> ProgramReader:
     """Return a reader of a circuit's witness program."""
     if not circuit.is_own:
         _ = circuit.loaded  # checks the format
     if isinstance(circuit, ShortBytes):
         return ShortSource(circuit.folded)
-    return Source(circuit.program)
+    return ProgramReader(circuit.program)
 
 
 class SlicedBytes(CircuitBytes):
@@ -42,9 +42,9 @@ class SlicedBytes(CircuitBytes):
         return self._whole.sizes
 
     @cached_property
-    def loaded(self) -> Slice:  # type: ignore[override]
+    def loaded(self) -> CircuitSlice:  # type: ignore[override]
         """The slice, made when it first runs."""
         circuit = self._whole
         program = read_program(circuit)
         r1cs = circuit.r1cs_until(max(self._constraints, default=-1) + 1)
-        return Slice(lambda: circuit.loaded, r1cs, program, self._wires, self._constraints)
+        return CircuitSlice(lambda: circuit.loaded, r1cs, program, self._wires, self._constraints)

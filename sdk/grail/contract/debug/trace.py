@@ -145,7 +145,7 @@ class CallTrace(Renderable):
         tables = [text_table(head, rows) for _, head, rows in self._build_tables() if rows]
         return "\n\n".join(filter(None, [super().__str__(), "\n".join(text), *tables]))
 
-    def _parts(self) -> list[Html]:
+    def _render_parts(self) -> list[Html]:
         rows = []
         for heading, lines in self._group_lines_by_function():
             rows.append(tag("tr", tag("th", heading, colspan=3)))
@@ -163,7 +163,7 @@ class CallTrace(Renderable):
         sections += [
             (name, html_table(head, rows)) for name, head, rows in self._build_tables() if rows
         ]
-        return [*super()._parts(), *(render_collapsible(*section) for section in sections)]
+        return [*super()._render_parts(), *(render_collapsible(*section) for section in sections)]
 
 
 def render_collapsible(title: str, *children: Html, is_open: bool = True) -> Html:
@@ -188,8 +188,8 @@ class Trace(Renderable):
     def __str__(self) -> str:
         return "\n\n".join(map("{}{}".format, self._label_calls(), self.calls))
 
-    def _parts(self) -> list[Html]:
-        parts = [call._parts() for call in self.calls]  # noqa: SLF001 -- a class of this module
+    def _render_parts(self) -> list[Html]:
+        parts = [call._render_parts() for call in self.calls]  # noqa: SLF001 -- a class of this module
         if len(parts) < 2:
             return [part for call_parts in parts for part in call_parts]
         return [

@@ -16,7 +16,7 @@ from grail.contract.forms.packed import PlainPacked, is_record, unpack_value
 from grail.contract.language.running import current_plain_call
 from grail.contract.values import misused
 from grail.errors import InvalidInput
-from grail.markup import is_member
+from grail.markup import is_enum_member
 
 
 def pack_outgoing(value: Any, enums: Collection[type] | None, *, is_event: bool = False) -> Any:
@@ -28,7 +28,7 @@ def pack_outgoing(value: Any, enums: Collection[type] | None, *, is_event: bool 
     if isinstance(value, int | str) and type(type(value)) is type:  # the commonest case
         return value
     type_ = runs.get_original_class(type(value))
-    if is_member(value):
+    if is_enum_member(value):
         if isinstance(value, int | str) and enums is not None and type_ not in enums:
             return value
     elif value is None:

@@ -28,7 +28,7 @@ from grail.contract.language.running import (
 from grail.contract.maps.hashes import to_checked_elements
 from grail.contract.values import Condition, mark_used, misused
 from grail.zk.circuit import Field, as_field
-from grail.zk.gadgets.bits import Bool, choose, equal
+from grail.zk.gadgets.bits import Bool, equal, select_as_wire
 
 Value = Field | int
 """A value of the circuit, or one that is known. A plain run has only the latter."""
@@ -298,7 +298,7 @@ def _are_keys_equal(left: Sequence[Value], right: Sequence[Value]) -> Value:
 def _select_element(condition: Value, new: Value, old: Value) -> Value:
     if isinstance(condition, int):
         return new if condition else old
-    return choose(Bool(condition), as_field(new), as_field(old))
+    return select_as_wire(Bool(condition), as_field(new), as_field(old))
 
 
 def _select_typed_value(type_: Any, condition: Value, new: Any, old: Any) -> Any:
@@ -306,7 +306,9 @@ def _select_typed_value(type_: Any, condition: Value, new: Any, old: Any) -> Any
         return new if condition else old
     elements = [
         *map(
-            partial(choose, Bool(condition)), to_checked_elements([new]), to_checked_elements([old])
+            partial(select_as_wire, Bool(condition)),
+            to_checked_elements([new]),
+            to_checked_elements([old]),
         )
     ]
     return type_.of(*elements) if issubclass(type_, Split) else type_.read(*elements)

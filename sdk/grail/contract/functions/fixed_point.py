@@ -16,7 +16,7 @@ from grail.contract.values import I64, U128, Number, Signed, as_signed, misused
 from grail.zk import location
 from grail.zk.circuit import Field
 from grail.zk.gadgets import exponential
-from grail.zk.gadgets.exponential import MOST, ONE, OutOfRange, Value
+from grail.zk.gadgets.exponential import MAX_VALUE, ONE, OutOfRange, Value
 from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.signed import SInt
 
@@ -86,6 +86,8 @@ def _convert_operand(value: object) -> Value:
 def _wrap_traced_result(result: Value, *, is_signed: bool) -> Number:
     if isinstance(result, Field):
         return (
-            Signed(SInt(result, -42 * ONE, 48 * ONE)) if is_signed else Number(UInt(result, MOST))
+            Signed(SInt(result, -42 * ONE, 48 * ONE))
+            if is_signed
+            else Number(UInt(result, MAX_VALUE))
         )
     return Signed(result) if is_signed else Number(UInt.constant(result))

@@ -14,7 +14,7 @@ from grail import native
 from grail.crypto.schnorr import tagged_hash
 from grail.errors import Incorrect, ProofInvalid, Unavailable, Unsatisfied
 from grail.protocol.charms.bundle import Bundle, Setup
-from grail.storage.hashed_files import user_files
+from grail.storage.hashed_files import open_download_cache
 from grail.zk.groth16 import Proved
 from grail.zk.snarkjs import Zkey
 
@@ -82,7 +82,7 @@ class KeyFile:
 
     def find(self) -> bytes | None:
         """Return the file if this machine has it."""
-        return (self.source or user_files().get)(self.named())
+        return (self.source or open_download_cache().get)(self.named())
 
     def read(self) -> bytes:
         """Return the file. Raises `Unavailable` if this machine lacks it."""

@@ -10,7 +10,7 @@ from grail.zk.gadgets.signed import SInt
 
 
 def _is_less(a: Any, b: Any) -> Bool:
-    return a.less(b) if isinstance(a, SInt) else less(a, b)
+    return a.is_less_than(b) if isinstance(a, SInt) else less(a, b)
 
 
 _RELATIONS: Mapping[str, tuple[str, Callable[[UInt | SInt, UInt | SInt], Bool]]] = {

@@ -68,7 +68,7 @@ def record_difference(left: Field, right: Field, signed: Result) -> Result:
         frames: list[FrameType] = []
         frame: FrameType | None = sys._getframe(1)  # noqa: SLF001 -- inspect.stack() is slow
         while frame is not None:
-            frames += [] if location.is_of_language(frame) else [frame]
+            frames += [] if location.is_language_frame(frame) else [frame]
             frame = frame.f_back
         site = tuple((f.f_code.co_filename, f.f_lineno) for f in frames), frames[0].f_lasti
         log.differences.append((site, left, right, signed))

@@ -43,7 +43,7 @@ _MEMORY_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]{8,16}(?=>)")
 def format_symbolic(name: str, value: object = None) -> str:
     """Format a traced value as its name, with `SYMBOLIC_MARK` if a method formats it."""
     caller = sys._getframe(2)  # noqa: SLF001 -- the caller of `__format__`
-    is_method = branch_decider.get(None) is not None and not location.is_of_language(caller)
+    is_method = branch_decider.get(None) is not None and not location.is_language_frame(caller)
     if is_method and (flow := current_flow.get()) is not None:
         flow.check_formattable(value)
     return SYMBOLIC_MARK + name if is_method and Correction.FORMATTED_TEXTS.applies else name

@@ -27,7 +27,7 @@ from grail.contract.maps.tree import get_end_rank
 from grail.contract.values import Condition, Number, Signed, misused, state_that, where
 from grail.zk import location
 from grail.zk.circuit import Field, enforce_zero
-from grail.zk.gadgets.bits import Bool, choose, equal, select
+from grail.zk.gadgets.bits import Bool, equal, select, select_as_wire
 from grail.zk.gadgets.integers import UInt
 
 
@@ -106,7 +106,7 @@ class Entries:
         if entry is not None:
             self._recorder.set_access_condition(entry.at, entry.use_guard)
         if entry is not None and entry.is_written:
-            with _suspend_guard(), location.on_behalf_of(self._written_at):
+            with _suspend_guard(), location.attribute_to_line(self._written_at):
                 values = to_checked_elements(entry.values)
                 size = self._write_leaf(entry, values)
                 self._recorder.set_access_condition(-1, entry.write_guard)
@@ -210,14 +210,18 @@ class Entries:
             pairs = zip(
                 to_checked_elements(new_values), to_checked_elements(entry.values), strict=True
             )
-            entry.values = self._read_value_parts(lambda _: choose(Bool(condition), *next(pairs)))
+            entry.values = self._read_value_parts(
+                lambda _: select_as_wire(Bool(condition), *next(pairs))
+            )
             entry.is_present = Bool(
-                choose(Bool(condition), Field.constant(int(stays)), entry.is_present.field)
+                select_as_wire(Bool(condition), Field.constant(int(stays)), entry.is_present.field)
             )
             if not entry.is_written:
                 entry.write_guard = condition
             elif entry.write_guard is not None:
-                entry.write_guard = choose(Bool(condition), Field.constant(1), entry.write_guard)
+                entry.write_guard = select_as_wire(
+                    Bool(condition), Field.constant(1), entry.write_guard
+                )
         entry.is_written = True
         self._written_at = location.app_line()
 
@@ -315,7 +319,9 @@ class Entries:
             self._flush_open_entry()
             entry = self._at(key)
         rank = (
-            choose(entry.is_present, entry.key[0] + 1, entry.low) if entry.is_written else entry.low
+            select_as_wire(entry.is_present, entry.key[0] + 1, entry.low)
+            if entry.is_written
+            else entry.low
         )
         return self._get_key_at_rank(rank, 0, default)
 
@@ -429,5 +435,5 @@ def mark_deploying(entries: Entries) -> None:
 def flush_map(entries: Entries) -> None:
     """Write back a map's open entry and store its root, when the method has ended."""
     entries._flush_open_entry()  # noqa: SLF001
-    with location.on_behalf_of(entries._written_at):  # noqa: SLF001
+    with location.attribute_to_line(entries._written_at):  # noqa: SLF001
         entries._store_root()  # noqa: SLF001

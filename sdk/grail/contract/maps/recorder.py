@@ -38,7 +38,7 @@ from grail.errors import InvalidInput
 from grail.protocol.charms.bundle import MAX_FIELDS, MAX_FIELDS_V3
 from grail.zk import location
 from grail.zk.circuit import Field, existing_circuit
-from grail.zk.gadgets.bits import Bool, choose, decompose
+from grail.zk.gadgets.bits import Bool, decompose, select_as_wire
 
 MAX_LEVELS = 320
 """Maximum number of tree nodes that all paths of an action with a list of escrows hash together.
@@ -169,11 +169,12 @@ class Recorder:
         weight = Field.constant(1)  # of the next entry's byte, in the word that lists their kinds
         for is_active, (shape, _) in zip(active_flags, self.entries, strict=True):
             weights[shape] = weights.get(shape, zero) + is_active.field * weight
-            weight = choose(is_active, 256 * weight, weight)
+            weight = select_as_wire(is_active, 256 * weight, weight)
         words = [zero] * self.usage.words
         for is_active, (_, entry_words) in zip(active_flags[::-1], self.entries[::-1], strict=True):
             words = [
-                choose(is_active, *pair) for pair in zip(entry_words + words, words, strict=False)
+                select_as_wire(is_active, *pair)
+                for pair in zip(entry_words + words, words, strict=False)
             ]
         self._closed = {shape: circuit.materialise(sum_) for shape, sum_ in weights.items()}, words
 

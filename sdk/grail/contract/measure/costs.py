@@ -141,12 +141,12 @@ class Costs(Table):
     def __str__(self) -> str:
         return f"{super().__str__()}\n\n{text_table(LINE_TABLE_HEADER, self._build_line_rows())}"
 
-    def _parts(self) -> list[Html]:
+    def _render_parts(self) -> list[Html]:
         lines = (
             tag("p", "the lines that cost most"),
             html_table(LINE_TABLE_HEADER, self._build_line_rows()),
         )
-        return [*super()._parts(), *lines]
+        return [*super()._render_parts(), *lines]
 
 
 def span(values: Sequence[int]) -> int | str:

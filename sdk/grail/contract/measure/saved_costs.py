@@ -14,7 +14,7 @@ import msgspec
 
 from grail.contract.call import DEPLOY
 from grail.contract.measure.costs import Costs, span
-from grail.display.user_input import saved_json
+from grail.display.user_input import decode_json_file
 from grail.errors import InvalidInput
 
 
@@ -33,7 +33,7 @@ SavedCosts = dict[str, dict[str, Figures]]
 def parse_costs_file(raw: bytes) -> SavedCosts:
     """Read a file of costs. Raises `InvalidInput`."""
     try:
-        return msgspec.convert(saved_json(raw), SavedCosts)
+        return msgspec.convert(decode_json_file(raw), SavedCosts)
     except msgspec.ValidationError as exc:
         raise InvalidInput(
             f"not a file of costs: {exc}", hint="delete it and use --save, or name another --file"

@@ -263,7 +263,7 @@ class MergedFlow:
     def _get_current_site(self, label: Hashable = None) -> Site:
         call_stack, frame = [], sys._getframe(1)  # noqa: SLF001 -- inspect.stack() is slow
         while frame is not self.entry_frame and frame.f_back is not None:
-            if not location.is_of_language(frame):
+            if not location.is_language_frame(frame):
                 call_stack.append((id(frame.f_code), frame.f_lasti))
             frame = frame.f_back
         return label, *call_stack
@@ -410,7 +410,7 @@ class MergedFlow:
         """Return whether a running function of the app has a `try` or a `with`."""
         stack = (frame for frame, _ in traceback.walk_stack(sys._getframe()))  # noqa: SLF001
         return any(
-            not location.is_of_language(frame) and summarize_bytecode(frame.f_code).has_handler
+            not location.is_language_frame(frame) and summarize_bytecode(frame.f_code).has_handler
             for frame in takewhile(lambda frame: frame is not self.entry_frame, stack)
         )
 
@@ -428,7 +428,10 @@ class MergedFlow:
         self.log.rules.append(((rejection.file, rejection.line), message, side.outer))
         self.log.dead_ends.add(self.log.rules[-1][:2])
         self.log.refusing.update(guard_side.number for guard_side in guard.sides)
-        with self.circuit.guarded(None), location.on_behalf_of((rejection.file, rejection.line)):
+        with (
+            self.circuit.guarded(None),
+            location.attribute_to_line((rejection.file, rejection.line)),
+        ):
             enforce_zero(guard.field, message, **operands)
 
     def _join_states(

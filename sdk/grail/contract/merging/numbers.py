@@ -214,7 +214,7 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
     def uint(self) -> UInt:
         """The number as an unsigned one. Reading it rejects the call if it is negative."""
         total = self._sum_cases()
-        return total.unsigned("the number must not be negative here")
+        return total.to_unsigned("the number must not be negative here")
 
     def _hashed(self) -> Field:
         """Return the value for `grail.hash`, whatever its kind and size."""
@@ -286,7 +286,7 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
                 )
                 parts[kind] = Part(condition, Signed(result) if kind is Kind.INT else result)
         if not parts:
-            location.refuse(wide.BY_ZERO, {})
+            location.refuse(wide.DIVISION_BY_ZERO, {})
         return combine_kinds(parts, origins)
 
     def _make_operand_getter(self, kind: Kind, raw: Any) -> Callable[[], Any]:
@@ -586,7 +586,7 @@ def _is_nonnegative_int(number: Mixed) -> Field:
     is_int, int_value = number._parts[Kind.INT]
     if int_value.sint.high < 0:
         return ZERO
-    is_negative = number._get_value_or_zero(Kind.INT).less(SInt.constant(0)).field
+    is_negative = number._get_value_or_zero(Kind.INT).is_less_than(SInt.constant(0)).field
     mark_used(is_negative)
     return is_int - is_negative
 
@@ -598,7 +598,7 @@ def _multiply_all(factors: Sequence[Field]) -> Field:
 def _apply_arithmetic(op: Operator, left: Any, right: Any) -> Any:
     def apply_checked(a: Any, b: Any) -> Any:
         if op in {operator.floordiv, operator.mod} and not _may_be_nonzero(b):
-            location.refuse(wide.BY_ZERO, {})
+            location.refuse(wide.DIVISION_BY_ZERO, {})
         return op(a, b)
 
     def apply_to_ints(a: Signed, b: Signed) -> Any:

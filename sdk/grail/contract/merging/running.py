@@ -125,7 +125,7 @@ def _find_suspect_sites(error: Exception) -> Origins:
     """Return the origins of the merged constants that were passed to the failing operation."""
     origins = get_merge_origins(getattr(error, "obj", None))
     for frame, _ in reversed([*traceback.walk_tb(error.__traceback__)]):
-        if not location.is_of_language(frame):
+        if not location.is_language_frame(frame):
             return origins
         origins |= get_merge_origins(*frame.f_locals.values())
     return NO_ORIGINS

@@ -36,7 +36,7 @@ from grail.contract.merging.states import (
 from grail.contract.values import MAX_TEXT, Condition, Id, Number, Signed, Text, Token, as_condition
 from grail.errors import InvalidInput
 from grail.zk.circuit import Field
-from grail.zk.gadgets.bits import Bool, choose
+from grail.zk.gadgets.bits import Bool, select_as_wire
 from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.signed import SInt
 
@@ -176,7 +176,7 @@ class HeapMerger:
     # ---- values
 
     def _select_field(self, a: Field, b: Field) -> Field:
-        return choose(Bool(self._selector), a, b)
+        return select_as_wire(Bool(self._selector), a, b)
 
     def value(self, a: Any, b: Any) -> Any:
         """Return the choice between two values. Raises `Differs`."""

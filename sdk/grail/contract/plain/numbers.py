@@ -26,7 +26,7 @@ from grail.contract.plain.refusal import FailedComparison, Refusal, is_inspectin
 from grail.runtime.copying import Immutable
 from grail.zk import location
 from grail.zk.gadgets.signed import LIMIT
-from grail.zk.gadgets.wide import BY_ZERO, MOST, TOO_LARGE
+from grail.zk.gadgets.wide import DIVISION_BY_ZERO, MAX_UINT, TOO_LARGE
 
 _to_raw_int = operator.index
 """Returns a number as a bare `int`, in half the time of `int`. It is wrong for a `RoundedUp`."""
@@ -145,17 +145,17 @@ class Unsigned(PlainNumber):
 
     def __add__(self, other: Any) -> Any:
         if type(other) is Unsigned:
-            if (n := _to_raw_int(self) + _to_raw_int(other)) <= MOST:
+            if (n := _to_raw_int(self) + _to_raw_int(other)) <= MAX_UINT:
                 return Unsigned(n)
-        elif type(other) is int and other >= 0 and (n := _to_raw_int(self) + other) <= MOST:
+        elif type(other) is int and other >= 0 and (n := _to_raw_int(self) + other) <= MAX_UINT:
             return Unsigned(n)
         return _apply_arithmetic(operator.add, self, other)
 
     def __mul__(self, other: Any) -> Any:
         if type(other) is Unsigned:
-            if (n := _to_raw_int(self) * _to_raw_int(other)) <= MOST:
+            if (n := _to_raw_int(self) * _to_raw_int(other)) <= MAX_UINT:
                 return Unsigned(n)
-        elif type(other) is int and other >= 0 and (n := _to_raw_int(self) * other) <= MOST:
+        elif type(other) is int and other >= 0 and (n := _to_raw_int(self) * other) <= MAX_UINT:
             return Unsigned(n)
         return _apply_arithmetic(operator.mul, self, other)
 
@@ -279,7 +279,7 @@ def to_unsigned(value: Any) -> Any:
     number = int(finalize_number(value))
     if number < 0 and type(value) is Signed:
         raise Refusal("the number must not be negative here", {"value": number})
-    if not 0 <= number <= MOST:
+    if not 0 <= number <= MAX_UINT:
         values.as_number(number)  # raises
     return Unsigned(number)
 
@@ -316,11 +316,11 @@ def _apply_arithmetic(op: Callable[[Any, Any], Any], left: Any, right: Any) -> A
     with_sign = kinds not in _UNSIGNED_TYPE_PAIRS and (is_signed(left) or is_signed(right))
     a, b = (int(to_signed(left)), int(to_signed(right))) if with_sign else (int(left), int(right))
     if not b and op in _DIVISIONS:
-        raise Refusal(BY_ZERO, {"dividend": a, "divisor": b})
+        raise Refusal(DIVISION_BY_ZERO, {"dividend": a, "divisor": b})
     result = op(a, b)
     if result < 0 and not with_sign:
         raise Refusal("the difference is below zero", {"left": a, "right": b})
-    if not (-LIMIT <= result < LIMIT if with_sign else result <= MOST):
+    if not (-LIMIT <= result < LIMIT if with_sign else result <= MAX_UINT):
         raise Refusal(TOO_LARGE, {"left": a, "right": b})
     if with_sign and (op is not operator.and_ or (is_signed(left) and is_signed(right))):
         return Signed(result)
@@ -497,8 +497,8 @@ def to_i64(value: object) -> Signed:
 def where(holds: object, if_true: Any, if_false: Any) -> Any:
     """See `grail.where`."""
     is_true = holds is YES or (type(holds) is not Truth and to_condition(holds) is YES)
-    if type(if_true) is Unsigned or (type(if_true) is int and 0 <= if_true <= MOST):  # noqa: SIM102
-        if type(if_false) is Unsigned or (type(if_false) is int and 0 <= if_false <= MOST):
+    if type(if_true) is Unsigned or (type(if_true) is int and 0 <= if_true <= MAX_UINT):  # noqa: SIM102
+        if type(if_false) is Unsigned or (type(if_false) is int and 0 <= if_false <= MAX_UINT):
             return Unsigned(if_true if is_true else if_false)
     if either := getattr(if_true, "either", None) or getattr(if_false, "either", None):
         return either(is_true, if_true, if_false)
@@ -542,12 +542,12 @@ def mul_div(a: Any, b: Any, c: Any, *, round_up: bool, has_wide: bool) -> Any:
         operands = map(to_signed if with_sign else finalize_number, operands)
     x, y, z = map(int, operands)
     if not z:
-        raise Refusal(BY_ZERO, {"dividend": x * y, "divisor": z})
+        raise Refusal(DIVISION_BY_ZERO, {"dividend": x * y, "divisor": z})
     result, remainder = divmod(x * y, z)
     result += bool(round_up and remainder)
     if with_sign:
         return to_signed(result)
-    if result > MOST:
+    if result > MAX_UINT:
         raise Refusal(TOO_LARGE, {"left": x, "right": y, "divisor": z})
     return Quotient(result) if remainder and not round_up else Unsigned(result)
 

@@ -16,7 +16,7 @@ from grail.contract.language.running import NO_ITEM
 from grail.contract.values import current_plain_call
 from grail.errors import AmountTooLarge, RefusalKind, Unsatisfied
 from grail.zk import location
-from grail.zk.refusal_kinds import kind_of, with_field
+from grail.zk.refusal_kinds import classify_rule_message, insert_field_name
 
 FailedComparison = tuple[int, str, int]
 """A comparison that failed: its left side, words such as "at least", and its right side."""
@@ -53,7 +53,7 @@ class Refusal(Exception):
     @property
     def words(self) -> str:
         """The message, without the numbers that failed."""
-        return with_field(self.message, self.field) if self.field else self.message
+        return insert_field_name(self.message, self.field) if self.field else self.message
 
     @property
     def has_authors_message(self) -> bool:
@@ -67,7 +67,7 @@ class Refusal(Exception):
     @property
     def kind(self) -> RefusalKind:
         """Why the app rejects the call."""
-        return kind_of(self.message)
+        return classify_rule_message(self.message)
 
     def __str__(self) -> str:
         text = self.words
@@ -85,10 +85,10 @@ class Refusal(Exception):
     def steps(self) -> list[TracebackType]:
         """The steps of the traceback that are in the app's own code, the innermost last."""
         app_steps, step = [], self.__traceback__
-        while step is not None and not location.is_of_language(step.tb_frame):
+        while step is not None and not location.is_language_frame(step.tb_frame):
             step = step.tb_next  # the callers of the app
         while step is not None:
-            if not location.is_of_language(step.tb_frame):
+            if not location.is_language_frame(step.tb_frame):
                 app_steps.append(step)
             step = step.tb_next
         return app_steps
@@ -139,7 +139,7 @@ def convert_to_rejection(error: Exception) -> Refusal | None:
         rejection = Refusal("the value is not in the list")
     elif message := explain_missing_member(error):
         rejection = Refusal(message)
-    elif isinstance(error, IndexError | KeyError) and not location.is_of_language(frames[-1]):
+    elif isinstance(error, IndexError | KeyError) and not location.is_language_frame(frames[-1]):
         rejection = Refusal(NO_ITEM)
         rejection.raised = error
     else:

@@ -395,7 +395,7 @@ def _iter_payment_equations(run: TracedCall, facts: Any) -> Iterator[tuple[Field
 def _enforce_bound(call_text: str, amount: Field, limit: Field, *, is_upper_bound: bool) -> None:
     """Add the rule that what a callee gives, with its sign, is within a bound."""
     check = partial(
-        wide.narrowed, amount + limit if is_upper_bound else amount - limit, _BOUND_SLACK_BITS
+        wide.narrow_to_bits, amount + limit if is_upper_bound else amount - limit, _BOUND_SLACK_BITS
     )
     if is_upper_bound:
         check(rules.TAKES_MORE.format(call_text), **{"got": (-amount).named(""), "at most": limit})

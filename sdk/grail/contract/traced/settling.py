@@ -155,7 +155,7 @@ def _sum_flows_by_token(flows: list[TokenFlow]) -> Iterator[TokenFlow]:
 
 def _add_checked(balance: Field, amount: Field, message: str, minimum: int = 0) -> Number:
     surplus = balance + amount - minimum
-    checked_surplus = wide.narrowed(surplus, 64, message, left=surplus)
+    checked_surplus = wide.narrow_to_bits(surplus, 64, message, left=surplus)
     return Number(UInt(checked_surplus.field + minimum, checked_surplus.bound + minimum))
 
 

@@ -39,7 +39,7 @@ LOOP_SECONDS = 30
 _ITERATION_BATCH = (None,) * 256
 """A loop reads the clock once in so many rounds. So a short loop never reads it."""
 
-_clock = time.monotonic if browser.HERE else time.thread_time
+_clock = time.monotonic if browser.IN_BROWSER else time.thread_time
 
 _HUGE_RANGE_LENGTH = 500_000
 _ENDLESS_ITERATORS = (itertools.count, itertools.cycle, itertools.repeat)
@@ -117,7 +117,7 @@ def _evaluate_if_pure(node: ast.expr, namespace: dict[str, Any]) -> Any:
 
 def _tick_until_timeout(file: str, line: int) -> Iterator[None]:
     """Yield once for each round of a loop, and raise `LoopTooLong` past the budget."""
-    start, seconds = _clock(), settings.number("GRAIL_LOOP_SECONDS", LOOP_SECONDS)
+    start, seconds = _clock(), settings.read_env_number("GRAIL_LOOP_SECONDS", LOOP_SECONDS)
     while _clock() - start < seconds:
         yield from _ITERATION_BATCH
     raise LoopTooLong(

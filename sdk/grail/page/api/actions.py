@@ -23,9 +23,9 @@ from grail.display.user_input import SLIPPAGE, outpoint
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, InvalidInput
 from grail.page.api import words
-from grail.page.api.apps import Changed, Coin, changes, coin_of, opened
-from grail.page.api.arguments import read
-from grail.page.api.refusals import explained
+from grail.page.api.apps import Changed, Coin, diff_states, open_requested_app, to_api_coin
+from grail.page.api.arguments import parse_json_arguments
+from grail.page.api.refusals import explain_rejections
 from grail.page.api.values import (
     Amount,
     Change,
@@ -37,21 +37,21 @@ from grail.page.api.values import (
     Slippage,
     Value,
     WalletName,
-    contract_of,
-    events_of,
-    number,
-    own_wallet,
-    plain,
-    receipt_of,
-    spent_under_key,
+    find_spending_receipt,
+    open_local_wallet,
+    parse_decimal,
+    resolve_contract,
+    to_api_events,
+    to_api_receipt,
+    to_json_value,
 )
-from grail.page.names import short
+from grail.page.names import abbreviate_id
 from grail.payments.recovery import has_paid
 from grail.payments.session import Session
 from grail.thefts import attempt, gates
-from grail.web.api import Call, NotFound
+from grail.web.api import ApiCall, NotFound
 
-PREVIEWS = 200
+MAX_PREVIEWS = 200
 """Number of the newest previews that `use` can refer to."""
 
 
@@ -151,7 +151,7 @@ class Theft(Struct):
 
 
 @dataclass(frozen=True)
-class _Shown:
+class _SavedPreview:
     """The call that a preview was made for, and what the preview showed."""
 
     call: object = None
@@ -161,159 +161,186 @@ class _Shown:
     slippage: int = SLIPPAGE
 
 
-_SHOWN: WeakKeyDictionary[Session, dict[str, _Shown]] = WeakKeyDictionary()
+_SAVED_PREVIEWS: WeakKeyDictionary[Session, dict[str, _SavedPreview]] = WeakKeyDictionary()
 """The previews by their ids."""
 
 
-async def _wanted(call: Call, given: Trial) -> tuple[AsyncDeployedApp, str, dict[str, object]]:
+async def _parse_action_request(
+    call: ApiCall, body: Trial
+) -> tuple[AsyncDeployedApp, str, dict[str, object]]:
     """The app, the action's name and its arguments. Raises `InvalidInput`."""
-    app, name = await opened(call), call.named["action"]
+    app, name = await open_requested_app(call), call.path_params["action"]
     methods = app.description.methods
-    known = [each for each in methods if methods[each].is_action and each != DEPLOY]
-    if name not in known:
+    action_names = [action for action in methods if methods[action].is_action and action != DEPLOY]
+    if name not in action_names:
         raise NotFound(
-            f"{app.name} has no action {name[:80]!r}", hint=f"it has: {', '.join(known)}"
+            f"{app.name} has no action {name[:80]!r}", hint=f"it has: {', '.join(action_names)}"
         )
-    wallet = own_wallet(call.session, given.wallet)
-    return app, name, read(app, methods[name], given.arguments, wallet)
+    wallet = open_local_wallet(call.session, body.wallet)
+    return app, name, parse_json_arguments(app, methods[name], body.arguments, wallet)
 
 
-async def preview(call: Call, given: Trial) -> Preview:
+async def preview(call: ApiCall, body: Trial) -> Preview:
     """What an action would do now. Nothing is sent."""
-    wallet = own_wallet(call.session, given.wallet)
-    app, name, arguments = await _wanted(call, given)
-    before, warned = await app.state(), list[str]()
-    with redirect_warnings(lambda warning: warned.append(str(warning))), explained(app):
-        found = await app.preview(wallet, name, (), arguments, given.fee_rate)
-    warned += [found.warning] if found.warning else []
+    wallet = open_local_wallet(call.session, body.wallet)
+    app, name, arguments = await _parse_action_request(call, body)
+    before, warnings = await app.state(), list[str]()
+    with redirect_warnings(lambda warning: warnings.append(str(warning))), explain_rejections(app):
+        outcome = await app.preview(wallet, name, (), arguments, body.fee_rate)
+    warnings += [outcome.warning] if outcome.warning else []
     # `found.gets` calls an unnamed app's token by its class, but the API has its id
-    found = replace(found, gets={t: n for (who, t), n in found.quoted.own.items() if not who})
-    shown, id_ = _SHOWN.setdefault(call.session, {}), secrets.token_hex(8)
-    made_for = wallet.script, app.contract, name, arguments
-    slippage = SLIPPAGE if given.slippage is None else given.slippage
-    limits = _limits(found.gets, found.arguments.private.values(), slippage)
-    shown[id_] = _Shown(made_for, found.quoted, tuple(warned), given.fee_rate, slippage)
-    if len(shown) > PREVIEWS:
-        del shown[next(iter(shown))]
+    outcome = replace(
+        outcome, gets={t: n for (owner, t), n in outcome.quoted.own.items() if not owner}
+    )
+    saved_previews, preview_id = _SAVED_PREVIEWS.setdefault(call.session, {}), secrets.token_hex(8)
+    call_key = wallet.script, app.contract, name, arguments
+    slippage = SLIPPAGE if body.slippage is None else body.slippage
+    limits = _compute_slippage_limits(outcome.gets, outcome.arguments.private.values(), slippage)
+    saved_previews[preview_id] = _SavedPreview(
+        call_key, outcome.quoted, tuple(warnings), body.fee_rate, slippage
+    )
+    if len(saved_previews) > MAX_PREVIEWS:
+        del saved_previews[next(iter(saved_previews))]
     return Preview(
-        id_,
-        given.wallet,
-        plain(found.gets),
-        plain({who: gets for who, gets in found.paid.items() if gets}),
-        changes(before, found.state),
-        [coin_of(each) for each in found.coins],
-        [coin_of(each) for each in found.ended],
-        str(found.fee),
-        plain(found.returned),
-        plain(found.wrote),
-        events_of(found),
-        warned,
-        _in_words(given.wallet, before, found, limits),
-        plain(limits),
+        preview_id,
+        body.wallet,
+        to_json_value(outcome.gets),
+        to_json_value({owner: gets for owner, gets in outcome.paid.items() if gets}),
+        diff_states(before, outcome.state),
+        [to_api_coin(coin) for coin in outcome.coins],
+        [to_api_coin(coin) for coin in outcome.ended],
+        str(outcome.fee),
+        to_json_value(outcome.returned),
+        to_json_value(outcome.wrote),
+        to_api_events(outcome),
+        warnings,
+        _format_preview_rows(body.wallet, before, outcome, limits),
+        to_json_value(limits),
     )
 
 
-def _limits(gets: Mapping[str, int], given: Collection[int], slippage: int) -> dict[str, int]:
+def _compute_slippage_limits(
+    gets: Mapping[str, int], typed_amounts: Collection[int], slippage: int
+) -> dict[str, int]:
     """The worst amounts within the slippage, except for typed amounts and new coins' sats."""
-    fixed = {token for token, n in gets.items() if abs(n) in given}
+    exact_tokens = {token for token, n in gets.items() if abs(n) in typed_amounts}
     if (sats := gets.get("sats", 0)) < 0 and sats % CARRIER == 0:
-        fixed.add("sats")
-    return {t: n - abs(n) * slippage // 10_000 for t, n in gets.items() if t not in fixed}
+        exact_tokens.add("sats")
+    return {t: n - abs(n) * slippage // 10_000 for t, n in gets.items() if t not in exact_tokens}
 
 
-def _in_words(
-    who: str, before: CoinView, found: async_app.Preview, limits: Mapping[str, int]
+def _format_preview_rows(
+    wallet_name: str, before: CoinView, outcome: async_app.Preview, limits: Mapping[str, int]
 ) -> list[tuple[str, str]]:
     rows = [
-        (f"{who} {'gets' if n > 0 else 'pays'}", amount(abs(n), short(token)))
-        for token, n in sorted(found.gets.items(), key=lambda each: each[1] > 0)
+        (f"{wallet_name} {'gets' if n > 0 else 'pays'}", amount(abs(n), abbreviate_id(token)))
+        for token, n in sorted(outcome.gets.items(), key=lambda item: item[1] > 0)
     ]
     for name, sign in (("minimum", 1), ("maximum", -1)):
-        if bound := {t: abs(n) for t, n in limits.items() if found.gets[t] * sign > 0}:
-            rows.append((name, f"{words.held(bound)}, or the action is refused"))
-    rows += [(f"{other} gets", words.held(gets)) for other, gets in found.paid.items() if gets]
-    rows += words.change_rows(before, found.state, found)
-    rows += [*words.coin_rows(found.coins, found.ended), *words.called_rows(found.called)]
-    rows += [] if found.returned is None else [("result", words.shown(found.returned))]
-    return [*rows, *words.event_rows(found), ("miners' fee", amount(found.fee))]
+        if bound := {t: abs(n) for t, n in limits.items() if outcome.gets[t] * sign > 0}:
+            rows.append((name, f"{words.format_holdings(bound)}, or the action is refused"))
+    rows += [
+        (f"{payee} gets", words.format_holdings(gets))
+        for payee, gets in outcome.paid.items()
+        if gets
+    ]
+    rows += words.format_change_rows(before, outcome.state, outcome)
+    rows += [
+        *words.format_coin_rows(outcome.coins, outcome.ended),
+        *words.format_callee_rows(outcome.called),
+    ]
+    rows += (
+        [] if outcome.returned is None else [("result", words.format_app_value(outcome.returned))]
+    )
+    return [*rows, *words.format_event_rows(outcome), ("miners' fee", amount(outcome.fee))]
 
 
-async def use(call: Call, given: Use) -> Receipt:
+async def use(call: ApiCall, body: Use) -> Receipt:
     """Carry out an action of an app."""
-    wallet = own_wallet(call.session, given.wallet)
-    app, name, arguments = await _wanted(call, given)
-    seen, warned = _Shown(), list[str]()
-    if given.preview is not None:
-        seen = _SHOWN.get(call.session, {}).get(given.preview, seen)
-        is_repeat = seen.call is None and has_paid(call.session, wallet.script, call.once)
-        if seen.call != (wallet.script, app.contract, name, arguments) and not is_repeat:
+    wallet = open_local_wallet(call.session, body.wallet)
+    app, name, arguments = await _parse_action_request(call, body)
+    saved_preview, warnings = _SavedPreview(), list[str]()
+    if body.preview is not None:
+        saved_preview = _SAVED_PREVIEWS.get(call.session, {}).get(body.preview, saved_preview)
+        is_repeat = saved_preview.call is None and has_paid(call.session, wallet.script, call.once)
+        if saved_preview.call != (wallet.script, app.contract, name, arguments) and not is_repeat:
             raise InvalidInput(
                 "this preview has expired, or was made for another call", hint="make a new preview"
             )
 
-    def check(warning: Warning) -> None:
+    def handle_warning(warning: Warning) -> None:
         # A warning in the answer would come too late, so the client must have accepted it before.
-        is_accepted = given.accept_warnings or str(warning) in seen.warnings
+        is_accepted = body.accept_warnings or str(warning) in saved_preview.warnings
         if isinstance(warning, PrivacyWarning) and not is_accepted:
             raise WarningNotAccepted(
                 str(warning),
                 hint='nothing was sent. To send it anyway, add "accept_warnings": true, or give '
                 "the id of a new preview that shows this warning",
             )
-        warned.append(str(warning))
+        warnings.append(str(warning))
 
-    with redirect_warnings(check), explained(app):
+    with redirect_warnings(handle_warning), explain_rejections(app):
         # not `wallet.use`: an app's parameter may have the same name as an option of the wallet
-        sent = await app.use(
+        receipt = await app.use(
             wallet,
             name,
             app.reader.read(app.description.method(name), (), arguments),
             fee_limit=None,
-            slippage=seen.slippage if given.slippage is None else given.slippage,
-            quoted=seen.quoted,
+            slippage=saved_preview.slippage if body.slippage is None else body.slippage,
+            quoted=saved_preview.quoted,
             once=call.once,
-            fee_rate=seen.fee_rate if given.fee_rate is None else given.fee_rate,
+            fee_rate=saved_preview.fee_rate if body.fee_rate is None else body.fee_rate,
         )
-    return await receipt_of(wallet, sent, warned)
+    return await to_api_receipt(wallet, receipt, warnings)
 
 
-async def place(call: Call, given: Escrow) -> Receipt:
+async def place(call: ApiCall, body: Escrow) -> Receipt:
     """Leave an escrow for an app, such as an order. An action of the app settles it later."""
-    wallet, app = own_wallet(call.session, given.wallet), await opened(call)
+    wallet, app = open_local_wallet(call.session, body.wallet), await open_requested_app(call)
     escrow = app.description.escrow
-    known = [name for name, _ in escrow.fields[1:]] if escrow else []
-    if escrow and given.fields.keys() != {*known}:
-        raise InvalidInput(f"{escrow.name} has other fields", hint=f"give {', '.join(known)}")
-    numbers: dict[str, Any] = {name: number(given.fields[name], name) for name in known}
-    holding: dict[Any, int] = {given.token: number(given.amount, "amount")}
-    holding |= {SATS: sats} if (sats := number(given.sats, "sats")) else {}
-    numbers, warned = make_place_kwargs(app, numbers, given.fee_rate), list[str]()
-    with redirect_warnings(lambda warning: warned.append(str(warning))):
-        sent = await wallet.place(app, holding, once=call.once, **numbers)
-    return await receipt_of(wallet, sent, warned)
+    field_names = [name for name, _ in escrow.fields[1:]] if escrow else []
+    if escrow and body.fields.keys() != {*field_names}:
+        raise InvalidInput(f"{escrow.name} has other fields", hint=f"give {', '.join(field_names)}")
+    numbers: dict[str, Any] = {name: parse_decimal(body.fields[name], name) for name in field_names}
+    holding: dict[Any, int] = {body.token: parse_decimal(body.amount, "amount")}
+    holding |= {SATS: sats} if (sats := parse_decimal(body.sats, "sats")) else {}
+    numbers, warnings = make_place_kwargs(app, numbers, body.fee_rate), list[str]()
+    with redirect_warnings(lambda warning: warnings.append(str(warning))):
+        receipt = await wallet.place(app, holding, once=call.once, **numbers)
+    return await to_api_receipt(wallet, receipt, warnings)
 
 
-async def take_back(call: Call, given: OfEscrow) -> Receipt:
+async def take_back(call: ApiCall, body: OfEscrow) -> Receipt:
     """Take back an escrow that no action has settled, from the height `take_back_at` on."""
-    wallet, app = own_wallet(call.session, given.wallet), await opened(call)
-    at = outpoint(given.escrow)
-    for each in await app.positions():
-        if each.handle == at:
-            sent = await wallet.take_back(app, each, fee_rate=given.fee_rate, once=call.once)
-            return await receipt_of(wallet, sent)
-    if earlier := await spent_under_key(wallet, at, call.once):
-        return await receipt_of(wallet, earlier)
-    raise NotFound(f"{app.name} has no open escrow {at}", hint="choose one of the app's coins")
+    wallet, app = open_local_wallet(call.session, body.wallet), await open_requested_app(call)
+    escrow_outpoint = outpoint(body.escrow)
+    for position in await app.positions():
+        if position.handle == escrow_outpoint:
+            receipt = await wallet.take_back(app, position, fee_rate=body.fee_rate, once=call.once)
+            return await to_api_receipt(wallet, receipt)
+    if earlier_receipt := await find_spending_receipt(wallet, escrow_outpoint, call.once):
+        return await to_api_receipt(wallet, earlier_receipt)
+    raise NotFound(
+        f"{app.name} has no open escrow {escrow_outpoint}", hint="choose one of the app's coins"
+    )
 
 
-async def steal(call: Call, given: Thief) -> Theft:
+async def steal(call: ApiCall, body: Thief) -> Theft:
     """Try to steal what an app or zkBTC's vault holds, to see which check refuses it."""
     session = call.session
-    wallet, contract = own_wallet(session, given.wallet), contract_of(session, call.named["app"])
-    found = await attempt.steal(session, wallet.account, contract, given.how)
-    stopped = gates.gate_of(found.rule)
-    tried = gates.GATES if stopped is None else gates.GATES[: stopped + 1]
-    checks = [Check(gate.name, gate.asks, at != stopped) for at, gate in enumerate(tried)]
-    known = stopped is not None or found.succeeded  # silent operators have checked nothing
-    summary = str(found).partition("\n")[0]
-    return Theft(summary, found.succeeded, found.rule, found.why, checks if known else [])
+    wallet, contract = (
+        open_local_wallet(session, body.wallet),
+        resolve_contract(session, call.path_params["app"]),
+    )
+    theft = await attempt.steal(session, wallet.account, contract, body.how)
+    failed_index = gates.find_gate_index(theft.rule)
+    reached_gates = gates.GATES if failed_index is None else gates.GATES[: failed_index + 1]
+    checks = [
+        Check(gate.name, gate.asks, index != failed_index)
+        for index, gate in enumerate(reached_gates)
+    ]
+    has_verdict = (
+        failed_index is not None or theft.succeeded
+    )  # silent operators have checked nothing
+    summary = str(theft).partition("\n")[0]
+    return Theft(summary, theft.succeeded, theft.rule, theft.why, checks if has_verdict else [])

@@ -18,30 +18,30 @@ from grail.client.maps.views import MapView, shown_key
 from grail.contract.call import DEPLOY, STATE
 from grail.errors import InvalidInput
 from grail.page.api import words
-from grail.page.api.arguments import Parameter, parameters, read
-from grail.page.api.refusals import explained
+from grail.page.api.arguments import Parameter, describe_parameters, parse_json_arguments
+from grail.page.api.refusals import explain_rejections
 from grail.page.api.values import (
     Amount,
     Event,
     Input,
     Value,
     WalletName,
-    app_id,
-    contract_of,
-    events_of,
-    name_of,
-    own_wallet,
-    plain,
+    format_app_id,
+    format_app_name,
+    open_local_wallet,
+    resolve_contract,
+    to_api_events,
+    to_json_value,
 )
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.types import OutPoint
-from grail.web.api import Call, NotFound
+from grail.web.api import ApiCall, NotFound
 
-SEARCHED = 1_000
+MAX_HISTORY_ACTIONS = 1_000
 """Maximum number of an app's newest actions that one request reads."""
 
-Kind = Literal["zkBTC", "token", "pool", "app"]
+ContractKind = Literal["zkBTC", "token", "pool", "app"]
 
 
 class Listed(Struct):
@@ -52,7 +52,7 @@ class Listed(Struct):
 
     name: str
     id: str
-    kind: Kind
+    kind: ContractKind
     trades: list[str]
 
 
@@ -152,7 +152,7 @@ class Step(Struct):
 class Newest(Input):
     """How many of the newest entries to return."""
 
-    limit: Annotated[int, Meta(ge=1, le=SEARCHED)] = 100
+    limit: Annotated[int, Meta(ge=1, le=MAX_HISTORY_ACTIONS)] = 100
 
 
 class NewestEvents(Newest):
@@ -175,12 +175,14 @@ class Answer(Struct):
     text: str
 
 
-async def trades(session: Session) -> dict[Contract, tuple[str, ...]]:
+async def fetch_exchange_tokens(session: Session) -> dict[Contract, tuple[str, ...]]:
     """The names of the tokens of each exchange."""
     return {market.contract: (*market.tokens.values(),) for market in await list_markets(session)}
 
 
-def kind_of(session: Session, contract: Contract, pools: Container[Contract] = ()) -> Kind:
+def classify_contract(
+    session: Session, contract: Contract, pools: Container[Contract] = ()
+) -> ContractKind:
     """What a contract is. An exchange that is not among `pools` counts as an app."""
     if contract == session.zkbtc:
         return "zkBTC"
@@ -189,125 +191,154 @@ def kind_of(session: Session, contract: Contract, pools: Container[Contract] = (
     return "pool" if contract in pools or contract.vk == session.apps.first_pool.vk else "app"
 
 
-async def opened(call: Call) -> AsyncDeployedApp:
+async def open_requested_app(call: ApiCall) -> AsyncDeployedApp:
     """The app that the request's path names. Raises `NotFound` and `Unavailable`."""
     session = call.session
-    contract = contract_of(session, call.named["app"])
-    if kind_of(session, contract) in ("zkBTC", "token"):
-        said = f"{name_of(session, contract)} is a token, and has no state or actions"
-        raise NotFound(said, hint="choose an app or a pool")
+    contract = resolve_contract(session, call.path_params["app"])
+    if classify_contract(session, contract) in ("zkBTC", "token"):
+        message = f"{format_app_name(session, contract)} is a token, and has no state or actions"
+        raise NotFound(message, hint="choose an app or a pool")
     return await find_app(session, contract)
 
 
-def coin_of(view: CoinView) -> Coin:
+def to_api_coin(view: CoinView) -> Coin:
     """A coin as the API reports it."""
     handle = view.handle if isinstance(view.handle, OutPoint) else view.handle.serial
-    return Coin(view.what, str(handle), plain(view.fields), plain(view.holds))
+    return Coin(view.what, str(handle), to_json_value(view.fields), to_json_value(view.holds))
 
 
-def fields_of(state: CoinView) -> dict[str, Any]:
+def serialize_state_fields(state: CoinView) -> dict[str, Any]:
     """A state's fields for JSON, without its maps."""
-    return {name: plain(value) for name, value in state.fields.items() if not words.is_map(value)}
+    return {
+        name: to_json_value(value)
+        for name, value in state.fields.items()
+        if not words.is_map(value)
+    }
 
 
-def changes(before: CoinView | None, after: CoinView) -> list[Changed]:
+def diff_states(before: CoinView | None, after: CoinView) -> list[Changed]:
     """The fields that differ between two states."""
     return [
-        Changed(name, plain(old), plain(new)) for name, old, new in words.changes(before, after)
+        Changed(name, to_json_value(old), to_json_value(new))
+        for name, old, new in words.iter_field_changes(before, after)
     ]
 
 
-def described(app: AsyncDeployedApp) -> App:
+def to_api_app(app: AsyncDeployedApp) -> App:
     """An app's description as the API reports it."""
     description, session = app.description, app.session
-    offered = [each for name, each in description.methods.items() if name not in (DEPLOY, STATE)]
+    methods = [
+        method for name, method in description.methods.items() if name not in (DEPLOY, STATE)
+    ]
     actions, questions = (
-        [Method(m.name, m.about, parameters(app, m)) for m in offered if m.is_action == wanted]
-        for wanted in (True, False)
+        [
+            Method(m.name, m.about, describe_parameters(app, m))
+            for m in methods
+            if m.is_action == is_action
+        ]
+        for is_action in (True, False)
     )
     about = session.known_apps.get_docstring(app.contract.vk)
-    name = name_of(session, app.contract)
-    return App(name, app_id(app.contract), description.name, about, actions, questions)
+    name = format_app_name(session, app.contract)
+    return App(name, format_app_id(app.contract), description.name, about, actions, questions)
 
 
-async def steps(app: AsyncDeployedApp, most: int) -> list[tuple[CoinView | None, AppEvent]]:
+async def fetch_recent_steps(
+    app: AsyncDeployedApp, limit: int
+) -> list[tuple[CoinView | None, AppEvent]]:
     """The newest actions of an app, the oldest first, each with the state before it."""
-    found = await history(app, most + 1)
-    return [*zip([None, *(each.state for each in found)], found, strict=False)][-most:]
+    events = await history(app, limit + 1)
+    return [*zip([None, *(event.state for event in events)], events, strict=False)][-limit:]
 
 
-async def list_apps(call: Call) -> list[Listed]:
+async def list_apps(call: ApiCall) -> list[Listed]:
     """All apps, pools and tokens of the network."""
-    session, pools = call.session, await trades(call.session)
-    found = (
+    session, pools = call.session, await fetch_exchange_tokens(call.session)
+    listings = (
         Listed(
-            name_of(session, each),
-            app_id(each),
-            kind_of(session, each, pools),
-            [*pools.get(each, ())],
+            format_app_name(session, contract),
+            format_app_id(contract),
+            classify_contract(session, contract, pools),
+            [*pools.get(contract, ())],
         )
-        for each in session.ledger.contracts()
+        for contract in session.ledger.contracts()
     )
-    return sorted(found, key=lambda each: (each.name == each.id, each.name))
+    return sorted(listings, key=lambda listing: (listing.name == listing.id, listing.name))
 
 
-async def get_app(call: Call) -> App:
+async def get_app(call: ApiCall) -> App:
     """An app's actions and questions, with their parameters."""
-    return described(await opened(call))
+    return to_api_app(await open_requested_app(call))
 
 
-async def get_state(call: Call) -> State:
+async def get_state(call: ApiCall) -> State:
     """An app's present state, including unconfirmed actions."""
-    app = await opened(call)
+    app = await open_requested_app(call)
     state, coins = await app.state(), await app.positions()
     maps = {name: len(value) for name, value in state.fields.items() if words.is_map(value)}
-    waiting = plain(await app.waiting())
-    return State(fields_of(state), plain(state.holds), [*map(coin_of, coins)], maps, waiting)
+    waiting = to_json_value(await app.waiting())
+    return State(
+        serialize_state_fields(state),
+        to_json_value(state.holds),
+        [*map(to_api_coin, coins)],
+        maps,
+        waiting,
+    )
 
 
-def entries(view: Any) -> Iterator[tuple[Any, Any]]:
+def iter_map_entries(view: Any) -> Iterator[tuple[Any, Any]]:
     """The keys and values of a map. For a set, each value is True."""
     return iter(view.items()) if isinstance(view, MapView) else ((key, True) for key in view)
 
 
-async def get_map(call: Call, given: Part) -> Entries:
+async def get_map(call: ApiCall, query: Part) -> Entries:
     """The entries of one of an app's maps or sets."""
-    app, name = await opened(call), call.named["map"]
-    maps = {key: each for key, each in (await app.state()).fields.items() if words.is_map(each)}
+    app, name = await open_requested_app(call), call.path_params["map"]
+    maps = {key: view for key, view in (await app.state()).fields.items() if words.is_map(view)}
     if name not in maps:
         hint = f"it has: {', '.join(maps) or 'none'}"
         raise NotFound(f"{app.name} has no map {name[:80]!r}", hint=hint)
-    found = _entry(app, maps[name], name, given.key) if given.key else entries(maps[name])
-    some = islice(found, given.offset, given.offset + given.limit)
-    return Entries(len(maps[name]), [Entry(plain(key), plain(value)) for key, value in some])
+    matches = (
+        _look_up_entry(app, maps[name], name, query.key)
+        if query.key
+        else iter_map_entries(maps[name])
+    )
+    page = islice(matches, query.offset, query.offset + query.limit)
+    return Entries(
+        len(maps[name]), [Entry(to_json_value(key), to_json_value(value)) for key, value in page]
+    )
 
 
-def _entry(app: AsyncDeployedApp, view: Any, name: str, text: str) -> Iterator[tuple[Any, Any]]:
-    """The entry whose key a text stands for, if there is one. It is looked up as Python does."""
-    [shape] = (each for each in app.description.maps if each.name == name)
+def _look_up_entry(
+    app: AsyncDeployedApp, view: Any, name: str, text: str
+) -> Iterator[tuple[Any, Any]]:
+    """Yield the entry whose key is written as `text`, if the map has one."""
+    [shape] = (candidate for candidate in app.description.maps if candidate.name == name)
     parts = [part.strip() for part in text.split(",")] if len(shape.keys) > 1 else [text]
     if len(parts) != len(shape.keys):
         return
     with suppress(InvalidInput):  # no key is written like this
-        key = tuple(c.abi.from_text(part) for c, part in zip(shape.keys, parts, strict=True))
+        key = tuple(
+            column.abi.from_text(part) for column, part in zip(shape.keys, parts, strict=True)
+        )
         if key in view:
             numbers = view._key(key)  # noqa: SLF001 -- private so that a view has only a mapping's names
             value = view[key] if isinstance(view, MapView) else True
             yield shown_key(shape, numbers, app.views(app.now()).part), value
 
 
-async def get_events(call: Call, given: NewestEvents) -> list[Emitted]:
+async def get_events(call: ApiCall, query: NewestEvents) -> list[Emitted]:
     """The newest events of an app's last thousand actions. The oldest event comes first."""
-    found = [
+    events = [
         Emitted(event.name, event.values, str(step.txid), step.height)
-        for step in await history(await opened(call), SEARCHED)
-        for event in events_of(step)
-        if given.name in ("", event.name)
+        for step in await history(await open_requested_app(call), MAX_HISTORY_ACTIONS)
+        for event in to_api_events(step)
+        if query.name in ("", event.name)
     ]
-    return found[-given.limit :]
+    return events[-query.limit :]
 
 
-async def get_history(call: Call, given: Newest) -> list[Step]:
+async def get_history(call: ApiCall, query: Newest) -> list[Step]:
     """Who used an app, and which fields changed. The oldest action comes first."""
     return [
         Step(
@@ -315,25 +346,25 @@ async def get_history(call: Call, given: Newest) -> list[Step]:
             step.height,
             step.action,
             step.sender,
-            changes(before, step.state),
-            plain(step.wrote),
-            events_of(step),
-            fields_of(step.state),
-            plain(step.state.holds),
+            diff_states(before, step.state),
+            to_json_value(step.wrote),
+            to_api_events(step),
+            serialize_state_fields(step.state),
+            to_json_value(step.state.holds),
         )
-        for before, step in await steps(await opened(call), given.limit)
+        for before, step in await fetch_recent_steps(await open_requested_app(call), query.limit)
     ]
 
 
-async def ask(call: Call, given: Question) -> Answer:
+async def ask(call: ApiCall, body: Question) -> Answer:
     """Ask an app a question. Nothing is sent or changed."""
-    app, name = await opened(call), call.named["question"]
-    known = [each.name for each in described(app).questions]
-    if name not in known:
-        hint = f"it has: {', '.join(known) or 'none'}"
+    app, name = await open_requested_app(call), call.path_params["question"]
+    view_names = [method.name for method in to_api_app(app).questions]
+    if name not in view_names:
+        hint = f"it has: {', '.join(view_names) or 'none'}"
         raise NotFound(f"{app.name} has no question {name[:80]!r}", hint=hint)
-    wallet = None if given.wallet is None else own_wallet(call.session, given.wallet)
-    arguments = read(app, app.description.method(name), given.arguments, wallet)
-    with explained(app):
+    wallet = None if body.wallet is None else open_local_wallet(call.session, body.wallet)
+    arguments = parse_json_arguments(app, app.description.method(name), body.arguments, wallet)
+    with explain_rejections(app):
         answer = await app.ask(name, (), arguments)
-    return Answer(plain(answer), words.shown(answer))
+    return Answer(to_json_value(answer), words.format_app_value(answer))

@@ -15,8 +15,12 @@ from grail.contract.abi.scalars import OWNER, TOKEN
 from grail.contract.abi.types import Kind, Scalar, prefix_errors
 from grail.contract.description import Method
 from grail.errors import InvalidInput
-from grail.page.api.units import own_tokens, takes_only_own_tokens, units
-from grail.page.api.values import Value, number
+from grail.page.api.units import (
+    infer_parameter_units,
+    is_limited_to_app_tokens,
+    list_app_token_names,
+)
+from grail.page.api.values import Value, parse_decimal
 
 
 class Parameter(Struct):
@@ -42,55 +46,55 @@ class Parameter(Struct):
     length: Annotated[str, Meta(description="The length of a list, such as `1 to 8 items`.")] = ""
 
 
-def parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
+def describe_parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
     """The parameters of a method, in order."""
-    counted, found = units(app, method), []
+    unit_names, descriptions = infer_parameter_units(app, method), []
     for name, type_ in method.types.items():
-        each = Parameter(
-            name, type_.kind, method.parameters[name], list=False, unit=counted.get(name, "")
+        parameter = Parameter(
+            name, type_.kind, method.parameters[name], list=False, unit=unit_names.get(name, "")
         )
         match type_:
             case ListOf(types):
                 if len(types) == 1 and isinstance(record := types[0], RecordType):
                     types = tuple(record.parts.values())
-                each.kind = types[0].kind if len(types) == 1 else "object"
-                each.type = ":".join(part.written for part in types)
-                each.list, each.length = True, type_.length_text
+                parameter.kind = types[0].kind if len(types) == 1 else "object"
+                parameter.type = ":".join(part.written for part in types)
+                parameter.list, parameter.length = True, type_.length_text
             case SignedMessageType(shape):
-                each.type = f"Signed[{shape.name}]"
+                parameter.type = f"Signed[{shape.name}]"
             case CoinReferenceType():
-                each.type, each.list = type_.what, type_.is_list
+                parameter.type, parameter.list = type_.what, type_.is_list
             case Scalar() if name in method.defaults:
-                each.default = "" if type_ is OWNER else type_.to_json(method.defaults[name])
+                parameter.default = "" if type_ is OWNER else type_.to_json(method.defaults[name])
         if isinstance(type_, Defined):
-            each.type, each.choices = f"{type_.written}: {type_.pasted}", type_.choices
-        if type_ is TOKEN and takes_only_own_tokens(method, name):
-            each.choices = tuple(own_tokens(app))
-        found.append(each)
-    return found
+            parameter.type, parameter.choices = f"{type_.written}: {type_.pasted}", type_.choices
+        if type_ is TOKEN and is_limited_to_app_tokens(method, name):
+            parameter.choices = tuple(list_app_token_names(app))
+        descriptions.append(parameter)
+    return descriptions
 
 
-def read(
+def parse_json_arguments(
     app: AsyncDeployedApp,
     method: Method,
-    given: Mapping[str, Any],
+    raw_arguments: Mapping[str, Any],
     wallet: AsyncWallet | None = None,
 ) -> dict[str, object]:
     """The arguments as Python code would pass them. Raises `InvalidInput`.
 
     Unknown names are kept, so that the app's own check reports them with the missing ones.
     """
-    found = dict[str, object](given)
+    arguments = dict[str, object](raw_arguments)
     for name, type_ in method.types.items():
-        if name not in given:
+        if name not in raw_arguments:
             continue
-        if type_ is OWNER and given[name] == "" and name in method.defaults:
-            del found[name]  # an empty field of a form
+        if type_ is OWNER and raw_arguments[name] == "" and name in method.defaults:
+            del arguments[name]  # an empty field of a form
         elif type_.kind == "note":
             if wallet is None:
                 raise InvalidInput(f"{name}: a note belongs to a wallet", hint="name a wallet")
-            found[name] = wallet.note(app, number(given[name], name))
+            arguments[name] = wallet.note(app, parse_decimal(raw_arguments[name], name))
         else:
             with prefix_errors(name):
-                found[name] = type_.from_json(given[name])
-    return found
+                arguments[name] = type_.from_json(raw_arguments[name])
+    return arguments

@@ -19,7 +19,7 @@ from grail.wallet.coins import Coin
 
 
 @dataclass(frozen=True)
-class Effects:
+class ActionEffects:
     """The effects of one action. `before` is None for a deployment."""
 
     before: CoinView | None
@@ -27,15 +27,17 @@ class Effects:
     published: Published
 
 
-async def effects_of(session: Session, contract: Contract, tx: Tx) -> Effects | None:
+async def read_action_effects(session: Session, contract: Contract, tx: Tx) -> ActionEffects | None:
     """What a valid transaction did to an app. None if it did nothing, or for a token."""
 
-    def pool(coins: Iterable[Coin]) -> Coin | None:
+    def find_main_utxo(coins: Iterable[Coin]) -> Coin | None:
         states = ((coin, coin.charms.get(contract.nft)) for coin in coins)
         return next((coin for coin, state in states if state and kind_of(state) == 0), None)
 
     outputs = ((tx.outpoint(vout), output) for vout, output in enumerate(tx.outputs))
-    after = pool(Coin(at, output, charms_at(session, at)) for at, output in outputs)
+    after = find_main_utxo(
+        Coin(outpoint, output, charms_at(session, outpoint)) for outpoint, output in outputs
+    )
     if after is None:
         return None
     try:
@@ -43,6 +45,6 @@ async def effects_of(session: Session, contract: Contract, tx: Tx) -> Effects | 
         views = app.views(app.now())
     except GrailError:  # it has no description
         return None
-    before = pool(find_spent_coins(session, tx).values())
-    shown = None if before is None else views.of(before)
-    return Effects(shown, views.of(after), Published(**views.published(after)))
+    before = find_main_utxo(find_spent_coins(session, tx).values())
+    state_before = None if before is None else views.of(before)
+    return ActionEffects(state_before, views.of(after), Published(**views.published(after)))

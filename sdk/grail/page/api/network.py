@@ -10,17 +10,17 @@ from msgspec import Meta, Struct
 from grail.display import user_input
 from grail.errors import GrailError, InvalidInput
 from grail.page.api.values import Input
-from grail.page.api.wallets import Blocking
+from grail.page.api.wallets import BlockingConnection
 from grail.payments.session import Session
 from grail.protocol.requests.frames import ROSTER_VIEW, Frame
 from grail.web import site
-from grail.web.api import Call, NotFound
+from grail.web.api import ApiCall, NotFound
 
-MOST_BLOCKS = 1_000
+MAX_BLOCKS = 1_000
 """Maximum number of blocks that one call mines."""
 
 
-class Switches(Protocol):
+class OperatorControls(Protocol):
     """Stops and starts the operators of a network that runs on this machine."""
 
     def kill(self, name: str) -> None:
@@ -43,7 +43,7 @@ class Network(Struct):
 class Mining(Input):
     """How many blocks to mine."""
 
-    blocks: Annotated[int, Meta(ge=1, le=MOST_BLOCKS)] = 1
+    blocks: Annotated[int, Meta(ge=1, le=MAX_BLOCKS)] = 1
 
 
 class Status(Struct):
@@ -62,85 +62,85 @@ class Operator(Struct):
     answers: bool
 
 
-async def get_network(call: Call) -> Network:
+async def get_network(call: ApiCall) -> Network:
     """The network's name and its newest block."""
     session = call.session
     quorum, ledger = (await session.refresh()).roster.quorum, session.ledger
     return Network(call.network.name, ledger.height, len(ledger.waiting), session.network.k, quorum)
 
 
-def mine(call: Call, given: Mining) -> Network:
+def mine(call: ApiCall, body: Mining) -> Network:
     """Mine blocks on a test network."""
-    cast(Blocking, call.network).mine(given.blocks)
+    cast(BlockingConnection, call.network).mine(body.blocks)
     return call.network.portal.call(get_network, call)
 
 
-async def get_transaction(call: Call) -> Status:
+async def get_transaction(call: ApiCall) -> Status:
     """Whether a transaction is confirmed and final."""
-    txid = user_input.txid(call.named["txid"])
+    txid = user_input.txid(call.path_params["txid"])
     try:
-        found = await call.session.fate(txid)
+        status = await call.session.fate(txid)
     except InvalidInput as exc:
         raise NotFound(str(exc), hint=exc.hint) from exc
-    return Status(str(txid), found.state, found.depth, found.final)
+    return Status(str(txid), status.state, status.depth, status.final)
 
 
-async def answering(session: Session) -> dict[str, bool]:
+async def probe_operators(session: Session) -> dict[str, bool]:
     """For each operator of the present roster, by name, whether its enclave answers."""
     keys = session.context().roster.keys
     transport = session.ranked(keys)
-    found = dict.fromkeys(sorted(map(session.file.name_of, keys)), False)
+    reachable = dict.fromkeys(sorted(map(session.file.name_of, keys)), False)
 
-    async def ask(rank: int) -> None:
+    async def probe_operator(rank: int) -> None:
         try:
             with anyio.fail_after(session.limits.answer):
                 await transport.ask(rank, Frame(ROSTER_VIEW))
         except (GrailError, TimeoutError):
             return
-        found[session.file.name_of(keys[rank])] = True
+        reachable[session.file.name_of(keys[rank])] = True
 
     async with anyio.create_task_group() as group:
         for rank in range(len(keys)):
-            group.start_soon(ask, rank)
-    return found
+            group.start_soon(probe_operator, rank)
+    return reachable
 
 
-async def list_operators(call: Call) -> list[Operator]:
+async def list_operators(call: ApiCall) -> list[Operator]:
     """The operators, and which of them answer."""
     await call.session.refresh()
-    return [Operator(*each) for each in (await answering(call.session)).items()]
+    return [Operator(*item) for item in (await probe_operators(call.session)).items()]
 
 
-def switches(network: site.Network | None) -> Switches | None:
+def get_operator_controls(network: site.Network | None) -> OperatorControls | None:
     """The controls of the operators; None if they do not run on this machine."""
     try:
-        return cast(Switches | None, getattr(network, "network", None))
+        return cast(OperatorControls | None, getattr(network, "network", None))
     except GrailError:
         return None
 
 
-def _switched(call: Call) -> tuple[Switches, str]:
-    name, found = call.named["operator"], switches(call.network)
-    names = [each.name for each in call.session.file.operators]
+def _resolve_local_operator(call: ApiCall) -> tuple[OperatorControls, str]:
+    name, controls = call.path_params["operator"], get_operator_controls(call.network)
+    names = [operator.name for operator in call.session.file.operators]
     if name not in names:
         hint = f"there are: {', '.join(names)}"
         raise NotFound(f"no operator is called {user_input.as_given(name)}", hint=hint)
-    if found is None:
+    if controls is None:
         raise InvalidInput(
             "the operators do not run on this machine", hint="ask the owner of the network"
         )
-    return found, name
+    return controls, name
 
 
-def stop_operator(call: Call) -> list[Operator]:
+def stop_operator(call: ApiCall) -> list[Operator]:
     """Stop an operator's host on a test network of this machine. Its enclave keeps its key."""
-    found, name = _switched(call)
-    found.kill(f"{name}/host")
+    controls, name = _resolve_local_operator(call)
+    controls.kill(f"{name}/host")
     return call.network.portal.call(list_operators, call)
 
 
-def start_operator(call: Call) -> list[Operator]:
+def start_operator(call: ApiCall) -> list[Operator]:
     """Start a stopped operator again."""
-    found, name = _switched(call)
-    found.restart(name)
+    controls, name = _resolve_local_operator(call)
+    controls.restart(name)
     return call.network.portal.call(list_operators, call)

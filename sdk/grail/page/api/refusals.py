@@ -1,4 +1,4 @@
-"""Explains an app's refusal to a user of the page, who has no traceback."""
+"""Explains an app's rejection to a user of the web UI, who has no traceback."""
 
 from __future__ import annotations
 
@@ -9,34 +9,38 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.tracing.rule_lines import find_failed_line
 from grail.display import amount
 from grail.errors import GrailError, RefusalKind, Unsatisfied
-from grail.page.names import short
-from grail.web.api import SOURCE
+from grail.page.names import abbreviate_id
+from grail.web.api import SOURCE_ATTRIBUTE
 from grail.zk.location import unsatisfied
 
 
 @contextmanager
-def explained(app: AsyncDeployedApp) -> Iterator[None]:
-    """Add the app's line to a refusal. Advice for the app's author becomes advice for its user."""
+def explain_rejections(app: AsyncDeployedApp) -> Iterator[None]:
+    """Add the app's source line to a rejection, and reword its hint for the app's user."""
     try:
         yield
     except GrailError as exc:
-        refusal = exc if isinstance(exc, Unsatisfied) else exc.__cause__  # a quote wraps it
-        if isinstance(refusal, Unsatisfied):
-            vars(exc)[SOURCE] = find_failed_line(app.session.store, app.description, refusal)
-            if refusal.kind is RefusalKind.UNDERFLOW:
-                _reword(app, exc, refusal)
+        rejection = exc if isinstance(exc, Unsatisfied) else exc.__cause__  # a quote wraps it
+        if isinstance(rejection, Unsatisfied):
+            vars(exc)[SOURCE_ATTRIBUTE] = find_failed_line(
+                app.session.store, app.description, rejection
+            )
+            if rejection.kind is RefusalKind.UNDERFLOW:
+                _reword_underflow(app, exc, rejection)
         raise
 
 
-def _reword(app: AsyncDeployedApp, error: GrailError, refusal: Unsatisfied) -> None:
-    """Explain a subtraction below zero. A refusal has its operands, unless they are secret."""
+def _reword_underflow(app: AsyncDeployedApp, error: GrailError, rejection: Unsatisfied) -> None:
+    """Explain a subtraction below zero, with its operands unless they are secret."""
     error.hint = "try another amount"
-    if len(refusal.values) != 2:
+    if len(rejection.values) != 2:
         return
-    chain, (there, taken) = app.now(), refusal.values.values()
-    said = f"the difference is below zero, since the app takes {taken:,} from {there:,}"
-    error.args = unsatisfied(said, refusal.file, refusal.line, {}).args
+    chain, (available, requested) = app.now(), rejection.values.values()
+    message = f"the difference is below zero, since the app takes {requested:,} from {available:,}"
+    error.args = unsatisfied(message, rejection.file, rejection.line, {}).args
     assert chain.pool is not None
     holds = app.views(chain).of(chain.pool).holds
-    if reserves := [amount(n, short(token)) for token, n in holds.items() if n == there]:
+    if reserves := [
+        amount(n, abbreviate_id(token)) for token, n in holds.items() if n == available
+    ]:
         error.hint = f"ask for less: {app.name} holds only {' and '.join(reserves)}"

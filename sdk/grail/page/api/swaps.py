@@ -11,7 +11,7 @@ from grail.client.exchanges.on_chain import find_exchange
 from grail.client.together.routes import MAX_POOLS, find_route, quote_route_through
 from grail.display import amount
 from grail.display.user_input import SLIPPAGE
-from grail.page.api.refusals import explained
+from grail.page.api.refusals import explain_rejections
 from grail.page.api.values import (
     Amount,
     Input,
@@ -20,13 +20,13 @@ from grail.page.api.values import (
     Slippage,
     TokenName,
     WalletName,
-    contract_of,
-    name_of,
-    number,
-    own_wallet,
-    receipt_of,
+    format_app_name,
+    open_local_wallet,
+    parse_decimal,
+    resolve_contract,
+    to_api_receipt,
 )
-from grail.web.api import Call
+from grail.web.api import ApiCall
 
 
 class Wish(Input):
@@ -74,46 +74,49 @@ class Quote(Struct):
     tokens: list[str]
 
 
-async def quote(call: Call, given: Wish) -> Quote:
+async def quote(call: ApiCall, query: Wish) -> Quote:
     """What a swap would get now, on the best route of up to three pools. Nothing is sent."""
     session, labels = call.session, call.session.labels
     await session.refresh()
-    give, get = labels.token(given.give), labels.token(given.get)
-    units = number(given.amount, "amount")
-    if given.pool:
-        app = await find_exchange(session, contract_of(session, given.pool))
-        with explained(app):
+    give, get = labels.token(query.give), labels.token(query.get)
+    units = parse_decimal(query.amount, "amount")
+    if query.pool:
+        app = await find_exchange(session, resolve_contract(session, query.pool))
+        with explain_rejections(app):
             route = await quote_route_through(session, [app.contract], give, units, get=get)
     else:
         route = await find_route(session, give, get, units)
-    carried = f"The apps' new outputs cost you {amount(route.sats)} more." if route.sats else ""
+    sats_notice = f"The apps' new outputs cost you {amount(route.sats)} more." if route.sats else ""
     return Quote(
         labels.show(give),
         labels.show(get),
         str(route.paid),
         str(route.taken),
-        str(max(1, route.taken - route.taken * given.slippage // 10_000)),
-        [name_of(session, each) for each in route.pools],
+        str(max(1, route.taken - route.taken * query.slippage // 10_000)),
+        [format_app_name(session, pool) for pool in route.pools],
         f"{100 * route.cost:.2f}",
-        f"{route.warning} {carried}".strip(),
+        f"{route.warning} {sats_notice}".strip(),
         [*map(labels.show, route.tokens[1:])],
     )
 
 
-async def swap(call: Call, given: Swap) -> Receipt:
+async def swap(call: ApiCall, body: Swap) -> Receipt:
     """Swap one token for another, in one transaction."""
-    wallet, units = own_wallet(call.session, given.wallet), number(given.amount, "amount")
-    least = None if given.least is None else number(given.least, "least")
-    route = [contract_of(call.session, each) for each in given.pools]
-    warned = list[str]()
-    with redirect_warnings(lambda warning: warned.append(str(warning))):
-        sent = await wallet.swap(
+    wallet, units = (
+        open_local_wallet(call.session, body.wallet),
+        parse_decimal(body.amount, "amount"),
+    )
+    min_out = None if body.least is None else parse_decimal(body.least, "least")
+    route = [resolve_contract(call.session, pool) for pool in body.pools]
+    warnings = list[str]()
+    with redirect_warnings(lambda warning: warnings.append(str(warning))):
+        receipt = await wallet.swap(
             route,
-            given.give,
+            body.give,
             units,
-            get=given.tokens,
-            least=least,
-            fee_rate=given.fee_rate,
+            get=body.tokens,
+            least=min_out,
+            fee_rate=body.fee_rate,
             once=call.once,
         )
-    return await receipt_of(wallet, sent, warned)
+    return await to_api_receipt(wallet, receipt, warnings)

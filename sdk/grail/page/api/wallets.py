@@ -18,18 +18,18 @@ from grail.page.api.values import (
     Receipt,
     TokenName,
     WalletName,
-    number,
-    own_wallet,
-    receipt_of,
-    spent_under_key,
+    find_spending_receipt,
+    open_local_wallet,
+    parse_decimal,
+    to_api_receipt,
 )
 from grail.payments import receipt
 from grail.payments.ancestor_fees import size_and_fees
 from grail.wallet.payee import has_wallet, namesakes
-from grail.web.api import Call, NotFound
+from grail.web.api import ApiCall, NotFound
 
 
-class Blocking(Protocol):
+class BlockingConnection(Protocol):
     """The blocking methods of a connection that the API uses."""
 
     def wallet(self, name: str) -> Any:
@@ -118,115 +118,130 @@ class PegOut(Paying):
     to: Payee | None = None
 
 
-async def described(wallet: AsyncWallet) -> Wallet:
+async def to_api_wallet(wallet: AsyncWallet) -> Wallet:
     """A wallet as the API reports it."""
-    held, needed = await wallet.balance(), wallet.session.network.k
-    tokens = [Holding(held.labels[app], str(app), str(n)) for app, n in held.balance.tokens.items()]
+    holdings, final_depth = await wallet.balance(), wallet.session.network.k
+    tokens = [
+        Holding(holdings.labels[app], str(app), str(n))
+        for app, n in holdings.balance.tokens.items()
+    ]
     deposits = [
         Deposit(
-            str(each.coin.outpoint),
-            str(each.sats),
-            each.confirmations,
-            max(0, needed - each.confirmations),
-            each.recoverable_at,
+            str(pending.coin.outpoint),
+            str(pending.sats),
+            pending.confirmations,
+            max(0, final_depth - pending.confirmations),
+            pending.recoverable_at,
         )
-        for each in await wallet.deposits()
+        for pending in await wallet.deposits()
     ]
-    tokens.sort(key=lambda each: (each.name == each.id, each.name.lower()))
-    return Wallet(wallet.account.name, wallet.account.address, str(held.sats), tokens, deposits)
+    tokens.sort(key=lambda holding: (holding.name == holding.id, holding.name.lower()))
+    return Wallet(wallet.account.name, wallet.account.address, str(holdings.sats), tokens, deposits)
 
 
-async def list_wallets(call: Call) -> list[Wallet]:
+async def list_wallets(call: ApiCall) -> list[Wallet]:
     """The wallets on this machine, with their balances."""
     session = call.session
-    found = namesakes(session.store, session.network.chain).values()
-    return [await described(AsyncWallet(session, first, shown=False)) for first, *_ in found]
+    account_groups = namesakes(session.store, session.network.chain).values()
+    return [
+        await to_api_wallet(AsyncWallet(session, account, shown=False))
+        for account, *_ in account_groups
+    ]
 
 
-async def get_wallet(call: Call) -> Wallet:
+async def get_wallet(call: ApiCall) -> Wallet:
     """One wallet: its address, balances and deposits."""
-    return await described(own_wallet(call.session, call.named["wallet"]))
+    return await to_api_wallet(open_local_wallet(call.session, call.path_params["wallet"]))
 
 
-def create_wallet(call: Call, given: NewWallet) -> Wallet:
+def create_wallet(call: ApiCall, body: NewWallet) -> Wallet:
     """Create a wallet. Its key stays on this machine."""
-    if has_wallet(call.session.store, given.name):
-        raise InvalidInput(f"a wallet is called {given.name} already", hint="choose another name")
-    made = cast(Blocking, call.network).wallet(given.name)
-    return call.network.portal.call(described, made.inner)
+    if has_wallet(call.session.store, body.name):
+        raise InvalidInput(f"a wallet is called {body.name} already", hint="choose another name")
+    wallet = cast(BlockingConnection, call.network).wallet(body.name)
+    return call.network.portal.call(to_api_wallet, wallet.inner)
 
 
-def faucet(call: Call, given: FromFaucet) -> Receipt:
+def faucet(call: ApiCall, body: FromFaucet) -> Receipt:
     """Get play money, and mine a block that confirms it."""
-    sent = cast(Blocking, call.network).faucet(
-        given.to, number(given.sats, "sats"), fee_rate=given.fee_rate, once=call.once
+    sdk_receipt = cast(BlockingConnection, call.network).faucet(
+        body.to, parse_decimal(body.sats, "sats"), fee_rate=body.fee_rate, once=call.once
     )
     payer = AsyncWallet(call.session, call.session.faucet(), shown=False)
-    return call.network.portal.call(receipt_of, payer, sent)
+    return call.network.portal.call(to_api_receipt, payer, sdk_receipt)
 
 
-async def pay(call: Call, given: Payment) -> Receipt:
+async def pay(call: ApiCall, body: Payment) -> Receipt:
     """Pay sats or tokens."""
-    wallet, units = own_wallet(call.session, given.wallet), number(given.amount, "amount")
-    if given.token is None:
-        sent = await wallet.pay(units, given.to, fee_rate=given.fee_rate, once=call.once)
+    wallet, units = (
+        open_local_wallet(call.session, body.wallet),
+        parse_decimal(body.amount, "amount"),
+    )
+    if body.token is None:
+        sdk_receipt = await wallet.pay(units, body.to, fee_rate=body.fee_rate, once=call.once)
     else:
-        sent = await wallet.transfer(
-            given.token, units, given.to, fee_rate=given.fee_rate, once=call.once
+        sdk_receipt = await wallet.transfer(
+            body.token, units, body.to, fee_rate=body.fee_rate, once=call.once
         )
-    return await receipt_of(wallet, sent)
+    return await to_api_receipt(wallet, sdk_receipt)
 
 
-async def deposit(call: Call, given: NewDeposit) -> Receipt:
+async def deposit(call: ApiCall, body: NewDeposit) -> Receipt:
     """Pay a deposit: the first step of a peg-in. Its outpoint is TXID:0."""
-    wallet = own_wallet(call.session, given.wallet)
-    made = await wallet.deposit(number(given.sats, "sats"), fee_rate=given.fee_rate, once=call.once)
+    wallet = open_local_wallet(call.session, body.wallet)
+    new_deposit = await wallet.deposit(
+        parse_decimal(body.sats, "sats"), fee_rate=body.fee_rate, once=call.once
+    )
     session = wallet.session
-    tx = await session.known(made.txid)
+    tx = await session.known(new_deposit.txid)
     _, fee = await size_and_fees(session.ledger, [tx.txid])
-    return await receipt_of(
-        wallet, receipt.Receipt("deposit", tx.txid, fee, tx.vsize, earlier=made.earlier)
+    return await to_api_receipt(
+        wallet, receipt.Receipt("deposit", tx.txid, fee, tx.vsize, earlier=new_deposit.earlier)
     )
 
 
-async def peg_in(call: Call, given: OfDeposit) -> Receipt:
+async def peg_in(call: ApiCall, body: OfDeposit) -> Receipt:
     """Turn a deposit that is deep enough into zkBTC."""
-    wallet = own_wallet(call.session, given.wallet)
-    found = await _deposit(wallet, given.deposit, call.once)
-    if isinstance(found, PendingDeposit):
-        found = await wallet.peg_in(found, fee_rate=given.fee_rate, once=call.once)
-    return await receipt_of(wallet, found)
+    wallet = open_local_wallet(call.session, body.wallet)
+    deposit_or_receipt = await _find_deposit_or_receipt(wallet, body.deposit, call.once)
+    if isinstance(deposit_or_receipt, PendingDeposit):
+        deposit_or_receipt = await wallet.peg_in(
+            deposit_or_receipt, fee_rate=body.fee_rate, once=call.once
+        )
+    return await to_api_receipt(wallet, deposit_or_receipt)
 
 
-async def recover(call: Call, given: OfDeposit) -> Receipt:
+async def recover(call: ApiCall, body: OfDeposit) -> Receipt:
     """Take back a deposit that has not become zkBTC, from the height `recoverable_at` on."""
-    wallet = own_wallet(call.session, given.wallet)
-    found = await _deposit(wallet, given.deposit, call.once)
-    if isinstance(found, PendingDeposit):
-        found = await wallet.recover(found, fee_rate=given.fee_rate, once=call.once)
-    return await receipt_of(wallet, found)
+    wallet = open_local_wallet(call.session, body.wallet)
+    deposit_or_receipt = await _find_deposit_or_receipt(wallet, body.deposit, call.once)
+    if isinstance(deposit_or_receipt, PendingDeposit):
+        deposit_or_receipt = await wallet.recover(
+            deposit_or_receipt, fee_rate=body.fee_rate, once=call.once
+        )
+    return await to_api_receipt(wallet, deposit_or_receipt)
 
 
-async def _deposit(
+async def _find_deposit_or_receipt(
     wallet: AsyncWallet, text: str, once: str | None
 ) -> PendingDeposit | receipt.Receipt:
     """The deposit at an outpoint, or the receipt of the call with this key that spent it."""
-    at = user_input.outpoint(text)
-    for each in await wallet.deposits():
-        if each.coin.outpoint == at:
-            return each
-    if earlier := await spent_under_key(wallet, at, once):
-        return earlier
+    outpoint = user_input.outpoint(text)
+    for pending in await wallet.deposits():
+        if pending.coin.outpoint == outpoint:
+            return pending
+    if earlier_receipt := await find_spending_receipt(wallet, outpoint, once):
+        return earlier_receipt
     raise NotFound(
-        f"{wallet.account.name} has no unspent deposit {at}",
+        f"{wallet.account.name} has no unspent deposit {outpoint}",
         hint="choose one of the wallet's deposits",
     )
 
 
-async def peg_out(call: Call, given: PegOut) -> Receipt:
+async def peg_out(call: ApiCall, body: PegOut) -> Receipt:
     """Burn zkBTC, and get as many sats from the vault, less the fee."""
-    wallet = own_wallet(call.session, given.wallet)
-    sent = await wallet.peg_out(
-        number(given.sats, "sats"), given.to, fee_rate=given.fee_rate, once=call.once
+    wallet = open_local_wallet(call.session, body.wallet)
+    sdk_receipt = await wallet.peg_out(
+        parse_decimal(body.sats, "sats"), body.to, fee_rate=body.fee_rate, once=call.once
     )
-    return await receipt_of(wallet, sent)
+    return await to_api_receipt(wallet, sdk_receipt)

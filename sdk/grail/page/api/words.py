@@ -1,4 +1,4 @@
-"""An app's values in words, as the page shows them."""
+"""Formats an app's values as text for the web UI."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from grail.contract.bytes32.halves import HexBytes
 from grail.contract.maps.hashes import Digest
 from grail.display import Id, amount, text_of
 from grail.errors import escaped
-from grail.markup import is_member
-from grail.page.names import short
+from grail.markup import is_enum_member
+from grail.page.names import abbreviate_id
 
-INTERNAL = frozenset({"last_block", "opened", "shares"})
+INTERNAL_FIELDS = frozenset({"last_block", "opened", "shares"})
 """The fields that the SDK adds to the state of every app."""
 
 HASH = re.compile(r"[0-9a-f]{64}")
@@ -24,40 +24,40 @@ HASH = re.compile(r"[0-9a-f]{64}")
 ARROW = "\N{RIGHTWARDS ARROW}"
 
 
-def shown(value: object) -> str:
-    """A value as text. A hash is an `Id`, which the page shortens."""
+def format_app_value(value: object) -> str:
+    """Format a value as text. A hash becomes an `Id`, which the web UI shortens."""
     if isinstance(value, bool):
         return "yes" if value else "no"
-    if is_member(value):
+    if is_enum_member(value):
         return text_of(value)
     if isinstance(value, Digest | HexBytes):
         return Id(repr(value))
     if isinstance(value, Record):
-        return listed(vars(value))
+        return format_named_values(vars(value))
     if isinstance(value, list | tuple):
-        return "; ".join(map(in_line, value)) or "empty"
+        return "; ".join(map(format_inline, value)) or "empty"
     if isinstance(value, str):
-        return Id(value) if HASH.fullmatch(value) else escaped(short(value)) or "empty"
+        return Id(value) if HASH.fullmatch(value) else escaped(abbreviate_id(value)) or "empty"
     return text_of(value) if isinstance(value, int) else str(value)
 
 
-def in_line(value: object) -> str:
+def format_inline(value: object) -> str:
     """A value as a part of a sentence. A hash is cut short."""
-    return _cut(shown(value))
+    return _shorten_hashes(format_app_value(value))
 
 
-def _cut(text: str) -> str:
-    return HASH.sub(lambda found: f"{found[0][:10]}\N{HORIZONTAL ELLIPSIS}", text)
+def _shorten_hashes(text: str) -> str:
+    return HASH.sub(lambda match: f"{match[0][:10]}\N{HORIZONTAL ELLIPSIS}", text)
 
 
-def listed(values: Mapping[str, Any]) -> str:
+def format_named_values(values: Mapping[str, Any]) -> str:
     """Names with their values, as one line."""
-    return ", ".join(f"{name} {in_line(value)}" for name, value in values.items())
+    return ", ".join(f"{name} {format_inline(value)}" for name, value in values.items())
 
 
-def held(holds: Mapping[str, int]) -> str:
+def format_holdings(holds: Mapping[str, int]) -> str:
     """Units of tokens, as one line."""
-    return ", ".join(amount(n, short(token)) for token, n in holds.items())
+    return ", ".join(amount(n, abbreviate_id(token)) for token, n in holds.items())
 
 
 def is_map(value: object) -> bool:
@@ -65,7 +65,7 @@ def is_map(value: object) -> bool:
     return isinstance(value, MapView | SetView)
 
 
-def changes(before: CoinView | None, after: CoinView) -> Iterator[tuple[str, Any, Any]]:
+def iter_field_changes(before: CoinView | None, after: CoinView) -> Iterator[tuple[str, Any, Any]]:
     """The name, the old and the new value of each changed field, except maps and internal ones.
 
     The app's units of a token count as the field `holds TOKEN`.
@@ -73,56 +73,76 @@ def changes(before: CoinView | None, after: CoinView) -> Iterator[tuple[str, Any
     if before is None:
         return
     for name, new in after.fields.items():
-        hidden = is_map(new) or name in INTERNAL - {"shares"}
-        if not hidden and (old := before.fields.get(name)) != new:
+        is_hidden = is_map(new) or name in INTERNAL_FIELDS - {"shares"}
+        if not is_hidden and (old := before.fields.get(name)) != new:
             yield name, old, new
     for token in sorted({*before.holds, *after.holds}):
         if (old := before.holds.get(token, 0)) != (new := after.holds.get(token, 0)):
             yield f"holds {token}", old, new
 
 
-def change_rows(before: CoinView | None, after: CoinView, did: Published) -> list[tuple[str, str]]:
+def format_change_rows(
+    before: CoinView | None, after: CoinView, published: Published
+) -> list[tuple[str, str]]:
     """The fields and the entries of maps that an action changes, as names and texts."""
     rows = []
-    for name, old, new in changes(before, after):
-        called = "units issued" if name == "shares" else " ".join(map(short, name.split(" ")))
-        called = f"app {called}" if name.startswith("holds ") else called
-        rows.append((called, f"{in_line(old)} {ARROW} {in_line(new)}"))
-    return rows + _write_rows(did)
+    for name, old, new in iter_field_changes(before, after):
+        label = (
+            "units issued" if name == "shares" else " ".join(map(abbreviate_id, name.split(" ")))
+        )
+        label = f"app {label}" if name.startswith("holds ") else label
+        rows.append((label, f"{format_inline(old)} {ARROW} {format_inline(new)}"))
+    return rows + _format_write_rows(published)
 
 
-def _write_rows(did: Published) -> list[tuple[str, str]]:
+def _format_write_rows(published: Published) -> list[tuple[str, str]]:
     rows = []
-    for name, value in did.wrote.items():
-        said = "is removed" if is_removed(did.wrote, name) else f"{ARROW} {in_line(value)}"
-        rows.append((_cut(escaped(name)), said))
+    for name, value in published.wrote.items():
+        text = (
+            "is removed" if is_removed(published.wrote, name) else f"{ARROW} {format_inline(value)}"
+        )
+        rows.append((_shorten_hashes(escaped(name)), text))
     return rows
 
 
-def event_rows(did: Published) -> list[tuple[str, str]]:
+def format_event_rows(published: Published) -> list[tuple[str, str]]:
     """The events of an action, as names and texts."""
-    return [(f"event {event.name}", listed(event.values) or "emitted") for event in did.events]
+    return [
+        (f"event {event.name}", format_named_values(event.values) or "emitted")
+        for event in published.events
+    ]
 
 
-def contents(coin: CoinView) -> str:
+def format_coin_contents(coin: CoinView) -> str:
     """A coin's fields and holdings, as one line."""
-    fields = listed({name: value for name, value in coin.fields.items() if name != "serial"})
-    holds = f"holds {held(coin.holds)}" if coin.holds else ""
+    fields = format_named_values(
+        {name: value for name, value in coin.fields.items() if name != "serial"}
+    )
+    holds = f"holds {format_holdings(coin.holds)}" if coin.holds else ""
     return ", ".join(filter(None, (fields, holds))) or "empty"
 
 
-def coin_rows(coins: Iterable[CoinView], ended: Iterable[CoinView]) -> list[tuple[str, str]]:
+def format_coin_rows(
+    coins: Iterable[CoinView], closed_coins: Iterable[CoinView]
+) -> list[tuple[str, str]]:
     """The guarded coins that an action leaves and closes, as names and texts."""
-    rows = [(f"{coin.what} {coin.serial}", contents(coin)) for coin in coins]
-    return rows + [(f"{coin.what} {coin.serial}", "is closed") for coin in ended]
+    rows = [(f"{coin.what} {coin.serial}", format_coin_contents(coin)) for coin in coins]
+    return rows + [(f"{coin.what} {coin.serial}", "is closed") for coin in closed_coins]
 
 
-def called_rows(called: Iterable[CalledApp]) -> list[tuple[str, str]]:
+def format_callee_rows(callees: Iterable[CalledApp]) -> list[tuple[str, str]]:
     """What the callees and the children of an action do, as names and texts."""
     rows = []
-    for app in called:
-        own = [("gets" if n > 0 else "pays", held({t: abs(n)})) for t, n in app.gains.items()]
-        own = own if app.state is None else [("is new", contents(app.state))]
-        own += [*coin_rows(app.coins, app.ended), *_write_rows(app), *event_rows(app)]
-        rows += [(f"{app.app}: {name}", text) for name, text in own]
+    for app in callees:
+        app_rows = [
+            ("gets" if n > 0 else "pays", format_holdings({t: abs(n)}))
+            for t, n in app.gains.items()
+        ]
+        app_rows = app_rows if app.state is None else [("is new", format_coin_contents(app.state))]
+        app_rows += [
+            *format_coin_rows(app.coins, app.ended),
+            *_format_write_rows(app),
+            *format_event_rows(app),
+        ]
+        rows += [(f"{app.app}: {name}", text) for name, text in app_rows]
     return rows

@@ -139,7 +139,7 @@ async def collect_app_files(
     """
     known_apps, ledger, apps = session.known_apps, session.ledger, dict[bytes, AppFiles]()
     for contract in contracts:
-        for member in family.members(ledger, contract, known_apps.opened.get):
+        for member in family.iter_family_members(ledger, contract, known_apps.opened.get):
             if (
                 member.contract is None
                 or (txid := _find_tx_naming_app(ledger, member.contract)) is None
@@ -161,7 +161,7 @@ def _find_tx_naming_app(ledger: Ledger, app: Contract) -> Txid | None:
     """Return a transaction that names an app, even if a missing bundle hides its main UTXO."""
     for main_utxo in ledger.holders(app.nft, 0):
         return main_utxo.outpoint.txid
-    if not ledger.missing_at(ledger.record.guarded(app, ledger.network)):
+    if not ledger.find_missing_bundles_for_scripts(ledger.record.guarded(app, ledger.network)):
         return None
     return next((tx.txid for tx in ledger.newest() if app.vk in spell.vks([tx])), None)
 

@@ -68,7 +68,7 @@ async def read_zkey(
 def list_contributors(zkey: bytes) -> tuple[str, ...]:
     """Return the contributors that a `.zkey` names, as text. The names are not verified."""
     try:
-        contributions = phase2.contributions(zkey)
+        contributions = phase2.read_contributions(zkey)
     except CeremonyInvalid:
         return ()
     return tuple(

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 
 from grail.client.app_history import AppEvent
-from grail.keeper.backend import Log, PaymentState
+from grail.keeper.backend import LineCallback, PaymentState
 from grail.keeper.progress import ProgressFile
 from grail.simulation.apps import Running, get_deployed_app
 from grail.simulation.arguments import Owned
@@ -27,24 +27,24 @@ class SimulatedFeed:
     def _state(self) -> AppState:
         return self._simulation.world.state_of(self._app)
 
-    def after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
-        """See `Feed.after`."""
+    def list_calls_after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
+        """See `Feed.list_calls_after`."""
         log = self._state.log
         first = int(call) + 1 if call else count_actions_up_to(log, height)
         end = count_actions_up_to(log, self._simulation.world.height + 1 - confirmations)
         return [(str(index), log[index][0] + 1) for index in range(first, end)]
 
-    def newest(self) -> str:
-        """See `Feed.newest`."""
+    def find_newest_call(self) -> str:
+        """See `Feed.find_newest_call`."""
         count = count_actions_up_to(self._state.log, self._simulation.world.height)
         return str(count - 1) if count else ""
 
-    def depth(self, call: str) -> int | None:
-        """See `Feed.depth`."""
+    def get_confirmations(self, call: str) -> int | None:
+        """See `Feed.get_confirmations`."""
         return self._simulation.world.height - int(self._state.log[int(call)][0])
 
-    def action(self, call: str) -> AppEvent:
-        """See `Feed.action`."""
+    def load_action(self, call: str) -> AppEvent:
+        """See `Feed.load_action`."""
         return LoggedRows(self._simulation.world, self._state)[int(call)]
 
 
@@ -73,7 +73,7 @@ class InSimulation:
     def refresh(self) -> None:
         """Do nothing: the world is always up to date."""
 
-    def poll(self) -> object:
+    def poll_tip(self) -> object:
         """Raise `NotOnThisNetwork`, because nobody else makes blocks."""
         raise_needs_chain("keeper.run", hint="the handlers run after each block of net.mine()")
 
@@ -81,27 +81,29 @@ class InSimulation:
         """Lock nothing: no other program has the wallet."""
         return nullcontext()
 
-    def feed(self, app: object, event: str) -> SimulatedFeed:
-        """See `Backend.feed`."""
+    def open_feed(self, app: object, event: str) -> SimulatedFeed:
+        """See `Backend.open_feed`."""
         deployed = get_deployed_app(self._wallet, app)
         feed = SimulatedFeed(self._simulation, deployed)
         check_event_name(deployed, feed.name, event)
         return feed
 
     @contextmanager
-    def sending(self, sent: Log, keyed: Log | None = None) -> Iterator[None]:  # noqa: ARG002
-        """See `Backend.sending`."""
+    def track_transactions(
+        self, on_sent: LineCallback, on_key: LineCallback | None = None
+    ) -> Iterator[None]:  # noqa: ARG002
+        """See `Backend.track_transactions`."""
         count_before = self._simulation.world.count
         yield
         for _ in range(count_before, self._simulation.world.count):
-            sent("a simulated transaction")
+            on_sent("a simulated transaction")
 
-    def unfinished(self) -> list[str]:
-        """See `Backend.unfinished`."""
+    def list_pending(self) -> list[str]:
+        """See `Backend.list_pending`."""
         return []
 
-    def finish(self, txid: str) -> None:
-        """See `Backend.finish`."""
+    def finish_pending(self, txid: str) -> None:
+        """See `Backend.finish_pending`."""
 
     def payment(self, key: str, confirmations: int) -> PaymentState:  # noqa: ARG002
         """See `Backend.payment`."""

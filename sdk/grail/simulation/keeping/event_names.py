@@ -10,7 +10,7 @@ from grail.contract.pooled_compiler import trace_event_names
 from grail.contract.reflection.instructions import find_first_strings
 from grail.contract.watching.stand_ins import preserve_random_state
 from grail.errors import GrailError
-from grail.keeper.backend import unknown_event
+from grail.keeper.backend import make_unknown_event_error
 from grail.simulation.compiling import is_edited
 from grail.simulation.world import Deployed
 
@@ -31,7 +31,7 @@ def check_event_name(app: Deployed, app_name: str, event: str) -> None:
         )
         warn(UserWarning(message))
     elif event not in names:
-        raise unknown_event(app_name, event, names)
+        raise make_unknown_event_error(app_name, event, names)
 
 
 def _trace_names(app: Deployed) -> list[str] | None:

@@ -24,7 +24,7 @@ from grail.simulation.history import LoggedRows
 from grail.simulation.options import check_ignored_options
 from grail.simulation.world import SATS_NUMBER, ZKBTC, World
 from grail.types import TxOut
-from grail.views.loans import LoansView, is_bank, loans_of, not_a_bank
+from grail.views.loans import LoansView, build_loans_view, is_bank, make_not_a_bank_error
 from grail.views.pools import PoolView
 from grail.wallet.coins import Coin
 
@@ -97,6 +97,6 @@ class MarketViews:
         )
         fields, rows = app.state.fields, LoggedRows(self.world, state)
         if not is_bank({*fields, *state.app.outline.methods}):
-            raise not_a_bank(app.name)
+            raise make_not_a_bank_error(app.name)
         history = map(rows.__getitem__, range(len(rows)))
-        return loans_of(app.name, fields, app.positions, history, future_prices)
+        return build_loans_view(app.name, fields, app.positions, history, future_prices)

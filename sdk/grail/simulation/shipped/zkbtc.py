@@ -86,7 +86,9 @@ def _resolve_fee_rate(requested_rate: int | None) -> int:
     rate = limit(requested_rate, "sat/vB")
     if rate is None:
         return fee_rates.FEE_RATE
-    fee_rates.check(rate, fee_rates.lowest(0), fee_rates.MOST, fee_rates.FEE_RATE)
+    fee_rates.check_fee_rate(
+        rate, fee_rates.round_up_to_sat_per_vb(0), fee_rates.MAX_RATE, fee_rates.FEE_RATE
+    )
     return rate
 
 

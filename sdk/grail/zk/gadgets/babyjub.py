@@ -21,7 +21,7 @@ from grail.zk.program import Op
 from grail.zk.r1cs import inverse
 
 A, D = reference.A, reference.D
-_WINDOW = 3
+_WINDOW_BITS = 3
 """Number of bits in one table look-up. A look-up and the addition of its result need ten
 constraints."""
 
@@ -66,8 +66,8 @@ class Point(Provable):
         product = (self.y - A * self.x) * (other.x + other.y)
         tau = D * (cross * other_cross)
         return Point(
-            _quotient(cross + other_cross, 1 + tau),
-            _quotient(product + A * cross - other_cross, 1 - tau),
+            _divide_fields(cross + other_cross, 1 + tau),
+            _divide_fields(product + A * cross - other_cross, 1 - tau),
         )
 
     def doubled(self) -> Point:
@@ -76,7 +76,7 @@ class Point(Provable):
         On the curve, 1 + d * x^2 * y^2 equals a * x^2 + y^2, which saves a product.
         """
         xy, ax2, y2 = self.x * self.y, A * (self.x * self.x), self.y * self.y
-        return Point(_quotient(2 * xy, ax2 + y2), _quotient(y2 - ax2, 2 - ax2 - y2))
+        return Point(_divide_fields(2 * xy, ax2 + y2), _divide_fields(y2 - ax2, 2 - ax2 - y2))
 
     def times(self, bits: Sequence[Bool]) -> Point:
         """Return the point times a number, given by its bits, lowest first.
@@ -88,14 +88,14 @@ class Point(Provable):
             return identity()
         double = self.doubled()
         triple = double + self
-        padded = [*bits, *[Bool.constant(value=False)] * (len(bits) % 2)]
+        padded_bits = [*bits, *[Bool.constant(value=False)] * (len(bits) % 2)]
         total: Point | None = None
-        for low, high in reversed(list(zip(padded[::2], padded[1::2], strict=True))):
-            chosen = Point(
-                _one_of_four(low, high, Field.constant(0), self.x, double.x, triple.x),
-                _one_of_four(low, high, Field.constant(1), self.y, double.y, triple.y),
+        for low, high in reversed(list(zip(padded_bits[::2], padded_bits[1::2], strict=True))):
+            multiple = Point(
+                _select_one_of_four(low, high, Field.constant(0), self.x, double.x, triple.x),
+                _select_one_of_four(low, high, Field.constant(1), self.y, double.y, triple.y),
             )
-            total = chosen if total is None else total.doubled().doubled() + chosen
+            total = multiple if total is None else total.doubled().doubled() + multiple
         assert total is not None
         return total
 
@@ -117,15 +117,15 @@ def times_base(bits: Sequence[Bool]) -> Point:
     This needs ten constraints for three bits.
     """
     total: Point | None = None
-    for number in range(0, len(bits), _WINDOW):
-        window = list(bits[number : number + _WINDOW])
-        chosen = _looked_up(window, _multiples(number, len(window)))
-        total = chosen if total is None else total + chosen
+    for start in range(0, len(bits), _WINDOW_BITS):
+        window = list(bits[start : start + _WINDOW_BITS])
+        multiple = _look_up_point(window, _compute_base_multiples(start, len(window)))
+        total = multiple if total is None else total + multiple
     return identity() if total is None else total
 
 
 @cache
-def _multiples(shift: int, width: int) -> tuple[tuple[int, int], ...]:
+def _compute_base_multiples(shift: int, width: int) -> tuple[tuple[int, int], ...]:
     """Return the multiples 0 * P to (2^width - 1) * P of the point P = 2^shift * base."""
     step = reference.BASE.times((1 << shift) % reference.ORDER)
     points = [reference.Point(0, 1)]
@@ -134,7 +134,7 @@ def _multiples(shift: int, width: int) -> tuple[tuple[int, int], ...]:
     return tuple((point.x, point.y) for point in points)
 
 
-def _looked_up(bits: Sequence[Bool], table: Sequence[tuple[int, int]]) -> Point:
+def _look_up_point(bits: Sequence[Bool], table: Sequence[tuple[int, int]]) -> Point:
     """Return the table entry whose index has these bits, as a sum over products of bits."""
     products = [Field.constant(1)]
     for bit in bits:
@@ -143,35 +143,35 @@ def _looked_up(bits: Sequence[Bool], table: Sequence[tuple[int, int]]) -> Point:
     for axis in (0, 1):
         values = [entry[axis] for entry in table]
         total = Field.constant(0)
-        for place, product in enumerate(products):
-            total = total + product * _moebius(values, place)
+        for mask, product in enumerate(products):
+            total = total + product * _compute_moebius_coefficient(values, mask)
         coordinates.append(total)
     return Point(*coordinates)
 
 
-def _moebius(values: Sequence[int], place: int) -> int:
+def _compute_moebius_coefficient(values: Sequence[int], mask: int) -> int:
     """Return one coefficient of the polynomial that maps an index's bits to `values[index]`.
 
-    The coefficient belongs to the product of the bits that are set in `place`. It is computed by
+    The coefficient belongs to the product of the bits that are set in `mask`. It is computed by
     inclusion and exclusion.
     """
-    within = [i for i in range(len(values)) if i & place == i]
-    return sum(-values[i] if (place ^ i).bit_count() % 2 else values[i] for i in within)
+    submasks = [i for i in range(len(values)) if i & mask == i]
+    return sum(-values[i] if (mask ^ i).bit_count() % 2 else values[i] for i in submasks)
 
 
-def _one_of_four(low: Bool, high: Bool, *values: Field) -> Field:
+def _select_one_of_four(low: Bool, high: Bool, *values: Field) -> Field:
     zero, one, two, three = values
     lower = zero + low.field * (one - zero)
     upper = two + low.field * (three - two)
     return lower + high.field * (upper - lower)
 
 
-def _quotient(above: Field, below: Field) -> Field:
-    """Return above / below in one constraint. For points on the curve, `below` is never zero."""
-    if below.is_constant:
-        return above * inverse(below.value)
-    circuit = existing_circuit(above, below)
-    result = circuit.hint(Op.DIV, above, below)
-    with circuit.statement("is not the sum of the two points", above=above, below=below):
-        circuit.enforce(below, result, above)
-    return result
+def _divide_fields(numerator: Field, denominator: Field) -> Field:
+    """Divide in one constraint. For points on the curve, `denominator` is never zero."""
+    if denominator.is_constant:
+        return numerator * inverse(denominator.value)
+    circuit = existing_circuit(numerator, denominator)
+    quotient = circuit.hint(Op.DIV, numerator, denominator)
+    with circuit.statement("is not the sum of the two points", above=numerator, below=denominator):
+        circuit.enforce(denominator, quotient, numerator)
+    return quotient

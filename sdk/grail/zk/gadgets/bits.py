@@ -14,7 +14,7 @@ from grail.zk.location import refuse
 from grail.zk.program import Op
 from grail.zk.r1cs import MODULUS
 
-_POWERS = [1 << i for i in range(254)]
+_POWERS_OF_TWO = [1 << i for i in range(254)]
 
 
 class Bool(Provable):
@@ -54,12 +54,12 @@ class Bool(Provable):
         return Bool(self.field * as_bool(other).field)
 
     def __or__(self, other: Bool | bool) -> Bool:
-        both = as_bool(other).field
-        return Bool(self.field + both - self.field * both)
+        right = as_bool(other).field
+        return Bool(self.field + right - self.field * right)
 
     def __xor__(self, other: Bool | bool) -> Bool:
-        both = as_bool(other).field
-        return Bool(self.field + both - 2 * (self.field * both))
+        right = as_bool(other).field
+        return Bool(self.field + right - 2 * (self.field * right))
 
     def __invert__(self) -> Bool:
         return Bool(1 - self.field)
@@ -131,21 +131,23 @@ def select(condition: Bool, if_true: Field | int, if_false: Field | int) -> Fiel
     return b + as_bool(condition).field * (a - b)
 
 
-def choose(condition: Bool, if_true: Field, if_false: Field) -> Field:
-    """As `select`, but the result is one wire. So a chain of choices is no long sum."""
-    yes, step = condition.field, if_true - if_false
-    if yes.is_constant or not step.terms:
-        return if_true if yes.terms else if_false
-    if step.is_constant and len(if_false.terms) < 3:
-        return if_false + yes * step
-    circuit = existing_circuit(yes)
+def select_as_wire(condition: Bool, if_true: Field, if_false: Field) -> Field:
+    """Like `select`, but return one wire, so chained selections build no long sum."""
+    selector, difference = condition.field, if_true - if_false
+    if selector.is_constant or not difference.terms:
+        return if_true if selector.terms else if_false
+    if difference.is_constant and len(if_false.terms) < 3:
+        return if_false + selector * difference
+    circuit = existing_circuit(selector)
     # A field keeps its register, and a constant may serve several circuits.
-    sides = (Field(each.terms) if each.circuit is None else each for each in (if_true, if_false))
-    register = circuit.compute(Op.SELECT, yes, *sides)
-    chosen = circuit.allocate(register, secret=yes.secret or step.secret)
+    branches = (
+        Field(branch.terms) if branch.circuit is None else branch for branch in (if_true, if_false)
+    )
+    register = circuit.compute(Op.SELECT, selector, *branches)
+    output = circuit.allocate(register, secret=selector.secret or difference.secret)
     with circuit.guarded(None), circuit.statement("is not the chosen value"):
-        circuit.enforce(yes, step, chosen - if_false)
-    return chosen
+        circuit.enforce(selector, difference, output - if_false)
+    return output
 
 
 class Bits:
@@ -169,11 +171,13 @@ class Bits:
         return map(self.__getitem__, range(len(self._wires)))
 
     def number(self, start: int = 0, stop: int | None = None) -> Field:
-        """Return the number that the bits from `start` up to `stop` spell, as `from_bits` does."""
+        """Return the integer in the bits from `start` up to `stop`, as `from_bits` does."""
         wires, value = self._wires[start:stop], self._value
         if value.is_constant or not wires:
             return from_bits(tuple(self)[start:stop])
-        return Field(dict(zip(wires, _POWERS, strict=False)), value.circuit, secret=value.secret)
+        return Field(
+            dict(zip(wires, _POWERS_OF_TWO, strict=False)), value.circuit, secret=value.secret
+        )
 
 
 def to_bits(value: Field, n: int) -> tuple[Bool, ...]:
@@ -191,7 +195,7 @@ def decompose(value: Field, n: int) -> Bits:
     """Do what `to_bits` does, but return `Bits`."""
     if not 1 <= n <= 253:
         raise InvalidInput(f"bits: got {n}, expected 1 to 253", hint="use to_all_bits()")
-    return _decomposed(value, n, f"the value does not fit {n} bits")
+    return _constrain_bits(value, n, f"the value does not fit {n} bits")
 
 
 def to_all_bits(value: Field) -> tuple[Bool, ...]:
@@ -209,7 +213,7 @@ def decompose_whole(value: Field) -> Bits:
     if value.circuit is not None and value.circuit.guard is not None:
         with value.circuit.guarded(None):  # every value has these bits, and callers keep them
             return decompose_whole(value)
-    bits = _decomposed(value, 254, "the value is not its 254 bits")
+    bits = _constrain_bits(value, 254, "the value is not its 254 bits")
     bottom, top = (MODULUS - 1) & ((1 << 127) - 1), (MODULUS - 1) >> 127
     low, high = bits.number(0, 127), bits.number(127)
     if value.is_constant:
@@ -233,7 +237,7 @@ def from_bits(bits: tuple[Bool, ...]) -> Field:
     return Field({w: c for w, c in terms.items() if c}, circuit_of(*fields), secret=secret)
 
 
-def _decomposed(value: Field, n: int, message: str) -> Bits:
+def _constrain_bits(value: Field, n: int, message: str) -> Bits:
     if value.is_constant:
         if value.value >> n:
             refuse(message, {"value": value.value})

@@ -18,7 +18,7 @@ from grail.zk.gadgets.bits import is_zero, to_all_bits, to_bits
 from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.poseidon import poseidon
 
-_BITS = reference.ORDER.bit_length()
+_SCALAR_BITS = reference.ORDER.bit_length()
 
 
 def assert_signed(key: Point, message: Field | int, r8: Point, s: Field | int) -> None:
@@ -31,19 +31,19 @@ def assert_signed(key: Point, message: Field | int, r8: Point, s: Field | int) -
 
     Raises: Unsatisfied when all values are constants and the signature is invalid.
     """
-    known, factor = as_field(message), as_field(s)
-    circuit = circuit_of(key.x, key.y, known, r8.x, r8.y, factor)
+    message_field, scalar = as_field(message), as_field(s)
+    circuit = circuit_of(key.x, key.y, message_field, r8.x, r8.y, scalar)
     if circuit is None:
-        _state(key, known, r8, factor)
+        _constrain_signature(key, message_field, r8, scalar)
         return
-    with circuit.statement("the signature does not verify", key=key.x, signed=known):
-        _state(key, known, r8, factor)
+    with circuit.statement("the signature does not verify", key=key.x, signed=message_field):
+        _constrain_signature(key, message_field, r8, scalar)
 
 
-def _state(key: Point, message: Field, r8: Point, s: Field) -> None:
-    bits = to_bits(s, _BITS)
-    UInt(s, (1 << _BITS) - 1).assert_less(reference.ORDER)
-    eight = key.doubled().doubled().doubled()
-    is_zero(eight.x).assert_false()  # in the subgroup only the identity has x = 0
+def _constrain_signature(key: Point, message: Field, r8: Point, s: Field) -> None:
+    bits = to_bits(s, _SCALAR_BITS)
+    UInt(s, (1 << _SCALAR_BITS) - 1).assert_less(reference.ORDER)
+    key_times_8 = key.doubled().doubled().doubled()
+    is_zero(key_times_8.x).assert_false()  # in the subgroup only the identity has x = 0
     challenge = poseidon([r8.x, r8.y, key.x, key.y, message])
-    times_base(bits).assert_equal(r8 + eight.times(to_all_bits(challenge)))
+    times_base(bits).assert_equal(r8 + key_times_8.times(to_all_bits(challenge)))

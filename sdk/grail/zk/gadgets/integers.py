@@ -1,4 +1,4 @@
-"""Whole numbers in a circuit, with proven ranges.
+"""Unsigned integers in a circuit, with proven ranges.
 
 A field element wraps around at the field's prime r, but an integer must not (threat Z2 in
 docs/threats.md). So each `UInt` has a bound that is proven for its value:
@@ -53,7 +53,7 @@ class UInt(Provable):
         """Assert that the value is below 2^bits. This needs bits + 1 constraints."""
         if not 1 <= bits <= MAX_BITS:
             raise InvalidInput(f"integer: got {bits} bits, expected 1 to {MAX_BITS}")
-        _below(field, bits, f"the value does not fit {bits} bits", value=field)
+        _assert_fits_bits(field, bits, f"the value does not fit {bits} bits", value=field)
         return cls(field, field.value if field.is_constant else (1 << bits) - 1)
 
     @classmethod
@@ -68,10 +68,14 @@ class UInt(Provable):
             bits, self._awaits = self._awaits, 0
             circuit = circuit_of(self._raw)
             if circuit is None:
-                _below(self._raw, bits, f"the value does not fit {bits} bits", value=self._raw)
+                _assert_fits_bits(
+                    self._raw, bits, f"the value does not fit {bits} bits", value=self._raw
+                )
             else:
                 with circuit.typing():
-                    _below(self._raw, bits, f"the value does not fit {bits} bits", value=self._raw)
+                    _assert_fits_bits(
+                        self._raw, bits, f"the value does not fit {bits} bits", value=self._raw
+                    )
         return self._raw
 
     @property
@@ -101,7 +105,7 @@ class UInt(Provable):
     def __add__(self, other: UInt | int) -> UInt:
         right = as_uint(other)
         bound = self.bound + right.bound
-        return UInt(self.field + right.field, _fits(bound, "sum"))
+        return UInt(self.field + right.field, _check_bound(bound, "sum"))
 
     def __radd__(self, other: int) -> UInt:
         return as_uint(other) + self
@@ -109,7 +113,7 @@ class UInt(Provable):
     def __mul__(self, other: UInt | int) -> UInt:
         right = as_uint(other)
         bound = self.bound * right.bound
-        return UInt(self.field * right.field, _fits(bound, "product"))
+        return UInt(self.field * right.field, _check_bound(bound, "product"))
 
     def __rmul__(self, other: int) -> UInt:
         return as_uint(other) * self
@@ -118,7 +122,7 @@ class UInt(Provable):
         right = as_uint(other)
         difference = self.field - right.field
         # both are below 2^252, so a negative difference wraps to just below r, and fails this check
-        _below(
+        _assert_fits_bits(
             difference,
             self.bits,
             "the difference is below zero",
@@ -146,7 +150,7 @@ class UInt(Provable):
         return divide(self, other)
 
     def __truediv__(self, other: object) -> UInt:
-        raise self._misused("`/`", "use //, % or divide() for whole numbers")
+        raise self._make_misuse_error("`/`", "use //, % or divide() for whole numbers")
 
     __rtruediv__ = __truediv__
 
@@ -173,11 +177,11 @@ class UInt(Provable):
         """
         right = as_uint(other)
         if self.is_proven != right.is_proven:
-            waiting, proven = (right, self) if self.is_proven else (self, right)
-            if proven.bound <= waiting.bound:
-                waiting._awaits = 0  # noqa: SLF001, the same class
+            unproven, proven = (right, self) if self.is_proven else (self, right)
+            if proven.bound <= unproven.bound:
+                unproven._awaits = 0  # noqa: SLF001, the same class
             else:
-                _ = waiting.field  # proves the range
+                _ = unproven.field  # proves the range
         self._raw.assert_equal(right.unchecked, message)
 
     def assert_at_most(self, other: UInt | int, message: str = "the first is greater") -> None:
@@ -189,7 +193,7 @@ class UInt(Provable):
         """
         right = as_uint(other)
         difference = right.field - self.field
-        _below(difference, right.bits, message, left=self.field, right=right.field)
+        _assert_fits_bits(difference, right.bits, message, left=self.field, right=right.field)
 
     def assert_at_least(self, other: UInt | int, message: str = "the first is smaller") -> None:
         """Assert that self >= other."""
@@ -199,7 +203,7 @@ class UInt(Provable):
         """Assert that self < other."""
         right = as_uint(other)
         difference = right.field - self.field - 1
-        _below(difference, right.bits, message, left=self.field, right=right.field)
+        _assert_fits_bits(difference, right.bits, message, left=self.field, right=right.field)
 
     def assert_nonzero(self, message: str = "the value is zero") -> None:
         """Assert that the value is not 0."""
@@ -244,8 +248,8 @@ def less(left: UInt | int, right: UInt | int) -> Bool:
 def select_uint(condition: Bool, if_true: UInt | int, if_false: UInt | int) -> UInt:
     """As `bits.select`, but for integers. The result gets the larger of the two bounds."""
     a, b = as_uint(if_true), as_uint(if_false)
-    chosen = b.field + as_bool(condition).field * (a.field - b.field)
-    return UInt(chosen, max(a.bound, b.bound))
+    selection = b.field + as_bool(condition).field * (a.field - b.field)
+    return UInt(selection, max(a.bound, b.bound))
 
 
 def divide(left: UInt | int, right: UInt | int) -> tuple[UInt, UInt]:
@@ -265,7 +269,7 @@ def divide(left: UInt | int, right: UInt | int) -> tuple[UInt, UInt]:
     if a.field.is_constant and b.field.is_constant:
         quotient, remainder = divmod(a.field.value, b.field.value)
         return UInt.constant(quotient), UInt.constant(remainder)
-    _fits((1 << a.bits) * (1 << b.bits), "quotient times divisor")
+    _check_bound((1 << a.bits) * (1 << b.bits), "quotient times divisor")
     circuit = existing_circuit(a.field, b.field)
     with circuit.statement(message, dividend=a.field, divisor=b.field):
         q = circuit.hint(Op.IDIV, a.field, b.field, name=name_of(a.field, "//", b.field))
@@ -291,7 +295,7 @@ def square_root(value: UInt | int) -> UInt:
     return root
 
 
-def _below(value: Field, bits: int, message: str, /, **operands: Field) -> None:
+def _assert_fits_bits(value: Field, bits: int, message: str, /, **operands: Field) -> None:
     if value.is_constant:
         if value.value >> bits:
             refuse(message, {role: f.value for role, f in operands.items() if f.is_constant})
@@ -300,10 +304,10 @@ def _below(value: Field, bits: int, message: str, /, **operands: Field) -> None:
         decompose(value, bits)
 
 
-def _fits(bound: int, what: str) -> int:
+def _check_bound(bound: int, operation: str) -> int:
     if bound >= 1 << MAX_BITS:
         raise InvalidInput(
-            f"{place(*app_line())}: the {what} may need {bound.bit_length()} bits, more than the "
+            f"{place(*app_line())}: the {operation} may need {bound.bit_length()} bits, more than the "
             f"{MAX_BITS} that fit",
             hint="divide or range-check an intermediate result first",
         )

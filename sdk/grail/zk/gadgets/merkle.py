@@ -37,10 +37,10 @@ def merkle_root(
             f"expected the same number of each, at most {MAX_DEPTH}"
         )
     node = poseidon([value])
-    for sibling, right in zip(siblings, rights, strict=True):
-        other = as_field(sibling)
-        left = select(as_bool(right), other, node)
-        node = poseidon([left, node + other - left])
+    for sibling, is_right in zip(siblings, rights, strict=True):
+        sibling_field = as_field(sibling)
+        left = select(as_bool(is_right), sibling_field, node)
+        node = poseidon([left, node + sibling_field - left])
     return node
 
 
@@ -55,10 +55,14 @@ def assert_member(
     Raises: InvalidInput as `merkle_root` does; Unsatisfied when all values are constants and the
     root is wrong.
     """
-    known = as_field(root)
-    circuit = circuit_of(known, as_field(value), *map(as_field, siblings))
+    expected_root = as_field(root)
+    circuit = circuit_of(expected_root, as_field(value), *map(as_field, siblings))
     if circuit is None:
-        merkle_root(value, siblings, rights).assert_equal(known, "the path ends at another root")
+        merkle_root(value, siblings, rights).assert_equal(
+            expected_root, "the path ends at another root"
+        )
         return
-    with circuit.statement("the path ends at another root", value=as_field(value), root=known):
-        merkle_root(value, siblings, rights).assert_equal(known)
+    with circuit.statement(
+        "the path ends at another root", value=as_field(value), root=expected_root
+    ):
+        merkle_root(value, siblings, rights).assert_equal(expected_root)

@@ -39,52 +39,58 @@ def poseidon(inputs: Sequence[Field | int]) -> Field:
         raise InvalidInput(f"poseidon: got {len(fields)} inputs, expected 1 to 16")
     circuit = circuit_of(*fields)
     if all(field.is_constant for field in fields):
-        hashed = reference.poseidon([field.value for field in fields])
-        return Field.constant(hashed) if circuit is None else Field({ONE: hashed})
+        digest = reference.poseidon([field.value for field in fields])
+        return Field.constant(digest) if circuit is None else Field({ONE: digest})
     assert circuit is not None  # only constants have no circuit
     _, _, constants, _ = reference.constants(len(fields) + 1)
     with circuit.statement("is not the Poseidon hash of its inputs"):
-        known: list[int | None] = []
+        constant_bases: list[int | None] = []
         wires = []
         for field, constant in zip([Field.constant(0), *fields], constants, strict=False):
             if field.is_constant:
-                known.append((field.value + constant) % MODULUS)
+                constant_bases.append((field.value + constant) % MODULUS)
             else:
-                known.append(None)
+                constant_bases.append(None)
                 wires.append(circuit.fifth_power(field + Field({ONE: constant})))
-        circuit.apply(_second_round(tuple(known), tuple([wire - wires[0] for wire in wires])))
-        shift = circuit.apply(rest := _rest(len(known)))
+        circuit.apply(
+            _build_second_round(tuple(constant_bases), tuple([wire - wires[0] for wire in wires]))
+        )
+        shift = circuit.apply(later_rounds := _build_later_rounds(len(constant_bases)))
     secret = any(field.secret and not field.is_constant for field in fields)
-    return Field({wire + shift: c for wire, c in rest.outputs[0].items()}, circuit, secret=secret)
+    return Field(
+        {wire + shift: c for wire, c in later_rounds.outputs[0].items()}, circuit, secret=secret
+    )
 
 
-def _with_inputs(places: Sequence[int]) -> tuple[Circuit, list[Field]]:
-    """Return a gadget's circuit, whose first wires have inputs at these places, from 0 on."""
+def _create_gadget_circuit(offsets: Sequence[int]) -> tuple[Circuit, list[Field]]:
+    """Return a gadget's circuit and its inputs, which are the wires at these offsets."""
     circuit, inputs = Circuit(), []
-    for place in range(places[-1] + 1):
-        if place in places:
-            inputs.append(circuit.private(str(place)))
+    for offset in range(offsets[-1] + 1):
+        if offset in offsets:
+            inputs.append(circuit.private(str(offset)))
         else:
             circuit.allocate(circuit.operations.constant(1))
     return circuit, inputs
 
 
 @lru_cache(maxsize=256)
-def _second_round(known: tuple[int | None, ...], places: tuple[int, ...]) -> Gadget:
+def _build_second_round(constant_bases: tuple[int | None, ...], offsets: tuple[int, ...]) -> Gadget:
     """Record round 1, which reads the fifth powers of round 0.
 
-    `known` has the bases of those powers that are constants. The others are wires at `places`.
+    `constant_bases` has the bases of those powers that are constants. The others are wires at `offsets`.
     """
-    circuit, inputs = _with_inputs(places)
-    *_, mds = reference.constants(len(known))
-    powers = [inputs.pop(0) if x is None else _fifth(Field.constant(x)) for x in known]
+    circuit, inputs = _create_gadget_circuit(offsets)
+    *_, mds = reference.constants(len(constant_bases))
+    powers = [
+        inputs.pop(0) if x is None else _raise_to_fifth(Field.constant(x)) for x in constant_bases
+    ]
     with circuit.statement(""):
-        outputs = _powers(_mixed(mds, powers), 1)
-    return Gadget(f"Poseidon, round 1: {known} {places}", outputs, places[-1] + 1)
+        outputs = _apply_sboxes(_apply_mds_matrix(mds, powers), 1)
+    return Gadget(f"Poseidon, round 1: {constant_bases} {offsets}", outputs, offsets[-1] + 1)
 
 
 @cache
-def _rest(t: int) -> Gadget:
+def _build_later_rounds(t: int) -> Gadget:
     """Record the rounds from 2 on, which read the fifth powers of round 1 and give the hash.
 
     If some inputs of a hash are constants, only rounds 0 and 1 get other constraints. All later
@@ -92,43 +98,49 @@ def _rest(t: int) -> Gadget:
     """
     full, partial, _, mds = reference.constants(t)
     half, functions = full // 2, native.poseidon_functions(t)
-    circuit, powers = _with_inputs(range(0, 3 * t, 3))  # each fifth power takes three wires
+    circuit, powers = _create_gadget_circuit(
+        range(0, 3 * t, 3)
+    )  # each fifth power takes three wires
     with circuit.statement(""):
-        for number in range(2, half):
-            powers = _powers(_mixed(mds, powers), number)
+        for round_index in range(2, half):
+            powers = _apply_sboxes(_apply_mds_matrix(mds, powers), round_index)
         # the outputs of the last full round, then one for each partial round
         for *row, constant in functions[:partial]:
-            powers.append(_fifth(_combined(row, powers) + constant))
-        state = [_combined(row, powers) + constant for *row, constant in functions[partial:]]
-        for number in range(half + partial, full + partial):
-            powers = _powers(state, number)
-            state = _mixed(mds, powers)
+            powers.append(_raise_to_fifth(_compute_dot_product(row, powers) + constant))
+        state = [
+            _compute_dot_product(row, powers) + constant for *row, constant in functions[partial:]
+        ]
+        for round_index in range(half + partial, full + partial):
+            powers = _apply_sboxes(state, round_index)
+            state = _apply_mds_matrix(mds, powers)
     return Gadget(f"Poseidon, width {t}", state[:1], 3 * t - 2)
 
 
-def _powers(state: Sequence[Field], number: int) -> list[Field]:
+def _apply_sboxes(state: Sequence[Field], round_index: int) -> list[Field]:
     """Return the S-box outputs of a full round."""
     t = len(state)
     _, _, constants, _ = reference.constants(t)
-    return [_fifth(x + c) for x, c in zip(state, constants[number * t :], strict=False)]
+    return [
+        _raise_to_fifth(x + c) for x, c in zip(state, constants[round_index * t :], strict=False)
+    ]
 
 
-def _mixed(matrix: Sequence[Sequence[int]], powers: Sequence[Field]) -> list[Field]:
-    return [_combined(row, powers) for row in matrix]
+def _apply_mds_matrix(matrix: Sequence[Sequence[int]], powers: Sequence[Field]) -> list[Field]:
+    return [_compute_dot_product(row, powers) for row in matrix]
 
 
-def _fifth(x: Field) -> Field:
+def _raise_to_fifth(x: Field) -> Field:
     if x.is_constant:
         return Field.constant(pow(x.value, 5, MODULUS))
     circuit = existing_circuit(x)
     return Field({circuit.fifth_power(x): 1}, circuit)
 
 
-def _combined(row: Sequence[int], fields: Sequence[Field]) -> Field:
+def _compute_dot_product(row: Sequence[int], fields: Sequence[Field]) -> Field:
     """Return the sum of coefficient times field. Each field is one wire or a constant."""
     terms: dict[int, int] = {}
     for coefficient, field in zip(row, fields, strict=True):
         for wire, factor in field.terms.items():
             terms[wire] = terms.get(wire, 0) + coefficient * factor
-    reduced = {wire: left for wire, total in terms.items() if (left := total % MODULUS)}
+    reduced = {wire: residue for wire, total in terms.items() if (residue := total % MODULUS)}
     return Field(reduced, circuit_of(*fields))

@@ -35,10 +35,10 @@ class SInt(Provable):
     @classmethod
     def of(cls, number: UInt) -> SInt:
         """Return an unsigned number as a signed one."""
-        return _result(number.field, 0, number.bound)
+        return _make_checked_sint(number.field, 0, number.bound)
 
     @classmethod
-    def biased(cls, field: Field, bits: int) -> SInt:
+    def from_biased(cls, field: Field, bits: int) -> SInt:
         """Return the number `field` - 2^(bits - 1). Its range is proven when it is first needed."""
         half = 1 << bits - 1
         if field.is_constant:
@@ -57,74 +57,80 @@ class SInt(Provable):
         half = 1 << bits - 1
         if -half <= self.low and self.high < half:
             return self
-        wide.narrowed(self.field + half, bits, message, value=self.field)
+        wide.narrow_to_bits(self.field + half, bits, message, value=self.field)
         return SInt(self.field, max(self.low, -half), min(self.high, half - 1))
 
-    def unsigned(self, message: str) -> UInt:
+    def to_unsigned(self, message: str) -> UInt:
         """Assert that the value is not negative."""
         if self.low >= 0:
             return UInt(self.field, self.high)
         bits = max(self.high, 1).bit_length()
-        return wide.narrowed(self.field, bits, message, value=self.field)
+        return wide.narrow_to_bits(self.field, bits, message, value=self.field)
 
     def parts(self) -> tuple[Bool, UInt]:
         """Return whether the value is negative, and its absolute value."""
         if self._parts is None:
-            negative = self.less(SInt.constant(0))
-            size = select(negative, -self.field, self.field)
-            parts = negative, UInt(size, max(-self.low, self.high))
+            negative = self.is_less_than(SInt.constant(0))
+            magnitude = select(negative, -self.field, self.field)
+            parts = negative, UInt(magnitude, max(-self.low, self.high))
             if (circuit := self.unchecked.circuit) is not None and circuit.guard is not None:
                 return parts  # they are right only under this guard
             self._parts = parts
         return self._parts
 
-    def less(self, other: SInt) -> Bool:
+    def is_less_than(self, other: SInt) -> Bool:
         """Return whether self < other. Both are moved up by the same amount, to be unsigned."""
         if self.high < other.low or self.low >= other.high:
             _ = self.field, other.field  # the answer relies on both ranges
             return Bool.constant(self.high < other.low)
         low = min(self.low, other.low)
-        return less(*(UInt(each.field - low, each.high - low) for each in (self, other)))
+        return less(*(UInt(operand.field - low, operand.high - low) for operand in (self, other)))
 
     def __neg__(self) -> SInt:
         name = self.field.name and f"(0 - {self.field.name})"
-        return _result((-self.field).named(name), -self.high, -self.low)
+        return _make_checked_sint((-self.field).named(name), -self.high, -self.low)
 
     def __add__(self, other: SInt) -> SInt:
-        return _result(self.field + other.field, self.low + other.low, self.high + other.high)
+        return _make_checked_sint(
+            self.field + other.field, self.low + other.low, self.high + other.high
+        )
 
     def __sub__(self, other: SInt) -> SInt:
-        return _result(self.field - other.field, self.low - other.high, self.high - other.low)
+        return _make_checked_sint(
+            self.field - other.field, self.low - other.high, self.high - other.low
+        )
 
     def __mul__(self, other: SInt) -> SInt:
         corners = [a * b for a in (self.low, self.high) for b in (other.low, other.high)]
-        if max(map(abs, corners)) > wide.MOST:  # prove that the product does not wrap around
+        if max(map(abs, corners)) > wide.MAX_UINT:  # prove that the product does not wrap around
             wide.multiply(self.parts()[1], other.parts()[1])
-        return _result(self.field * other.field, min(corners), max(corners))
+        return _make_checked_sint(self.field * other.field, min(corners), max(corners))
 
 
-def choose(condition: Bool, if_true: SInt, if_false: SInt) -> SInt:
+def select_sint(condition: Bool, if_true: SInt, if_false: SInt) -> SInt:
     """As `bits.select`, but for signed integers."""
-    chosen = select(condition, if_true.field, if_false.field)
-    return SInt(chosen, min(if_true.low, if_false.low), max(if_true.high, if_false.high))
+    selection = select(condition, if_true.field, if_false.field)
+    return SInt(selection, min(if_true.low, if_false.low), max(if_true.high, if_false.high))
 
 
 def mul_div(a: SInt, b: SInt, c: SInt) -> tuple[SInt, SInt]:
     """Return Python's `divmod(a * b, c)`: rounded down, with a remainder of the divisor's sign."""
-    (a_below, x), (b_below, y), (c_below, divisor) = a.parts(), b.parts(), c.parts()
-    size, left_over = wide.mul_div(x, y, divisor)
-    below = a_below ^ b_below ^ c_below
-    if below.field.is_constant and not below.field.value:
-        q = _result(size.field, 0, size.bound)
+    (a_negative, x), (b_negative, y), (c_negative, divisor) = a.parts(), b.parts(), c.parts()
+    magnitude, abs_remainder = wide.mul_div(x, y, divisor)
+    is_negative = a_negative ^ b_negative ^ c_negative
+    if is_negative.field.is_constant and not is_negative.field.value:
+        q = _make_checked_sint(magnitude.field, 0, magnitude.bound)
     else:
-        rounded = size.field + (~is_zero(left_over.field)).field
-        q = _result(select(below, -rounded, size.field), -size.bound - 1, size.bound)
+        ceiling = magnitude.field + (~is_zero(abs_remainder.field)).field
+        q = _make_checked_sint(
+            select(is_negative, -ceiling, magnitude.field), -magnitude.bound - 1, magnitude.bound
+        )
     # the true remainder is within these bounds, so it does not matter that the products wrap around
-    rest = a.field * b.field - q.field * c.field
-    return q, SInt(rest, min(0, c.low + 1), max(0, c.high - 1))
+    remainder = a.field * b.field - q.field * c.field
+    return q, SInt(remainder, min(0, c.low + 1), max(0, c.high - 1))
 
 
-def _result(field: Field, low: int, high: int) -> SInt:
+def _make_checked_sint(field: Field, low: int, high: int) -> SInt:
     """Return a result, which must be at most 2^252 in size. Asserts that it is in range."""
     if field.is_constant:
         return SInt.constant(centered(field.value))

@@ -35,8 +35,10 @@ def test_Z8_the_deploy_off_regtest_needs_the_keys_of_a_ceremony():
     """Only the deploy's key is made, since no other is loaded."""
     seeded = shipped(simulated=True).zkbtc
     r1cs = seeded.circuits["deploy"].r1cs
-    power = phase2.power_for(r1cs)
-    zkey = phase2.contribute(phase2.Powers(ptau_file.quick(power), power).first_key(r1cs), "ann")
+    power = phase2.compute_min_ptau_power(r1cs)
+    zkey = phase2.add_contribution(
+        phase2.PowersOfTau(ptau_file.quick(power), power).create_initial_key(r1cs), "ann"
+    )
     actions = {n: replace(a, vk=Zkey(zkey).vk) for n, a in seeded.bundle.actions.items()}
     setup = Setup(bytes(32), (hashlib.sha256(zkey).digest(),) * len(actions), single_party=False)
     app = with_bundle_keys(

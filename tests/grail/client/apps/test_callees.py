@@ -137,7 +137,7 @@ def test_a_result_has_the_events_and_the_gains_of_a_callee(net):
         assert ([each.sats for each in box.events], [*result.events]) == ([50_000], [])
         assert "Given" in str(result)
         assert "Given" in json.dumps(result.as_dict()["called"])
-    assert ("Box: event Given", "sats 50,000") in words.called_rows(first.called)
+    assert ("Box: event Given", "sats 50,000") in words.format_callee_rows(first.called)
     assert "called" not in bob.use(portal.change(box.contract.token, bob)).as_dict()
 
 

@@ -19,7 +19,7 @@ from grail.client.exchanges import on_chain
 from grail.contract import app_bytes
 from grail.contract.pooled_compiler import describe
 from grail.errors import DecodeError, GrailError
-from grail.page.api.apps import described
+from grail.page.api.apps import to_api_app
 
 
 class Till(PooledApp):
@@ -141,7 +141,7 @@ async def use(app, wallet):
         str(await app.preview(wallet, "ticket", (5_000,), {}))
 
     async def show():
-        str(await app.state()), str(await app.positions()), described(app)
+        str(await app.state()), str(await app.positions()), to_api_app(app)
 
     for step in (show, ticket, quote, lambda: trade(10), lambda: trade(100)):
         with suppress(GrailError):

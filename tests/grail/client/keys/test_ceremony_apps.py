@@ -35,7 +35,7 @@ from grail.errors import (
 from grail.payments.keys import acceptance
 from grail.protocol.charms.bundle import Bundle, Setup
 from grail.storage import hashed_files
-from grail.storage.hashed_files import user_files
+from grail.storage.hashed_files import open_download_cache
 
 
 @pytest.fixture(scope="module")
@@ -97,13 +97,13 @@ def test_a_stranger_fetches_only_the_key_that_he_needs(net, home, written_as):
     as_a_stranger(home)
     with patch.object(Files, "pk", side_effect=AssertionError("the seed's key is derived")):
         till = net.app("TILL", written_as)
-        assert not user_files().sizes()
+        assert not open_download_cache().list_sizes()
         with pytest.raises(Unsatisfied):
             net.wallet("bob").use(till.put(5))
         assert net.wallet("bob").use(till.put(5_000)).gets["sats"] == -5_000
     bundle = till.inner.description.compiled.bundle
     assert not bundle.setup.single_party
-    assert list(user_files().sizes()) == [get_zkey_hashes(bundle)["put"]]
+    assert list(open_download_cache().list_sizes()) == [get_zkey_hashes(bundle)["put"]]
 
 
 def test_a_key_that_hosts_have_dropped_is_sent_again(net, home, keys):

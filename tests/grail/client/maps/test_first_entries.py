@@ -11,7 +11,7 @@ import grail
 from grail import SATS, U64, Map, Owner, PooledApp, Set, action
 from grail.bitcoin.addresses import to_address
 from grail.client.name_clashes import AppWarning
-from grail.commands.map_arguments import with_files
+from grail.commands.map_arguments import resolve_file_arguments
 from grail.contract.pooled_compiler import describe
 
 
@@ -48,7 +48,7 @@ def test_a_deploy_says_what_it_has_read_and_keeps_the_addresses(world, tmp_path,
     net = world.net
     stranger = grail.Account.generate("x", net.session.network.chain).address
     (tmp_path / "a.csv").write_text(f"address;amount\nbob;100\n{stranger};200\n")
-    given = with_files(describe(Grants), {"amounts": f"@{tmp_path / 'a.csv'}"})
+    given = resolve_file_arguments(describe(Grants), {"amounts": f"@{tmp_path / 'a.csv'}"})
     app = world.alice.deploy(Grants, **given)
     assert "amounts: 2 entries, 300 in all" in capsys.readouterr().err
     assert dict(app.state.amounts) == {"bob": 100, stranger: 200}
@@ -88,7 +88,7 @@ def test_an_address_that_can_never_send_gets_a_warning_before_anything_is_paid(w
 
 def test_a_list_comes_from_a_file_and_a_hidden_name_is_told_at_the_users_line(world, tmp_path):
     (tmp_path / "s.csv").write_text("signer\r\nbob\r\ncarol\r\n")
-    given = with_files(describe(Board), {"signers": f"@{tmp_path / 's.csv'}"})
+    given = resolve_file_arguments(describe(Board), {"signers": f"@{tmp_path / 's.csv'}"})
     with pytest.warns(AppWarning, match="Renamed.name") as caught:
         board = world.alice.deploy(Board, **given)
     assert board.state.signers == ["bob", "carol"]

@@ -13,8 +13,8 @@ from grail.contract.abi.scalars import SCALARS, Integer
 from grail.contract.held import FIELD_CLASSES
 from grail.contract.values import Number
 from grail.errors import InvalidInput
-from grail.page.api.arguments import parameters
-from grail.page.app_forms import _field
+from grail.page.api.arguments import describe_parameters
+from grail.page.app_forms import _render_parameter_field
 
 EVE, NEW_YEAR = date(2026, 12, 31), date(2027, 1, 1)
 
@@ -88,8 +88,8 @@ def test_it_works_in_the_shell_and_the_page(calendar, tmp_path, monkeypatch):
         assert "given as a datetime.date" in app.book.__doc__
         told("app", "use", "DAYS", "book", "2027-01-01", "-w", "alice")
         assert told("app", "show", "DAYS")["state"]["last"] == "2027-01-01"
-        [parameter] = parameters(app.inner, app.inner.description.method("book"))
-        assert 'name="arguments.day"' in str(_field(parameter, ()))
+        [parameter] = describe_parameters(app.inner, app.inner.description.method("book"))
+        assert 'name="arguments.day"' in str(_render_parameter_field(parameter, ()))
         call = {"wallet": "alice", "arguments": {"day": "2026-12-31"}}
         assert served.post("apps/DAYS/use/book", **call)["wrote"] == {"prices[2026-12-31]": "6"}
         served.post("apps/DAYS/use/book", 400, wallet="alice", arguments={"day": "7"})

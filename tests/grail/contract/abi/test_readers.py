@@ -19,7 +19,7 @@ from grail.contract.abi.scalars import APP, SCALARS, Internal
 from grail.contract.pooled_compiler import describe
 from grail.contract.values import text_number
 from grail.errors import InvalidInput
-from grail.page.api.values import plain
+from grail.page.api.values import to_json_value
 from grail.simulation.arguments import SimulatedReader
 from grail.simulation.views import Views
 
@@ -127,8 +127,8 @@ def round_trip(world, name, value):
     shown = type_.to_python(stored, names)
     assert type_.from_python(shown, reader) == stored
     assert readings(world, name, str(shown)) == dict.fromkeys(READERS, stored)
-    assert type_.to_json(stored, names) == plain(shown)
-    sent = json.loads(json.dumps(plain(shown)))
+    assert type_.to_json(stored, names) == to_json_value(shown)
+    sent = json.loads(json.dumps(to_json_value(shown)))
     assert type_.from_python(type_.from_json(sent), reader) == stored
     return app, shown
 

@@ -14,7 +14,7 @@ from grail.contract.description import Outcome
 from grail.contract.pooled_compiler import describe
 from grail.errors import InsufficientFunds, InvalidInput, SpellIncorrect, Unsatisfied
 from grail.protocol.charms.app import TOKEN
-from grail.thefts.attempt import _ask
+from grail.thefts.attempt import _submit_theft_to_operators
 
 pytestmark = pytest.mark.devnet
 
@@ -107,7 +107,10 @@ def test_G7_one_payment_does_not_count_for_two_names_of_a_token(net):
         cheat.prove()
     cheat = cheat.with_proofs(honest.prove().spell.proofs)
     alice = net.wallet("alice").inner
-    assert net.portal.call(_ask, alice.session, alice.account, "", cheat).rule == "ProofInvalid"
+    assert (
+        net.portal.call(_submit_theft_to_operators, alice.session, alice.account, "", cheat).rule
+        == "ProofInvalid"
+    )
 
 
 def test_G7_no_prover_pays_another_token_than_the_one_that_he_names(net):

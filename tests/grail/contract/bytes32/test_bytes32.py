@@ -17,7 +17,7 @@ from grail.contract.audit.random_steps import Players
 from grail.contract.audit.simulation import Chain, Refusal
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
-from grail.web.hints import api_hint
+from grail.web.hints import rewrite_hint_for_api
 
 A, B, ZERO = bytes(range(255, 223, -1)), b"\xff" * 32, bytes(32)
 NEAR_A = [bytes([A[0] ^ 0x80]) + A[1:], A[:-1] + bytes([A[-1] ^ 1])]
@@ -190,4 +190,4 @@ def test_a_form_keeps_the_advice_about_a_wrong_item_apart_from_that_about_a_head
     alice.use(shelf.put(A, B))
     with pytest.raises(InvalidInput) as refusal:
         alice.use(shelf.swap(1, 0, ["wrong", B]))
-    assert "give 64" in api_hint(refusal.value.hint)
+    assert "give 64" in rewrite_hint_for_api(refusal.value.hint)

@@ -104,7 +104,7 @@ def test_Z9_a_tampered_contribution_is_refused_by_name_and_gets_no_secret():
 
 def test_Z9_a_folder_that_dropped_my_contribution_is_refused_until_I_contribute_again():
     """Eve goes on from the first key, under ann's name."""
-    SHUT.write_bytes(phase2.contribute(Path("first/Box/shut.zkey").read_bytes(), "ann"))
+    SHUT.write_bytes(phase2.add_contribution(Path("first/Box/shut.zkey").read_bytes(), "ann"))
     assert refusal() == ("Dropped", SHUT, "ann")
     folder.contribute(KEYS, APPS, "ann")
     assert folder.verify(KEYS, APPS).mine
@@ -217,7 +217,7 @@ def test_ctrl_c_during_a_call_of_the_crate_changes_nothing(monkeypatch):
 
 
 def test_a_kill_between_two_renames_leaves_a_usable_folder(be):
-    PUT.write_bytes(phase2.contribute(PUT.read_bytes(), "ben"))
+    PUT.write_bytes(phase2.add_contribution(PUT.read_bytes(), "ben"))
     Path("keys/Box/.shut.zkey.next").write_bytes(b"left behind")
     be("ben")
     own = folder.contribute(KEYS, APPS, "ben").contributors[-1]

@@ -13,7 +13,7 @@ from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.bits import from_bits, is_zero, to_bits
 from grail.zk.gadgets.poseidon import poseidon
 from grail.zk.r1cs import MODULUS
-from grail.zk.unused_wires import restricted
+from grail.zk.unused_wires import find_restricted_wires
 
 SEEDS = range(12)
 INPUTS = [3, 5, 7, 11]
@@ -73,7 +73,7 @@ def test_blocks_give_the_bytes_and_the_key_of_their_constraints(seed):
 def test_Z5_blocks_hide_no_unused_wire_and_no_unused_comparison(seed):
     circuit = drawn(seed)
     rows, given = [*circuit.constraints], {1, 2}
-    touched, _ = restricted([*circuit.rules()], [], given)
+    touched, _ = find_restricted_wires([*circuit.rules()], [], given)
     assert circuit.touched(given) == touched
     assert circuit.touched_inputs(given) == touched & {1, 2, 3, 4}
     assert [circuit.constraints[i] for i in range(0, len(rows), 7)] == rows[::7]

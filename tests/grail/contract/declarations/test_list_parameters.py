@@ -11,15 +11,15 @@ from two_meanings import app_of
 
 import grail
 from grail import I64, U64, Hash, Length, Owner, PooledApp, Token, action, where
-from grail.commands.app_arguments import read as from_shell
+from grail.commands.app_arguments import parse_method_arguments as from_shell
 from grail.contract import app_bytes
 from grail.contract.abi.parsing import parse_parameter_type
 from grail.contract.description import ExecutionPath
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
-from grail.page.api.arguments import parameters as on_page
-from grail.page.api.arguments import read as from_page
-from grail.page.app_forms import _field
+from grail.page.api.arguments import describe_parameters as on_page
+from grail.page.api.arguments import parse_json_arguments as from_page
+from grail.page.app_forms import _render_parameter_field
 
 
 class Lists(PooledApp):
@@ -140,7 +140,7 @@ def test_a_shell_a_form_and_a_file_give_the_same_list(real, tmp_path):
     assert [app.reader.read(method, (), each) for each in forms] == [wanted] * 4
     with pytest.raises(InvalidInput):  # a page reads no files
         app.reader.read(method, (), from_page(app, method, {"payments": f"@{file}"}))
-    assert "wallet or address: number" in str(_field(*on_page(app, method), ()))
+    assert "wallet or address: number" in str(_render_parameter_field(*on_page(app, method), ()))
     assert "0 to 2 items" in str(inspect.signature(real.app("L").send))
 
 

@@ -12,7 +12,7 @@ from grail import SATS, U64, Map, PooledApp, action
 from grail.contract.abi.composites import ListOf
 from grail.contract.field_classes import FIELD_CLASSES
 from grail.errors import Unsatisfied
-from grail.page.api.words import change_rows
+from grail.page.api.words import format_change_rows
 
 
 class Colour(StrEnum):
@@ -79,7 +79,7 @@ def test_a_write_of_none_is_shown_as_no_removal(net):
     for each in (preview, receipt, pickle.loads(pickle.dumps(receipt)), app.history()[-1]):
         assert each.wrote == {"limits[1]": None, "limits[2]": None}
         assert "removes limits[1] writes limits[2] = None" in " ".join(str(each).split())
-    rows = change_rows(app.state, app.state, receipt)
+    rows = format_change_rows(app.state, app.state, receipt)
     assert ["removed" in text for _, text in rows] == [True, False]
 
 

@@ -11,7 +11,7 @@ from grail import U64, PooledApp, action
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput
 from grail.zk.circuit import Circuit
-from grail.zk.gadgets.bitwise import combine
+from grail.zk.gadgets.bitwise import apply_bitwise
 from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.signed import SInt
 
@@ -64,7 +64,7 @@ def test_results_have_the_sign_that_their_operands_give_them(statement):
 def test_no_wire_is_left_to_the_prover(sign, is_signed):
     circuit = Circuit()
     a, b = UInt.checked(circuit.private("a"), 8), circuit.private("b")
-    combine(sign, a, SInt.biased(b, 8) if is_signed else UInt.checked(b, 8))
+    apply_bitwise(sign, a, SInt.from_biased(b, 8) if is_signed else UInt.checked(b, 8))
     assert circuit.free_signals([0b0101_0011, 0b0011_0101]) == ()
 
 

@@ -16,7 +16,7 @@ from two_meanings import HEAD, Compiled, app_of, by_circuit, some_state
 
 import grail
 from grail import SATS, U64, Map, MaxBytes, OwnToken, PooledApp, Token, action
-from grail.zk.gadgets.bitwise import combine
+from grail.zk.gadgets.bitwise import apply_bitwise
 from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.signed import SInt
 from grail.zk.r1cs import MODULUS
@@ -29,8 +29,8 @@ URI = "https://example.org/a/text/of/over/31/bytes"
 @pytest.mark.parametrize("bias", [0, 4])
 def test_every_witness_of_a_bit_operation_has_pythons_result(sign, bias):
     def build(a, b):
-        other = SInt.biased(b, 3) if bias else UInt.checked(b, 3)
-        return [combine(sign, UInt.checked(a, 2), other).field]
+        other = SInt.from_biased(b, 3) if bias else UInt.checked(b, 3)
+        return [apply_bitwise(sign, UInt.checked(a, 2), other).field]
 
     def plain(a, b):
         return (eval(f"{a} {sign} {b - bias}") % MODULUS,) if a < 4 and b < 8 else None

@@ -10,13 +10,13 @@ import pytest
 
 import grail
 from grail.contract.plain import numbers
-from grail.contract.plain.numbers import LIMIT, MOST, Quotient, Signed, Unsigned
+from grail.contract.plain.numbers import LIMIT, MAX_UINT, Quotient, Signed, Unsigned
 from grail.contract.plain.refusal import Refusal
 from grail.contract.values import current_plain_call
 from grail.errors import Unsatisfied
 
 OPERANDS = [
-    *product((Unsigned, Quotient, int), (0, 1, 7, LIMIT - 1, LIMIT, MOST)),
+    *product((Unsigned, Quotient, int), (0, 1, 7, LIMIT - 1, LIMIT, MAX_UINT)),
     *product((Signed, int), (-LIMIT, -7, -1, 0, 2, LIMIT - 1)),
 ]
 

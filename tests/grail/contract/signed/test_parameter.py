@@ -19,9 +19,9 @@ from grail.contract.signed import text
 from grail.contract.signed.keys import derive_storable_key
 from grail.contract.signed.parameter import WRONG_KEY, WRONG_SCOPE
 from grail.errors import InvalidInput, Unsatisfied
-from grail.page.api.arguments import parameters as on_page
-from grail.page.api.arguments import read as from_page
-from grail.page.app_forms import _field
+from grail.page.api.arguments import describe_parameters as on_page
+from grail.page.api.arguments import parse_json_arguments as from_page
+from grail.page.app_forms import _render_parameter_field
 from grail.simulation.signers import derive_signing_secret
 from grail.storage.store import MemoryStore
 
@@ -173,7 +173,7 @@ def test_the_shell_and_a_form_take_the_same_text(real, tmp_path):
     assert read(method, (), from_page(app.inner, method, {"cheque": signed})) == read(
         method, [signed], {}
     )
-    assert "signed message" in str(_field(*on_page(app.inner, method), ()))
+    assert "signed message" in str(_render_parameter_field(*on_page(app.inner, method), ()))
     assert "Cheque(to, sats, nonce)" in str(inspect.signature(app.cash))
 
 

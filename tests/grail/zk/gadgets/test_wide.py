@@ -80,12 +80,12 @@ def test_L4_wide_results_are_pythons_or_refused(gadget, python, widths):
     [
         *((op, op, 2) for op in (operator.add, operator.sub, operator.mul)),
         (operator.neg, operator.neg, 1),
-        (SInt.less, operator.lt, 2),
+        (SInt.is_less_than, operator.lt, 2),
         (signed.mul_div, mul_divmod, 3),
     ],
 )
 def test_L4_signed_results_are_pythons_or_refused(gadget, python, count, bits):
-    run, random = runner(*built(SInt.biased, gadget, [bits] * count)), Random(2)
+    run, random = runner(*built(SInt.from_biased, gadget, [bits] * count)), Random(2)
     for _ in range(150):
         sizes = [some(random, bits - 1) for _ in range(count)]
         values = [random.choice((size, ~size)) for size in sizes]
@@ -120,7 +120,7 @@ def test_Z18_no_other_quotient_that_fits_the_field_equation_has_a_proof(widths):
 
 def test_Z18_every_witness_of_a_small_signed_division_is_pythons():
     def build(a, c):
-        found = signed.mul_div(SInt.biased(a, 2), SInt.constant(1), SInt.biased(c, 2))
+        found = signed.mul_div(SInt.from_biased(a, 2), SInt.constant(1), SInt.from_biased(c, 2))
         return [each.field for each in found]
 
     def python(a, c):
@@ -135,4 +135,4 @@ def test_constants_follow_the_same_limits_as_wires():
     with pytest.raises(Unsatisfied):
         wide.multiply(big, big)
     with pytest.raises(Unsatisfied):
-        SInt.constant(-LIMIT) - SInt.biased(Field.constant(3), 2)
+        SInt.constant(-LIMIT) - SInt.from_biased(Field.constant(3), 2)
