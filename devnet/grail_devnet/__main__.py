@@ -28,7 +28,7 @@ from grail_devnet.backend.sandbox import lacks
 from grail_devnet.bootstrap.zones import ZONES
 from grail_devnet.devnet import Devnet
 
-LOOK_SECONDS = 0.2
+POLL_SECONDS = 0.2
 """Seconds between two checks for ended processes and new requests."""
 
 
@@ -53,43 +53,53 @@ def main() -> int:
     parser.add_argument("--salvage", action="store_true", help="bring back a dead network's chain")
     parser.add_argument("--again", action="store_true", help="continue a stopped network")
     parser.add_argument("--upgrade", action="store_true", help="upgrade enclaves after the start")
-    given = vars(parser.parse_args())
-    given["node"] = sys.stdin.read() if given["node"] else None
-    name, folder = given.pop("name"), given.pop("folder")
-    salvage, again, upgrade = (given.pop(each) for each in ("salvage", "again", "upgrade"))
-    begin: Callable[..., Devnet] = Devnet.salvage if salvage else Devnet.start if again else Devnet
-    new = {} if salvage or again else given  # the other options are a new network's parameters
-    signal.signal(signal.SIGTERM, _interrupt)  # at any time, also while the network starts
+    options = vars(parser.parse_args())
+    options["node"] = sys.stdin.read() if options["node"] else None
+    name, folder = options.pop("name"), options.pop("folder")
+    salvage, resume, upgrade = (options.pop(flag) for flag in ("salvage", "again", "upgrade"))
+    start_devnet: Callable[..., Devnet] = (
+        Devnet.salvage if salvage else Devnet.start if resume else Devnet
+    )
+    new_network_options = (
+        {} if salvage or resume else options
+    )  # the other options are a new network's parameters
+    signal.signal(signal.SIGTERM, _raise_interrupt)  # at any time, also while the network starts
     try:
-        devnet = begin(name, folder=folder, progress=_tell_progress, daemon=True, **new)
+        devnet = start_devnet(
+            name, folder=folder, progress=_print_progress, daemon=True, **new_network_options
+        )
         if upgrade:
-            _upgrade(devnet)
+            _upgrade_or_stop(devnet)
     except GrailError as exc:
-        _tell(error=type(exc).__name__, message=str(exc), hint=exc.hint)
+        _print_json_line(error=type(exc).__name__, message=str(exc), hint=exc.hint)
         return 1
     except KeyboardInterrupt:
-        _tell(error="Unavailable", message="the devnet was interrupted during its start", hint="")
+        _print_json_line(
+            error="Unavailable", message="the devnet was interrupted during its start", hint=""
+        )
         return 1
-    stop = False
+    stop_requested = False
 
-    def keep(_number: int, _frame: object) -> None:
-        nonlocal stop
-        stop = True
+    def request_stop(_signum: int, _frame: object) -> None:
+        nonlocal stop_requested
+        stop_requested = True
 
-    signal.signal(signal.SIGUSR1, keep)
+    signal.signal(signal.SIGUSR1, request_stop)
     try:
-        _tell(ready=devnet.name, folder=str(devnet.folder.path))
+        _print_json_line(ready=devnet.name, folder=str(devnet.folder.path))
         write_to(devnet.folder.path / "logs" / "manager.log")  # nobody reads the pipe any more
-        for lack in lacks(devnet.folder.sandbox):
-            print(f"enclaves are not isolated from this machine: {lack}", flush=True)  # noqa: T201
-        while devnet.folder.is_ours and not stop:  # without its folder, the network is unusable
+        for missing_feature in lacks(devnet.folder.sandbox):
+            print(f"enclaves are not isolated from this machine: {missing_feature}", flush=True)  # noqa: T201
+        while (
+            devnet.folder.is_ours and not stop_requested
+        ):  # without its folder, the network is unusable
             devnet.processes()  # reaps children that ended
             devnet.serve_requests()
-            time.sleep(LOOK_SECONDS)
+            time.sleep(POLL_SECONDS)
     except KeyboardInterrupt:
         pass
     finally:
-        if stop:
+        if stop_requested:
             devnet.stop()
         elif devnet.folder.is_ours or (devnet.folder.path / FILE).exists():
             devnet.close()  # this network or another one lies there, and must stay
@@ -98,26 +108,26 @@ def main() -> int:
     return 0
 
 
-def _upgrade(devnet: Devnet) -> None:
+def _upgrade_or_stop(devnet: Devnet) -> None:
     try:
-        devnet.upgrade(_tell_progress)
+        devnet.upgrade(_print_progress)
     except BaseException:
         devnet.stop()
         raise
 
 
-def _interrupt(_number: int, _frame: object) -> None:
+def _raise_interrupt(_signum: int, _frame: object) -> None:
     signal.signal(signal.SIGTERM, signal.SIG_IGN)  # a second signal must not interrupt the shutdown
     raise KeyboardInterrupt
 
 
-def _tell(**fields: str) -> None:
+def _print_json_line(**fields: str) -> None:
     sys.stdout.write(json.dumps(fields) + "\n")
     sys.stdout.flush()
 
 
-def _tell_progress(text: str) -> None:
-    _tell(progress=text)
+def _print_progress(text: str) -> None:
+    _print_json_line(progress=text)
 
 
 if __name__ == "__main__":

@@ -30,10 +30,10 @@ from grail.wallet.payee import scripts
 
 TEACHER = "teacher"
 
-MOST_NAMES = 100
+MAX_NAMES = 100
 """Maximum number of wallets, of tokens, and of exercises that are kept for one student."""
 
-MOST_RENAMINGS = 5
+MAX_RENAMES = 5
 
 
 class WalletClaim(msgspec.Struct):
@@ -54,16 +54,16 @@ class TokenClaim(msgspec.Struct):
 
 
 class Report(msgspec.Struct):
-    """What a student's machine sends. `known` is the hash of the names that it has."""
+    """A student's names and results. `known` is the hash of the student's copy of all names."""
 
     name: str | None = None
-    wallets: Annotated[list[WalletClaim], msgspec.Meta(max_length=MOST_NAMES)] = []
-    tokens: Annotated[list[TokenClaim], msgspec.Meta(max_length=MOST_NAMES)] = []
-    results: Annotated[dict[ExerciseName, Progress], msgspec.Meta(max_length=MOST_NAMES)] = {}
+    wallets: Annotated[list[WalletClaim], msgspec.Meta(max_length=MAX_NAMES)] = []
+    tokens: Annotated[list[TokenClaim], msgspec.Meta(max_length=MAX_NAMES)] = []
+    results: Annotated[dict[ExerciseName, Progress], msgspec.Meta(max_length=MAX_NAMES)] = {}
     known: str | None = None
 
 
-class Register:
+class ClassRegister:
     """The students of a class. It outlives `grail devnet load`, which replaces the files."""
 
     def __init__(self, store: Store, zkbtc: App) -> None:
@@ -72,55 +72,61 @@ class Register:
         self._labels = Labels(store, zkbtc)
         self._faucet = account.Account.find(store, FAUCET, REGTEST)
 
-    def enrol(self, student_id: str, name: str | None = None) -> Student:
-        """Return a student, who may be new or want another name.
+    def enroll_student(self, student_id: str, name: str | None = None) -> Student:
+        """Add or rename a student if necessary, and return the student.
 
         Raises `InvalidInput` for a malformed name, and `Refused` if it is somebody else's.
         """
         student = self.students.get(student_id)
         if student is not None and name in {None, student.name}:
             return student
-        taken = {
-            at_a_glance(each): each
-            for other, found in self.students.items()
-            for each in found.names
-            if other != student_id
+        taken_names = {
+            at_a_glance(used_name): used_name
+            for other_id, classmate in self.students.items()
+            for used_name in classmate.names
+            if other_id != student_id
         } | {TEACHER: TEACHER}
         if name is None:
-            numbered = (f"student-{number}" for number in count(len(self.students) + 1))
-            name = next(each for each in numbered if at_a_glance(each) not in taken)
+            default_names = (f"student-{number}" for number in count(len(self.students) + 1))
+            name = next(
+                candidate
+                for candidate in default_names
+                if at_a_glance(candidate) not in taken_names
+            )
         if not account.NAME.fullmatch(name):
             raise InvalidInput(
                 f"name: got {as_given(name, 40)}{foreign(name)}",
                 hint='use 1 to 32 of a-z, 0-9, dash and underscore, as in name="ann"',
             )
-        if other := taken.get(at_a_glance(name)):
+        if similar_name := taken_names.get(at_a_glance(name)):
             raise Refused(
                 "NameTaken",
-                f"somebody in this class is called {other} already",
+                f"somebody in this class is called {similar_name} already",
                 hint="choose another name, for example with a letter of your surname",
             )
         if student is None:
             student = Student([], datetime.now(UTC).isoformat(timespec="seconds"))
-        elif name not in student.names and len(student.names) > MOST_RENAMINGS:
-            raise Refused("QuotaExceeded", f"you have changed your name {MOST_RENAMINGS} times")
-        student.names = [*(each for each in student.names if each != name), name]
+        elif name not in student.names and len(student.names) > MAX_RENAMES:
+            raise Refused("QuotaExceeded", f"you have changed your name {MAX_RENAMES} times")
+        student.names = [*(old_name for old_name in student.names if old_name != name), name]
         return self.students.setdefault(student_id, student)
 
-    def record(self, student_id: str, report: Report) -> Student:
-        """Keep a student's results, and those of his names whose proofs hold."""
-        student = self.enrol(student_id, report.name)
+    def record_report(self, student_id: str, report: Report) -> Student:
+        """Store a student's results, and the wallet and token names with valid proofs."""
+        student = self.enroll_student(student_id, report.name)
         for wallet in report.wallets:
-            _keep(student.wallets, wallet.name, _script(student_id, wallet))
+            _store_within_quota(
+                student.wallets, wallet.name, _verify_wallet_claim(student_id, wallet)
+            )
         for token in report.tokens:
-            _keep(student.tokens, token.name, _token(student, token))
+            _store_within_quota(student.tokens, token.name, _verify_token_claim(student, token))
         for exercise, progress in report.results.items():
-            if exercise in student.results or len(student.results) < MOST_NAMES:
+            if exercise in student.results or len(student.results) < MAX_NAMES:
                 student.results[exercise] = max(progress, student.results.get(exercise, progress))
         return student
 
     def save(self) -> bytes:
-        """Write the files that have changed, and return that of the names."""
+        """Write the files that have changed, and return the content of the names file."""
         self._labels.read()
         wallets = {
             qualify_with_student(name, TEACHER, wallet=True): script
@@ -148,12 +154,12 @@ class Register:
         return files[class_names.FILE]
 
 
-def _keep(given: dict[str, str], name: str, value: str | None) -> None:
-    if value is not None and (name in given or len(given) < MOST_NAMES):
-        given[name] = value
+def _store_within_quota(entries: dict[str, str], name: str, value: str | None) -> None:
+    if value is not None and (name in entries or len(entries) < MAX_NAMES):
+        entries[name] = value
 
 
-def _script(student_id: str, claim: WalletClaim) -> str | None:
+def _verify_wallet_claim(student_id: str, claim: WalletClaim) -> str | None:
     """The script of a wallet in hex, or None unless its key signed the claim."""
     if not account.NAME.fullmatch(claim.name):
         return None
@@ -165,17 +171,17 @@ def _script(student_id: str, claim: WalletClaim) -> str | None:
     return taproot.output(key).script_pubkey.hex()
 
 
-def _token(student: Student, claim: TokenClaim) -> str | None:
+def _verify_token_claim(student: Student, claim: TokenClaim) -> str | None:
     """The id of a token, or None unless a coin of the student's wallets created it."""
     try:
         token, parent = App.from_text(claim.token), Tx.parse(claim.parent)
     except GrailError:
         return None
-    created = (
+    is_creator = (
         claim.vout < len(parent.outputs)
         and parent.outputs[claim.vout].script.hex() in student.wallets.values()
         and identity_of(parent.outpoint(claim.vout)) == token.identity
     )
     # A tag may be any character. One that cannot be encoded would block every later `save`.
-    printable = token.tag.isprintable() and names.NAME.fullmatch(claim.name)
-    return str(token) if created and printable else None
+    is_printable = token.tag.isprintable() and names.NAME.fullmatch(claim.name)
+    return str(token) if is_creator and is_printable else None

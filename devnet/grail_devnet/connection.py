@@ -1,4 +1,4 @@
-"""What `grail.connect()` returns for a devnet on this machine. It undoes by saved states."""
+"""The connection that `grail.connect()` returns for a devnet. Its undo uses saved states."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ from grail.payments.receipt import Receipt
 from grail.payments.session import Session
 from grail.storage.store import MemoryStore
 from grail.wallet.account import Account
-from grail_devnet.network.state_lock import locked
+from grail_devnet.network.state_lock import hold_state_lock
 
 if TYPE_CHECKING:
     from grail_devnet.devnet import Devnet
 
-_OPEN: weakref.WeakSet[DevnetConnection] = weakref.WeakSet()
+_OPEN_CONNECTIONS: weakref.WeakSet[DevnetConnection] = weakref.WeakSet()
 """The connections of this process. A revert updates all that lead to its network."""
 
 
@@ -47,17 +47,17 @@ class DevnetConnection(Connection):
         self._undone: dict[str, Wallet] = {}
         self._stores: dict[str, MemoryStore] = {}
         """If the wallets are in memory, as in pytest: their copy for each saved state."""
-        _OPEN.add(self)
+        _OPEN_CONNECTIONS.add(self)
 
     @property
     def network(self) -> Devnet:
         """The devnet's processes, which can be killed, paused, partitioned and replaced."""
         from grail_devnet.devnet import Devnet  # most connections never need this slow import
 
-        if (own := Devnet.running_here(self._folder)) is not None:
-            return own
+        if (owned_devnet := Devnet.running_here(self._folder)) is not None:
+            return owned_devnet
         if self._devnet is None or not self._devnet.file.running:
-            self._detach()
+            self._detach_devnet()
             self._devnet = Devnet.attach(folder=self._folder)
         return self._devnet
 
@@ -65,26 +65,33 @@ class DevnetConnection(Connection):
     def _folder(self) -> Path:
         return self.session.file.folder
 
-    def _all(self) -> list[DevnetConnection]:
-        return [each for each in _OPEN if each._folder == self._folder]  # noqa: SLF001
+    def _list_open_connections(self) -> list[DevnetConnection]:
+        return [
+            connection for connection in _OPEN_CONNECTIONS if connection._folder == self._folder
+        ]  # noqa: SLF001
 
     def snapshot(self) -> DevnetSnapshot:
         """Save the state of the devnet: chain, mempool, operators and wallets."""
         from grail_devnet.network import saved_states
 
-        with locked(self._folder):  # or else another save's pause would count as `paused`
-            devnet, name = self.network, saved_states.temporary_name()
+        with hold_state_lock(self._folder):  # or else another save's pause would count as `paused`
+            devnet, name = self.network, saved_states.allocate_snapshot_name()
             devnet.check_revertible()  # an `undo` must fail before its block runs
-            found = devnet.processes()
+            processes = devnet.processes()
             snapshot = DevnetSnapshot(
                 self.height,
                 name,
-                {each: tuple(each.session.receipts) for each in self._all()},
-                dead=tuple(each.name for each in found if not each.alive),
-                paused=tuple(each.name for each in found if each.alive and each.paused),
+                {
+                    connection: tuple(connection.session.receipts)
+                    for connection in self._list_open_connections()
+                },
+                dead=tuple(process.name for process in processes if not process.alive),
+                paused=tuple(
+                    process.name for process in processes if process.alive and process.paused
+                ),
             )
             self.save(name)
-        weakref.finalize(snapshot, saved_states.remove, saved_states.folder_of(name))
+        weakref.finalize(snapshot, saved_states.delete_state, saved_states.folder_of(name))
         return snapshot
 
     def save(self, name: str) -> None:
@@ -93,11 +100,11 @@ class DevnetConnection(Connection):
         The state is on the disk, so `grail devnet load NAME` finds it too.
         """
         settle_ended_calls()  # or else the state would record finished payments as unfinished
-        with locked(self._folder):
+        with hold_state_lock(self._folder):
             self.network.save(name)
-            for each in self._all():
-                if isinstance(each.session.store, MemoryStore):
-                    each._stores[name] = each.session.store.copy()  # noqa: SLF001
+            for connection in self._list_open_connections():
+                if isinstance(connection.session.store, MemoryStore):
+                    connection._stores[name] = connection.session.store.copy()  # noqa: SLF001
 
     def revert(self, to: SavedState | str) -> None:
         """Return to a snapshot, or to the state that `save` gave this name.
@@ -115,27 +122,27 @@ class DevnetConnection(Connection):
                 hint="take one first: before = net.snapshot()",
             )
         settle_ended_calls()
-        with locked(self._folder):
-            self._revert(to)
+        with hold_state_lock(self._folder):
+            self._restore_state(to)
 
-    def _revert(self, to: DevnetSnapshot | str) -> None:
-        devnet, name = self.network, to if isinstance(to, str) else to.name
+    def _restore_state(self, target: DevnetSnapshot | str) -> None:
+        devnet, name = self.network, target if isinstance(target, str) else target.name
         devnet.revert(name)
-        for each in self._all():
-            each.session.file = devnet.file
-            kept = each._stores.get(name)  # noqa: SLF001
-            if kept is not None and isinstance(each.session.store, MemoryStore):
-                each.session.store.restore(kept)
-            each.read_again()
-            receipts = each.session.receipts
-            if isinstance(to, str):
-                receipts[:] = [r for r in receipts if each.session.outbox.get(r.txid)]
+        for connection in self._list_open_connections():
+            connection.session.file = devnet.file
+            saved_store = connection._stores.get(name)  # noqa: SLF001
+            if saved_store is not None and isinstance(connection.session.store, MemoryStore):
+                connection.session.store.restore(saved_store)
+            connection.read_again()
+            receipts = connection.session.receipts
+            if isinstance(target, str):
+                receipts[:] = [r for r in receipts if connection.session.outbox.get(r.txid)]
             else:
-                receipts[:] = to.receipts.get(each, ())
-        if not isinstance(to, str):
-            for name in to.dead:
+                receipts[:] = target.receipts.get(connection, ())
+        if not isinstance(target, str):
+            for name in target.dead:
                 devnet.backend.kill(name)
-            for name in to.paused:
+            for name in target.paused:
                 devnet.backend.pause(name)
 
     def read_again(self) -> None:
@@ -154,11 +161,11 @@ class DevnetConnection(Connection):
 
         The devnet goes on.
         """
-        _OPEN.discard(self)
-        self._detach()
+        _OPEN_CONNECTIONS.discard(self)
+        self._detach_devnet()
         super().close()
 
-    def _detach(self) -> None:
+    def _detach_devnet(self) -> None:
         if self._devnet is not None:
             self._devnet.close()
             self._devnet = None

@@ -60,13 +60,13 @@ from grail_devnet.image.changed import copied
 from grail_devnet.image.launch import removed
 from grail_devnet.image.measure import measure
 from grail_devnet.network import clusters, miner, partitions, reverting, saved_states, status
-from grail_devnet.network.ending import detach, end
+from grail_devnet.network.ending import detach_from_network, shut_down_network
 from grail_devnet.network.equivocator import Equivocated, equivocate
 from grail_devnet.network.impostor import CHANGED, TurnedAway, attempt
 from grail_devnet.network.launcher import believe, disbelieve, policy
 from grail_devnet.network.manager_requests import SECONDS as ASKED_SECONDS
 from grail_devnet.network.manager_requests import ask_manager, serve_requests
-from grail_devnet.network.restart import restart, resume, salvage, upgrade_advice
+from grail_devnet.network.restart import format_upgrade_advice, restart, resume, salvage
 from grail_devnet.network.roster_change import JOIN_SECONDS, RosterChange
 from grail_devnet.network.startup import Plan, Progress, Started, zkbtc
 from grail_devnet.network.state import (
@@ -78,17 +78,17 @@ from grail_devnet.network.state import (
     end_network,
     stop_manager,
 )
-from grail_devnet.network.state_lock import locked
+from grail_devnet.network.state_lock import hold_state_lock
 from grail_devnet.network.status import Status
 from grail_devnet.network.upgrade import Upgrade, installed
-from grail_devnet.network.users_node import UsersNode, check_outside, refuse
+from grail_devnet.network.users_node import UsersNode, check_outside_folder, reject_if_users_node
 
 LINE = b"# another build\n"
 """The line that `accept_build()` appends to a file, once more for each new build."""
 
 __all__ = ["DOWN_SECONDS", "LINE", "STOP_SECONDS", "Devnet", "end_network"]
 
-_HERE: weakref.WeakValueDictionary[Path, Devnet] = weakref.WeakValueDictionary()
+_OWNED_DEVNETS: weakref.WeakValueDictionary[Path, Devnet] = weakref.WeakValueDictionary()
 
 
 class Devnet(Renderable):
@@ -150,57 +150,63 @@ class Devnet(Renderable):
         if deploy:
             check_provable(operators, quorum)
         check_quorum(operators, quorum)
-        miner.check(block_time)
+        miner.check_block_time(block_time)
         notebook.end_earlier_run()
         if folder is None:
             clear_unnamed(networks_folder())
         name = name or f"py-{os.getpid()}-{secrets.token_hex(3)}"
         path = folder or folder_of(name)
-        theirs = UsersNode(node, cookie, wallet).checked(
+        external_node = UsersNode(node, cookie, wallet).validate_options(
             path, block_time, node_port=node_port, bitcoind=bitcoind, containers=containers
         )
-        plan = Plan(operators, quorum, deploy, node_port, bitcoind, rogue, replicas, zones, theirs)
+        plan = Plan(
+            operators, quorum, deploy, node_port, bitcoind, rogue, replicas, zones, external_node
+        )
         if keys is not None:
-            check_outside(path, "folder of keys", keys := read_folder_path(keys))
+            check_outside_folder(path, "folder of keys", keys := read_folder_path(keys))
             plan = replace(plan, keys=NetworkKeys.from_folder(keys, show_progress=progress is None))
-        if kept := saved_states.set_aside(path):
-            notebook.note(kept)
+        if notice := saved_states.set_aside(path):
+            notebook.note(notice)
         self._claim = claim = Claim.take(path, daemon=daemon)
         try:
-            backend = backends.choose(claim.folder.path, containers=containers, replicas=replicas)
+            backend = backends.choose_backend(
+                claim.folder.path, containers=containers, replicas=replicas
+            )
         except BaseException:
             claim.release()
             raise
         self._portal, self._nodes = Portal(), list[Node]()
         self._end: Callable[[], object] = weakref.finalize(
-            self, end, claim, backend, self._portal, self._nodes
+            self, shut_down_network, claim, backend, self._portal, self._nodes
         )
         try:
             with showing("devnet", plan.operators + 7, shown=progress is None) as bar:
-                say = progress or bar
+                report_progress = progress or bar
                 if claim.stale:
-                    say("clearing away a devnet that ended without `down`")
-                started = Started(plan, claim.folder, backend, say)
+                    report_progress("clearing away a devnet that ended without `down`")
+                startup = Started(plan, claim.folder, backend, report_progress)
                 manager = (os.getpid(), start_time(os.getpid()) or 0)
-                file = self._portal.call(started.run, name, manager)
-                miner.remember(file.folder, block_time)
+                file = self._portal.call(startup.run, name, manager)
+                miner.save_block_time(file.folder, block_time)
         except BaseException as exc:
             if isinstance(exc, GrailError):
                 with contextlib.suppress(InvalidInput):  # no node was started yet
                     bitcoind_process.explain(exc, backend.logs(bitcoind_process.NAME, 200))
             self._end()
             raise
-        self._run(file, backend, bitcoind)
+        self._start_managing(file, backend, bitcoind)
         # Keep a daemon's folder when it ends: a shutdown of the machine must not delete wallets.
         self._claim.kept = self._stays = daemon
         notebook.started(self)
 
-    def _run(self, file: NetworkFile, backend: ProcessBackend, bitcoind: Path | None) -> None:
-        self._open(file, backend)
-        self._bitcoind, _HERE[file.folder] = bitcoind, self
-        self._portal.call(miner.start, file)
+    def _start_managing(
+        self, file: NetworkFile, backend: ProcessBackend, bitcoind: Path | None
+    ) -> None:
+        self._open_network(file, backend)
+        self._bitcoind, _OWNED_DEVNETS[file.folder] = bitcoind, self
+        self._portal.call(miner.start_mining, file)
 
-    def _open(self, file: NetworkFile, backend: ProcessBackend) -> None:
+    def _open_network(self, file: NetworkFile, backend: ProcessBackend) -> None:
         self.file = file
         self.folder = StateFolder(file.folder)
         self.backend = backend
@@ -229,7 +235,9 @@ class Devnet(Renderable):
         `DecodeError` if its files are damaged.
         """
         self = cls.__new__(cls)
-        self._bring_back(folder or folder_of(name), salvage, bitcoind, progress, daemon=daemon)
+        self._start_from_folder(
+            folder or folder_of(name), salvage, bitcoind, progress, daemon=daemon
+        )
         self._salvaged = True
         return self
 
@@ -257,19 +265,19 @@ class Devnet(Renderable):
         `DecodeError` if its files are damaged.
         """
         path = folder or folder_of(name)
-        named = name if folder is None else None
+        new_name = name if folder is None else None
         self = cls.__new__(cls)
-        self._bring_back(path, resume, bitcoind, progress, daemon=daemon, name=named)
+        self._start_from_folder(path, resume, bitcoind, progress, daemon=daemon, name=new_name)
         self.folder.stopped.unlink(missing_ok=True)
         self._claim.stopped = self._stays = True
-        if not daemon and (advice := upgrade_advice(self.file)):
+        if not daemon and (advice := format_upgrade_advice(self.file)):
             notebook.note(advice)
         return self
 
-    def _bring_back(
+    def _start_from_folder(
         self,
         path: Path,
-        how: Callable[..., Coroutine[object, object, NetworkFile]],
+        start_network: Callable[..., Coroutine[object, object, NetworkFile]],
         bitcoind: Path | None,
         progress: Progress | None,
         *,
@@ -277,20 +285,24 @@ class Devnet(Renderable):
         name: str | None = None,
     ) -> None:
         """Start a network from its folder, perhaps under a new `name`. The folder always stays."""
-        old = load(path)
-        old = replace(old, name=name or old.name)
+        old_file = load(path)
+        old_file = replace(old_file, name=name or old_file.name)
         self._claim = claim = Claim.take(path, daemon=daemon, keep=True)
         self._portal, self._nodes = Portal(), []
-        backend = backends.attach(claim.folder.path)
-        self._end = weakref.finalize(self, end, claim, backend, self._portal, self._nodes)
+        backend = backends.attach_backend(claim.folder.path)
+        self._end = weakref.finalize(
+            self, shut_down_network, claim, backend, self._portal, self._nodes
+        )
         try:
             manager = (os.getpid(), start_time(os.getpid()) or 0)
-            say = progress or (lambda _: None)
-            file = self._portal.call(how, old, backend, bitcoind, say, manager)
+            report_progress = progress or (lambda _: None)
+            file = self._portal.call(
+                start_network, old_file, backend, bitcoind, report_progress, manager
+            )
         except BaseException:
             self._end()
             raise
-        self._run(file, backend, bitcoind)
+        self._start_managing(file, backend, bitcoind)
 
     @classmethod
     def attach(cls, name: str | None = None, *, folder: Path | None = None) -> Self:
@@ -305,20 +317,20 @@ class Devnet(Renderable):
                 f"devnet {file.name!r} is not running", hint="continue it: grail devnet start"
             )
         self = cls.__new__(cls)
-        self._attach(file)
+        self._attach_to_network(file)
         return self
 
     @staticmethod
     def running_here(folder: Path) -> Devnet | None:
         """The network in this folder, if this process runs it."""
-        found = _HERE.get(folder)
-        return found if found is not None and found.folder.is_ours else None
+        devnet = _OWNED_DEVNETS.get(folder)
+        return devnet if devnet is not None and devnet.folder.is_ours else None
 
-    def _attach(self, file: NetworkFile) -> None:
+    def _attach_to_network(self, file: NetworkFile) -> None:
         self._portal, self._nodes = Portal(), []
-        backend = backends.attach(file.folder)
-        self._end = weakref.finalize(self, detach, backend, self._portal, self._nodes)
-        self._open(file, backend)
+        backend = backends.attach_backend(file.folder)
+        self._end = weakref.finalize(self, detach_from_network, backend, self._portal, self._nodes)
+        self._open_network(file, backend)
 
     def _title(self) -> str:
         return f"devnet {self.file.name}"
@@ -331,7 +343,7 @@ class Devnet(Renderable):
                 f"any {self.configuration.quorum} of {len(self.file.operators)} must sign",
             ),
             ("enclaves", status.ISOLATION),
-            *(("fault", f"{each} runs a build with a fault") for each in self.folder.rogues),
+            *(("fault", f"{rogue} runs a build with a fault") for rogue in self.folder.rogues),
         ]
 
     @property
@@ -341,9 +353,9 @@ class Devnet(Renderable):
 
     def status(self) -> Status:
         """Return the current state of the node, the operators and all processes."""
-        return self._portal.call(self._status)
+        return self._portal.call(self._gather_status)
 
-    async def _status(self) -> Status:
+    async def _gather_status(self) -> Status:
         network = self.configuration.network
         return await status.gather(
             self.file, network.id, self.configuration.quorum, self.node.inner, self.processes()
@@ -376,13 +388,13 @@ class Devnet(Renderable):
         Raises `InvalidInput` for an address of another chain, or an amount below the dust limit.
         """
         payments, rate = [(address, whole(sats))], limit(fee_rate, "sat/vB")
-        return self._portal.call(self._faucet().pay, payments, confirm=confirm, fee_rate=rate)
+        return self._portal.call(self._open_faucet().pay, payments, confirm=confirm, fee_rate=rate)
 
     def mine(self, blocks: int = 1) -> list[BlockHash]:
         """Mine blocks. Raises `InvalidInput`."""
-        return self._portal.call(self._faucet().mine, whole(blocks, "blocks"))
+        return self._portal.call(self._open_faucet().mine, whole(blocks, "blocks"))
 
-    def _faucet(self) -> Faucet:
+    def _open_faucet(self) -> Faucet:
         network = self.configuration.network
         return Faucet.open(self.node.inner, self.file.folder, network.grail_outpoint, network.chain)
 
@@ -391,7 +403,7 @@ class Devnet(Renderable):
 
         `operator-01/enclave` ends only the operator's enclave.
         """
-        for node in self._expanded(name):
+        for node in self._resolve_node_names(name):
             self.backend.kill(node)
 
     def kill_zone(self, zone: str) -> None:
@@ -407,7 +419,7 @@ class Devnet(Renderable):
             )
         self.kill(zone)
 
-    def _expanded(self, name: str) -> list[str]:
+    def _resolve_node_names(self, name: str) -> list[str]:
         return clusters.expanded(name, self.file.operators)
 
     def restart(self, name: str) -> None:
@@ -417,30 +429,32 @@ class Devnet(Renderable):
         the node has its old chain. Transactions in the node's mempool are lost. Raises
         `InvalidInput` if everything with this name runs already.
         """
-        if self._managed_here:
-            self._portal.call(restart, self.backend, self.file, self._expanded(name))
+        if self._is_manager:
+            self._portal.call(restart, self.backend, self.file, self._resolve_node_names(name))
         else:
-            self._ask_manager("restart", name)
+            self._send_manager_request("restart", name)
 
     def serve_requests(self) -> None:
         """Perform the actions that other processes have requested. The manager calls this."""
-        does = {
+        handlers = {
             "restart": lambda name: self.restart(str(name)),
-            "join": lambda count: self._join(int(count), lambda _: None),
+            "join": lambda count: self._add_operators(int(count), lambda _: None),
             "retire": lambda names: self.retire(*map(str, names)),
         }
-        serve_requests(self.folder, does)
+        serve_requests(self.folder, handlers)
 
     @property
-    def _managed_here(self) -> bool:
+    def _is_manager(self) -> bool:
         return self.file.manager[0] == os.getpid()
 
-    def _ask_manager(self, what: str, about: object, seconds: float = ASKED_SECONDS) -> None:
+    def _send_manager_request(
+        self, action: str, argument: object, timeout: float = ASKED_SECONDS
+    ) -> None:
         """Ask the manager for an action, then read the network's file again."""
-        ask_manager(self.folder, what, about, seconds)
+        ask_manager(self.folder, action, argument, timeout)
         self.file = load(self.file.folder)
         self.backend.close()
-        self.backend = backends.attach(self.file.folder)
+        self.backend = backends.attach_backend(self.file.folder)
 
     def pause(self, name: str) -> None:
         """Pause an operator. `resume()` lets the operator continue.
@@ -453,17 +467,17 @@ class Devnet(Renderable):
                 f"{name} cannot be paused: it would keep its ports, which the other zones need",
                 hint=f"kill the zone instead, so that another zone takes over: kill_zone({name!r})",
             )
-        for node in self._expanded(name):
+        for node in self._resolve_node_names(name):
             self.backend.pause(node)
 
     def resume(self, name: str) -> None:
         """Let an operator continue after `pause()` or `cut()`."""
-        for node in self._expanded(name):
+        for node in self._resolve_node_names(name):
             self.backend.resume(node)
 
     def cut(self, name: str) -> None:
         """Disconnect an operator, while its enclave keeps running. `resume()` connects it again."""
-        for node in self._expanded(name):
+        for node in self._resolve_node_names(name):
             self.backend.cut(node)
 
     def partition(self, *groups: Iterable[str]) -> None:
@@ -472,7 +486,7 @@ class Devnet(Renderable):
         Operators that are not named form one more group. Clients can reach all operators. Raises
         `InvalidInput`.
         """
-        partitions.split(self.file, groups)
+        partitions.partition_operators(self.file, groups)
 
     def heal(self) -> None:
         """End a partition."""
@@ -498,15 +512,15 @@ class Devnet(Renderable):
 
     def deploy(self, app: CompiledApp | None = None) -> Deployed:
         """Deploy zkBTC on a network that was started with `deploy=False`. Raises `InvalidInput`."""
-        return self._portal.call(self._deploy, app or zkbtc(self.folder, self.file.bundles))
+        return self._portal.call(self._deploy_zkbtc, app or zkbtc(self.folder, self.file.bundles))
 
-    async def _deploy(self, app: CompiledApp) -> Deployed:
+    async def _deploy_zkbtc(self, app: CompiledApp) -> Deployed:
         sockets = clusters.sockets(self.file.operators)
-        shown = RosterShown.from_fields((await sockets.ask(0, Frame(ROSTER_VIEW))).unwrap())
-        if shown.state is None:
+        roster_view = RosterShown.from_fields((await sockets.ask(0, Frame(ROSTER_VIEW))).unwrap())
+        if roster_view.state is None:
             raise Unavailable("the operators have not agreed on a roster")
-        roster = shown.state.roster
-        return await genesis.deploy(self._faucet(), sockets, self.configuration, app, roster)
+        roster = roster_view.state.roster
+        return await genesis.deploy(self._open_faucet(), sockets, self.configuration, app, roster)
 
     def change_roster(
         self,
@@ -526,31 +540,33 @@ class Devnet(Renderable):
         """
         # The progress bar has a step for the message "operators to join", and one for their links.
         # If this process starts the new operators, it also has a step for each operator.
-        joining = (add + 2 if self._managed_here else 2) if add else 0
-        with showing("roster", joining + 4, shown=progress is None) as bar:
-            say = progress or bar
-            self._portal.call(self._roster_change(say).has_key)
-            self._portal.call(self._roster_change(say).check, remove, add, quorum)
-            before = {operator.name for operator in self.file.operators}
+        join_steps = (add + 2 if self._is_manager else 2) if add else 0
+        with showing("roster", join_steps + 4, shown=progress is None) as bar:
+            report_progress = progress or bar
+            self._portal.call(self._make_roster_change(report_progress).has_key)
+            self._portal.call(self._make_roster_change(report_progress).check, remove, add, quorum)
+            old_names = {operator.name for operator in self.file.operators}
             if add:
-                say(f"operators to join: {add}")
-                self._join(add, say)
-            return self._portal.call(self._roster_change(say).run, remove, quorum, before)
+                report_progress(f"operators to join: {add}")
+                self._add_operators(add, report_progress)
+            return self._portal.call(
+                self._make_roster_change(report_progress).run, remove, quorum, old_names
+            )
 
-    def _join(self, count: int, progress: Progress) -> None:
+    def _add_operators(self, count: int, progress: Progress) -> None:
         """Start new operators. Returns when they know all rosters."""
-        if not self._managed_here:
-            self._ask_manager("join", count, JOIN_SECONDS)
+        if not self._is_manager:
+            self._send_manager_request("join", count, JOIN_SECONDS)
             return
-        change = self._roster_change(progress)
+        change = self._make_roster_change(progress)
         try:
             self._portal.call(change.join, count)
         finally:
             self.file = change.file
 
-    def _roster_change(self, progress: Progress = lambda _: None) -> RosterChange:
-        node, policy = self.node.inner, self.configuration
-        return RosterChange(self.file, self.folder, self.backend, node, policy, progress)
+    def _make_roster_change(self, progress: Progress = lambda _: None) -> RosterChange:
+        node, configuration = self.node.inner, self.configuration
+        return RosterChange(self.file, self.folder, self.backend, node, configuration, progress)
 
     def accept_build(
         self, changed: str = CHANGED, line: bytes = LINE, *, file: Path | None = None
@@ -566,22 +582,22 @@ class Devnet(Renderable):
         no quorum agrees.
         """
         if file is not None:
-            return self._accept_measured(read_build(file))
+            return self._accept_external_build(read_build(file))
         number = len(self.folder.builds) + 1
         image = copied(self.folder.image, self.folder.build(number), changed, line * (number - 1))
         try:
-            return self._with_builds((), lambda images: images | {image.registers})
+            return self._change_accepted_builds((), lambda images: images | {image.registers})
         except BaseException:
             removed(image.folder)
             raise
 
-    def _accept_measured(self, build: Measurement) -> RosterState:
+    def _accept_external_build(self, build: Measurement) -> RosterState:
         pcrs = {index: build.pcrs[index] for index in MEASURED}
         registers = tuple(pcrs.values())
-        state = self._with_builds((), lambda images: images | {registers})
+        state = self._change_accepted_builds((), lambda images: images | {registers})
         pcrs[CONFIGURATION] = measured(self.folder.configuration.read_bytes())
-        place = self.folder.path / f"image-{pcrs[0].hex()[:12]}.json"
-        believe(place, Measurement(pcrs))
+        measurement_file = self.folder.path / f"image-{pcrs[0].hex()[:12]}.json"
+        believe(measurement_file, Measurement(pcrs))
         return state
 
     def drop_build(self, build: str) -> RosterState:
@@ -599,11 +615,11 @@ class Devnet(Renderable):
                 "the newest build stays accepted, because new operators run it",
                 hint="accept another build first",
             )
-        change = self._roster_change()
-        image, running = self._portal.call(change.runs, build)
-        if running:
-            self._portal.call(change.check, running, 0, None)
-        state = self._with_builds(running, lambda images: images - {image})
+        change = self._make_roster_change()
+        image, affected_operators = self._portal.call(change.runs, build)
+        if affected_operators:
+            self._portal.call(change.check, affected_operators, 0, None)
+        state = self._change_accepted_builds(affected_operators, lambda images: images - {image})
         disbelieve(self.folder, state)
         return state
 
@@ -618,45 +634,47 @@ class Devnet(Renderable):
         Returns the newest roster. Raises `InvalidInput` if the installed version has other signing
         rules, and `Unavailable`.
         """
-        if not self._managed_here:
+        if not self._is_manager:
             raise Unavailable(
                 "only the program that runs this network can move its operators",
                 hint="call devnet.upgrade() in that program, or run `grail devnet upgrade`",
             )
         with showing("upgrade", len(self.file.operators) + 3, shown=progress is None) as bar:
-            say = progress or bar
-            say("preparing the installed build")
+            report_progress = progress or bar
+            report_progress("preparing the installed build")
             image = installed(self.folder, self.configuration)
-            newest = self._portal.call(self._roster_change().newest)
-            if image.registers not in newest.images:
-                say("the quorum accepts the new build")
-                self._with_builds((), lambda images: images | {image.registers})
-            change = self._roster_change()
-            moving = Upgrade(self.file, self.backend, image)
+            newest_state = self._portal.call(self._make_roster_change().newest)
+            if image.registers not in newest_state.images:
+                report_progress("the quorum accepts the new build")
+                self._change_accepted_builds((), lambda images: images | {image.registers})
+            change = self._make_roster_change()
+            upgrade = Upgrade(self.file, self.backend, image)
             state = self._portal.call(change.newest)
-            spare = max(len(state.seats) - state.quorum, 1)
-            while some := moving.waiting()[:spare]:  # the others sign meanwhile
-                say(f"moving: {', '.join(operator.name for operator in some)}")
-                self._portal.call(moving.move, some)
+            batch_size = max(len(state.seats) - state.quorum, 1)
+            while batch := upgrade.waiting()[:batch_size]:  # the others sign meanwhile
+                report_progress(f"moving: {', '.join(operator.name for operator in batch)}")
+                self._portal.call(upgrade.move, batch)
                 self._portal.call(change.in_step, state.roster)
             if state.images != (image.registers,):
-                say("the quorum drops the old builds")
-                state = self._with_builds((), lambda _: {image.registers})
+                report_progress("the quorum drops the old builds")
+                state = self._change_accepted_builds((), lambda _: {image.registers})
                 disbelieve(self.folder, state)
         return state
 
-    def _with_builds(
-        self, remove: Collection[str], chosen: Callable[[frozenset[Image]], Collection[Image]]
+    def _change_accepted_builds(
+        self,
+        remove: Collection[str],
+        select_builds: Callable[[frozenset[Image]], Collection[Image]],
     ) -> RosterState:
         """Change to a roster that accepts other builds.
 
-        `chosen` gets the accepted builds, and returns the builds to accept. `remove` has the
+        `select_builds` gets the accepted builds, and returns the builds to accept. `remove` has the
         operators to remove.
         """
-        with showing("builds", 6, shown=True) as say:
-            change = self._roster_change(say)
+        with showing("builds", 6, shown=True) as report_progress:
+            change = self._make_roster_change(report_progress)
             self._portal.call(change.has_key)
-            images = chosen(frozenset(self._portal.call(change.newest).images))
+            images = select_builds(frozenset(self._portal.call(change.newest).images))
             names = {operator.name for operator in self.file.operators}
             self._portal.call(change.run, remove, None, names, images)
             return self._portal.call(change.newest)
@@ -670,7 +688,7 @@ class Devnet(Renderable):
         and `Unavailable` for an operator that is down or cut off.
         """
         operator = self.file.operator(name)
-        self._portal.call(self._roster_change().leave, operator, leaving=leaving)
+        self._portal.call(self._make_roster_change().leave, operator, leaving=leaving)
 
     def retire(self, *names: str) -> None:
         """End operators that are no longer in the newest roster, and forget their URLs.
@@ -679,12 +697,12 @@ class Devnet(Renderable):
         `InvalidInput` for an unknown operator, and for a member of the roster. Raises `Unavailable`
         if a backup could be lost.
         """
-        if not self._managed_here:
-            self._ask_manager("retire", names)
+        if not self._is_manager:
+            self._send_manager_request("retire", names)
             return
-        change = self._roster_change()
+        change = self._make_roster_change()
         self._portal.call(change.check_left, names)
-        self.backend.stop([node for name in names for node in self._expanded(name)])
+        self.backend.stop([node for name in names for node in self._resolve_node_names(name)])
         self.file = change.without(names)
 
     def save(self, name: str) -> Path:
@@ -694,38 +712,42 @@ class Devnet(Renderable):
         state with this name is replaced. Returns the folder of the saved state. Raises
         `InvalidInput` and `Unavailable`.
         """
-        refuse(self.folder.path, "saving a state")
-        with locked(self.folder.path):
+        reject_if_users_node(self.folder.path, "saving a state")
+        with hold_state_lock(self.folder.path):
             self._portal.call(bitcoind_process.save_mempool, self.node.inner)
-            own = self.running_here(self.folder.path)
-            return reverting.save(self.folder.path, name, own.backend if own else None)
+            owner = self.running_here(self.folder.path)
+            return reverting.pause_and_save(
+                self.folder.path, name, owner.backend if owner else None
+            )
 
     def check_revertible(self) -> None:
         """Raise `NotOnThisNetwork` if only another program can restart this network."""
-        reverting.check(self.folder)
+        reverting.check_revertible(self.folder)
 
     def revert(self, saved: str) -> None:
         """Return to a state that `save()` kept of this network. All processes start again.
 
         Raises `InvalidInput` for a state of another network, and the errors of `start()`.
         """
-        with locked(path := self.folder.path):
+        with hold_state_lock(path := self.folder.path):
             self.check_revertible()
-            if own := self.running_here(path):
-                reverting.revert(own.file, saved, own._rest, own._wake)  # noqa: SLF001
+            if owner := self.running_here(path):
+                reverting.revert_to_state(
+                    owner.file, saved, owner._stop_for_revert, owner._start_after_revert
+                )  # noqa: SLF001
             else:
                 reverting.revert_daemon(self.file, saved)
-            if own is not self:
+            if owner is not self:
                 self._end()
-                self._attach(load(path))
+                self._attach_to_network(load(path))
 
-    def _rest(self) -> None:
+    def _stop_for_revert(self) -> None:
         self._ending = self._claim.kept, self._claim.stopped
         self._claim.kept = True
         self._end()
 
-    def _wake(self) -> None:
-        self._bring_back(self.folder.path, resume, self._bitcoind, None, daemon=False)
+    def _start_after_revert(self) -> None:
+        self._start_from_folder(self.folder.path, resume, self._bitcoind, None, daemon=False)
         self._claim.kept, self._claim.stopped = self._ending
 
     @classmethod
@@ -743,7 +765,7 @@ class Devnet(Renderable):
         network with this name, and the same errors as `start()`.
         """
         path = folder_of(name)
-        with locked(path):
+        with hold_state_lock(path):
             if path.exists():
                 raise InvalidInput(
                     f"a devnet {name!r} exists already",
@@ -761,14 +783,14 @@ class Devnet(Renderable):
         Raises `Unavailable` if the manager is any other program, or if a process could not be
         ended.
         """
-        if self._managed_here:
+        if self._is_manager:
             if self._nodes and not is_on_own_node(self.folder.path):
                 self._portal.call(bitcoind_process.save_mempool, self.node.inner)
             self._claim.kept = self._claim.stopped = True
             self._end()
             return
-        known = self.folder.manager()
-        if known is None or not known.daemon:
+        manager = self.folder.manager()
+        if manager is None or not manager.daemon:
             raise Unavailable(
                 "this network runs in another program", hint="stop it there: devnet.stop()"
             )

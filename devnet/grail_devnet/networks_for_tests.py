@@ -39,13 +39,13 @@ class OnLocal:
     def __init__(self, quick: bool = False) -> None:
         self._quick = quick
         self._size = (1, 1) if quick else (OPERATORS, QUORUM)
-        self._lasting: LocalConnection | None = None
+        self._base_connection: LocalConnection | None = None
 
     @property
     def operators(self) -> Faults:
         """The network's operators."""
-        assert self._lasting is not None
-        return self._lasting.network
+        assert self._base_connection is not None
+        return self._base_connection.network
 
     @contextlib.contextmanager
     def fresh(self) -> Iterator[Connection]:
@@ -54,19 +54,19 @@ class OnLocal:
         Each test has a new connection, so that settings, caches and threads do not affect the next
         test.
         """
-        if self._lasting is None:
-            self._lasting = local(*self._size, proofs=not self._quick)
-        with self._lasting.undo(), self._lasting.connect() as net:
+        if self._base_connection is None:
+            self._base_connection = local(*self._size, proofs=not self._quick)
+        with self._base_connection.undo(), self._base_connection.connect() as net:
             yield net
 
     def logs(self) -> str:
         """Return the last lines of the operators' logs."""
-        return _logs(self.operators, self._size[0])
+        return _format_operator_logs(self.operators, self._size[0])
 
     def close(self) -> None:
         """End the network."""
-        if self._lasting is not None:
-            self._lasting.close()
+        if self._base_connection is not None:
+            self._base_connection.close()
 
 
 class OnDevnet:
@@ -91,7 +91,7 @@ class OnDevnet:
 
         If an earlier test left a process dead or paused, a new network is started.
         """
-        if self._devnet is None or not self._whole(self._devnet):
+        if self._devnet is None or not self._is_healthy(self._devnet):
             self.close()
             self._devnet = Devnet(
                 operators=OPERATORS,
@@ -109,12 +109,12 @@ class OnDevnet:
             yield net
 
     @staticmethod
-    def _whole(devnet: Devnet) -> bool:
+    def _is_healthy(devnet: Devnet) -> bool:
         return all(process.alive and not process.paused for process in devnet.processes())
 
     def logs(self) -> str:
         """Return the last lines of the operators' logs."""
-        return _logs(self.operators, OPERATORS)
+        return _format_operator_logs(self.operators, OPERATORS)
 
     def close(self) -> None:
         """End the devnet."""
@@ -147,6 +147,6 @@ NetworkForTests = OnLocal | OnDevnet | OnSimulation
 """A network for a series of tests. `fresh()` yields a connection for each test."""
 
 
-def _logs(operators: Faults, count: int) -> str:
-    names = [f"operator-{number + 1:02}" for number in range(count)]
-    return "\n".join(f"{name}:\n{operators.logs(name, LINES)}" for name in names)
+def _format_operator_logs(network: Faults, operator_count: int) -> str:
+    names = [f"operator-{number + 1:02}" for number in range(operator_count)]
+    return "\n".join(f"{name}:\n{network.logs(name, LINES)}" for name in names)

@@ -20,10 +20,10 @@ import pytest
 if TYPE_CHECKING:
     from grail.contract.guarded import PooledApp
 
-COUNTS = "grail_coverage"
+COUNTS_KEY = "grail_coverage"
 """The key of a worker's counts in its output."""
 
-MISLEADING = (
+LINE_COVERAGE_WARNING = (
     "coverage.py counts every line of an app's actions as covered, because compiling runs them. "
     "--grail-coverage shows what the tests reached."
 )
@@ -40,7 +40,7 @@ def add_options(group: pytest.OptionGroup) -> None:
     group.addoption(
         "--grail-coverage-fail-under",
         metavar="PERCENT",
-        type=_percent,
+        type=_parse_percent,
         help="fail if less is covered",
     )
     group.addoption(
@@ -51,28 +51,33 @@ def add_options(group: pytest.OptionGroup) -> None:
     )
 
 
-def _percent(text: str) -> float:
+def _parse_percent(text: str) -> float:
     with suppress(ValueError):
         if 0 <= (percent := float(text.removesuffix("%"))) <= 100:
             return percent
     raise argparse.ArgumentTypeError(f"got {text!r}, expected a number from 0 to 100")
 
 
-def is_wanted(config: pytest.Config) -> bool:
+def is_coverage_requested(config: pytest.Config) -> bool:
     """Return whether an option asks for coverage."""
-    more = (
-        config.getoption(f"--grail-coverage-{each}") for each in ("lcov", "fail-under", "source")
+    option_values = (
+        config.getoption(f"--grail-coverage-{suffix}")
+        for suffix in ("lcov", "fail-under", "source")
     )
-    return config.getoption("--grail-coverage") or any(each is not None for each in more)
+    return config.getoption("--grail-coverage") or any(value is not None for value in option_values)
 
 
 def warn_of_line_coverage(reporter: pytest.TerminalReporter) -> None:
-    """Warn if coverage.py has measured a run with an app, unless the true report follows."""
+    """Warn if coverage.py measured a run with an app, unless `--grail-coverage` is on."""
     is_measured = (
         getattr(reporter.config.option, "cov_source", None) or "COVERAGE_RUN" in os.environ
     )
-    if is_measured and "grail.contract.guarded" in sys.modules and not is_wanted(reporter.config):
-        reporter.write_line(MISLEADING, yellow=True)
+    if (
+        is_measured
+        and "grail.contract.guarded" in sys.modules
+        and not is_coverage_requested(reporter.config)
+    ):
+        reporter.write_line(LINE_COVERAGE_WARNING, yellow=True)
 
 
 class CoveragePlugin:
@@ -82,36 +87,36 @@ class CoveragePlugin:
         from grail.contract.measure.coverage import Coverage
         from grail.contract.measure.recording import record_calls
 
-        self._config, here = config, config.invocation_params.dir
-        self._sources = [(here / p).resolve() for p in config.option.grail_coverage_source or ()]
+        self._config, cwd = config, config.invocation_params.dir
+        self._sources = [(cwd / p).resolve() for p in config.option.grail_coverage_source or ()]
         for path in self._sources:
             if not path.exists():
                 raise pytest.UsageError(f"--grail-coverage-source: there is no {path}")
         stack = ExitStack()
         config.add_cleanup(stack.close)
-        self._recorded = stack.enter_context(record_calls())
+        self._recording = stack.enter_context(record_calls())
         self._coverage = Coverage()
         self._failures: list[str] = []
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:
         """Add the counts of a worker. A worker that crashed has none."""
-        self._coverage.add_json(getattr(node, "workeroutput", {}).get(COUNTS, "[]"))
+        self._coverage.add_json(getattr(node, "workeroutput", {}).get(COUNTS_KEY, "[]"))
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         """Count the calls, write the file, and compare with the threshold."""
-        if not self._has_run(session.exitstatus):
+        if not self._has_run_tests(session.exitstatus):
             return
         if not self._config.pluginmanager.has_plugin("dsession"):  # else only workers ran tests
-            self._count()
+            self._collect_coverage()
         if hasattr(self._config, "workeroutput"):
-            self._config.workeroutput[COUNTS] = self._coverage.to_json()
+            self._config.workeroutput[COUNTS_KEY] = self._coverage.to_json()
             return
         if lcov := self._config.option.grail_coverage_lcov:
-            self._write(self._config.invocation_params.dir / lcov)
-        least = self._config.option.grail_coverage_fail_under
-        if least is not None and self._coverage.percent < least:
-            self._failures.append(f"the coverage is below {least:g} %")
+            self._write_lcov(self._config.invocation_params.dir / lcov)
+        min_percent = self._config.option.grail_coverage_fail_under
+        if min_percent is not None and self._coverage.percent < min_percent:
+            self._failures.append(f"the coverage is below {min_percent:g} %")
         if self._failures and session.exitstatus == pytest.ExitCode.OK:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
@@ -119,22 +124,24 @@ class CoveragePlugin:
         self, terminalreporter: pytest.TerminalReporter, exitstatus: int
     ) -> None:
         """Print the report."""
-        if not self._has_run(exitstatus):
+        if not self._has_run_tests(exitstatus):
             return
         terminalreporter.section("coverage of apps")
         if self._coverage.items:
             terminalreporter.write_line(self._coverage.text(self._config.rootpath))
         else:
-            where = ", ".join(map(str, self._sources or [self._config.rootpath]))
-            terminalreporter.write_line(f"the tests imported no app from {where}", yellow=True)
+            source_paths = ", ".join(map(str, self._sources or [self._config.rootpath]))
+            terminalreporter.write_line(
+                f"the tests imported no app from {source_paths}", yellow=True
+            )
         for failure in self._failures:
             terminalreporter.write_line(f"FAILED: {failure}", red=True, bold=True)
 
-    def _has_run(self, status: int) -> bool:
-        ended = status in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED)
-        return ended and not self._config.option.collectonly
+    def _has_run_tests(self, exit_status: int) -> bool:
+        is_complete = exit_status in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED)
+        return is_complete and not self._config.option.collectonly
 
-    def _write(self, path: Path) -> None:
+    def _write_lcov(self, path: Path) -> None:
         from grail.commands.output_files import write_files_atomically
         from grail.errors import InvalidInput
 
@@ -144,7 +151,7 @@ class CoveragePlugin:
         except (OSError, InvalidInput) as exc:
             self._failures.append(f"the LCOV file was not written: {exc}")
 
-    def _count(self) -> None:
+    def _collect_coverage(self) -> None:
         """Count the apps that tests deployed, and those that they only imported.
 
         Of a base class that was not deployed, only those methods count whose lines no derived class
@@ -153,64 +160,83 @@ class CoveragePlugin:
         from grail.contract.measure.coverage import measure_app_coverage
         from grail.contract.measure.other_apps import find_callee_rejections
 
-        deployed, imported = self._recorded.deployed, self._imported()
+        deployed_apps, imported_apps = self._recording.deployed, self._list_imported_apps()
         with warnings.catch_warnings(action="ignore"):  # deploying has shown them
-            apps = _distinct([*deployed, *imported])
-            endings = [*self._recorded.endings]
-            for app in {rules: each for each, rules in apps.items()}.values():
-                endings += find_callee_rejections(app, self._recorded.endings)
+            apps = _deduplicate_apps([*deployed_apps, *imported_apps])
+            endings = [*self._recording.endings]
+            for app in {rules: other_app for other_app, rules in apps.items()}.values():
+                endings += find_callee_rejections(app, self._recording.endings)
             lines: dict[type, set[tuple[str, int]]] = {}
             for app in sorted(filter(self._is_measured, apps), key=lambda a: -len(a.__mro__)):
-                alike = [each for each in apps if apps[each] == apps[app]]
-                is_only = ([each for each in alike if each in deployed] or alike) == [app]
-                items = [*measure_app_coverage(app, _home(app), endings, include_opened=is_only)]
-                derived = [found for each, found in lines.items() if issubclass(each, app)]
-                ran = [item for item, _ in items if item.kind == "line"]
-                lines[app] = {(item.file, item.line) for item in ran}
-                if derived and app not in deployed:
-                    inherited = set().union(*derived)
-                    own = {item.method for item in ran if (item.file, item.line) not in inherited}
-                    items = [(item, count) for item, count in items if item.method in own]
+                equivalent_apps = [other_app for other_app in apps if apps[other_app] == apps[app]]
+                is_unique = (
+                    [other_app for other_app in equivalent_apps if other_app in deployed_apps]
+                    or equivalent_apps
+                ) == [app]
+                items = [
+                    *measure_app_coverage(
+                        app, _get_source_file(app), endings, include_opened=is_unique
+                    )
+                ]
+                subclass_lines = [
+                    app_lines
+                    for other_app, app_lines in lines.items()
+                    if issubclass(other_app, app)
+                ]
+                line_items = [item for item, _ in items if item.kind == "line"]
+                lines[app] = {(item.file, item.line) for item in line_items}
+                if subclass_lines and app not in deployed_apps:
+                    inherited_lines = set().union(*subclass_lines)
+                    own_methods = {
+                        item.method
+                        for item in line_items
+                        if (item.file, item.line) not in inherited_lines
+                    }
+                    items = [(item, count) for item, count in items if item.method in own_methods]
                 self._coverage.add(items)
 
-    def _imported(self) -> list[type[PooledApp]]:
+    def _list_imported_apps(self) -> list[type[PooledApp]]:
         """Return the project's apps that have a name in their modules, unlike the audit's."""
         from grail.contract.guarded import PooledApp
 
-        def is_named(app: type) -> bool:
+        def is_module_attribute(app: type) -> bool:
             return getattr(sys.modules.get(app.__module__), app.__name__, None) is app
 
-        return [app for app in _derived(PooledApp) if is_named(app) and self._is_measured(app)]
+        return [
+            app
+            for app in _iter_subclasses(PooledApp)
+            if is_module_attribute(app) and self._is_measured(app)
+        ]
 
     def _is_measured(self, app: type) -> bool:
-        if not _home(app):
+        if not _get_source_file(app):
             return False
-        path = Path(_home(app)).resolve()
+        path = Path(_get_source_file(app)).resolve()
         if self._sources:
             return any(map(path.is_relative_to, self._sources))
         is_installed = {"site-packages", "dist-packages"} & {*path.parts}
         return path.is_relative_to(self._config.rootpath.resolve()) and not is_installed
 
 
-def _distinct(apps: Iterable[Any]) -> dict[type[PooledApp], object]:
+def _deduplicate_apps(apps: Iterable[Any]) -> dict[type[PooledApp], object]:
     """Return each app with its rules. A function may make the same class in each test."""
     from grail.contract.measure.recording import fingerprint_app, format_class_origin
     from grail.contract.pooled_compiler import describe
     from grail.errors import GrailError
 
-    first: dict[tuple[str, object], type[PooledApp]] = {}
+    unique_apps: dict[tuple[str, object], type[PooledApp]] = {}
     for app in dict.fromkeys(apps):
         with suppress(GrailError):  # nobody can deploy the class, so it has no calls to cover
-            first.setdefault((format_class_origin(app), fingerprint_app(describe(app))), app)
-    return {app: rules for (_, rules), app in first.items()}
+            unique_apps.setdefault((format_class_origin(app), fingerprint_app(describe(app))), app)
+    return {app: rules for (_, rules), app in unique_apps.items()}
 
 
-def _derived(base: type[PooledApp]) -> Iterator[type[PooledApp]]:
-    for each in base.__subclasses__():
-        yield each
-        yield from _derived(each)
+def _iter_subclasses(base: type[PooledApp]) -> Iterator[type[PooledApp]]:
+    for subclass in base.__subclasses__():
+        yield subclass
+        yield from _iter_subclasses(subclass)
 
 
-def _home(app: type) -> str:
-    """Return the file that defines a class, or an empty text."""
+def _get_source_file(app: type) -> str:
+    """Return the file that defines a class, or an empty string."""
     return getattr(sys.modules.get(app.__module__), "__file__", None) or ""

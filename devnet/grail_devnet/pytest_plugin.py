@@ -61,7 +61,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Measure the coverage of apps, if an option asks for it."""
-    if pytest_coverage.is_wanted(config):
+    if pytest_coverage.is_coverage_requested(config):
         if config.getoption("--grail-network") == "simulate":
             raise pytest.UsageError(
                 "--grail-coverage counts the paths of circuits, and a simulation has none: "
@@ -71,17 +71,17 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @contextmanager
-def _chosen(config: pytest.Config, fixture: str) -> Iterator[NetworkForTests]:
+def _open_selected_network(config: pytest.Config, fixture: str) -> Iterator[NetworkForTests]:
     from grail_devnet.networks_for_tests import OnDevnet, OnLocal, OnSimulation
 
-    chosen = config.getoption("--grail-network")
+    kind = config.getoption("--grail-network")
     network: NetworkForTests
-    if chosen in ("devnet", "containers"):
-        network = OnDevnet(containers=chosen == "containers")
-    elif chosen == "simulate":
+    if kind in ("devnet", "containers"):
+        network = OnDevnet(containers=kind == "containers")
+    elif kind == "simulate":
         network = OnSimulation()
     else:
-        network = OnLocal(chosen == "quick")
+        network = OnLocal(kind == "quick")
     config.stash.setdefault(NETWORKS, {})[fixture] = network
     with closing(network):
         yield network
@@ -89,14 +89,17 @@ def _chosen(config: pytest.Config, fixture: str) -> Iterator[NetworkForTests]:
 
 @pytest.fixture(scope="session")
 def _grail_network(request: pytest.FixtureRequest) -> Iterator[NetworkForTests]:
-    with _chosen(request.config, "net") as network:
+    with _open_selected_network(request.config, "net") as network:
         yield network
 
 
 @pytest.fixture(scope="module")
 def module_net(request: pytest.FixtureRequest) -> Iterator[Connection]:
     """A network that the tests of one module share. Each test uses `with module_net.undo():`."""
-    with _chosen(request.config, "module_net") as network, network.fresh() as connection:
+    with (
+        _open_selected_network(request.config, "module_net") as network,
+        network.fresh() as connection,
+    ):
         yield connection
 
 
@@ -119,20 +122,27 @@ def pytest_runtest_makereport(
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Add the operators' logs to a failed test's report, and shorten the traceback."""
     if call.excinfo is not None and not item.config.getoption("fulltrace"):
-        _end_at_the_call(call.excinfo.value, item.config.rootpath)
+        _trim_traceback(call.excinfo.value, item.config.rootpath)
     report = yield
     names, networks = getattr(item, "fixturenames", ()), item.config.stash.get(NETWORKS, {})
-    used = [network for name, network in networks.items() if name in names]
-    setattr(report, USED, bool(used))
-    if used and report.failed and call.when != "teardown" and (reason := _lacking(call)):
+    used_networks = [network for name, network in networks.items() if name in names]
+    setattr(report, USED, bool(used_networks))
+    if (
+        used_networks
+        and report.failed
+        and call.when != "teardown"
+        and (reason := _get_skip_reason(call))
+    ):
         report.outcome = "skipped"
         report.longrepr = (str(item.path), (item.location[1] or 0) + 1, f"Skipped: {reason}")
-    if report.failed and call.when == "call" and not _before_asking(call):
-        report.sections += [("operators' logs", logs) for logs in map(_logs, used) if logs]
+    if report.failed and call.when == "call" and not _is_client_side_error(call):
+        report.sections += [
+            ("operators' logs", logs) for logs in map(_read_operator_logs, used_networks) if logs
+        ]
     return report
 
 
-def _lacking(call: pytest.CallInfo[None]) -> str:
+def _get_skip_reason(call: pytest.CallInfo[None]) -> str:
     """Return the error's message if the test made a call that its network does not have."""
     from grail.errors import NotOnThisNetwork
 
@@ -141,22 +151,28 @@ def _lacking(call: pytest.CallInfo[None]) -> str:
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Say so if tests ran, and none on the network that the command line asked for."""
+    """Warn if no test used the network that `--grail-network` selected."""
     config = terminalreporter.config
     pytest_coverage.warn_of_line_coverage(terminalreporter)
-    chosen = config.getoption("--grail-network")
-    typed = any(str(word).startswith("--grail-network") for word in config.invocation_params.args)
-    reports = [each for kind in terminalreporter.stats.values() for each in kind]
-    used = [getattr(each, USED) for each in reports if hasattr(each, USED)]
-    if (typed or chosen in ("devnet", "containers")) and used and not any(used):
+    network_kind = config.getoption("--grail-network")
+    is_explicit = any(
+        str(word).startswith("--grail-network") for word in config.invocation_params.args
+    )
+    reports = [report for group in terminalreporter.stats.values() for report in group]
+    usage_flags = [getattr(report, USED) for report in reports if hasattr(report, USED)]
+    if (
+        (is_explicit or network_kind in ("devnet", "containers"))
+        and usage_flags
+        and not any(usage_flags)
+    ):
         terminalreporter.write_line(
-            f"--grail-network={chosen} had no effect: no test used the fixture `net` or "
+            f"--grail-network={network_kind} had no effect: no test used the fixture `net` or "
             "`module_net`. grail.local() always starts a local network.",
             yellow=True,
         )
 
 
-def _logs(network: NetworkForTests) -> str:
+def _read_operator_logs(network: NetworkForTests) -> str:
     """Return the operators' logs.
 
     Never raises, because an error in a pytest hook ends the whole test run.
@@ -167,14 +183,14 @@ def _logs(network: NetworkForTests) -> str:
         return f"not available: {type(exc).__name__}: {exc}"
 
 
-def _before_asking(call: pytest.CallInfo[None]) -> bool:
+def _is_client_side_error(call: pytest.CallInfo[None]) -> bool:
     """Return whether a test's error is of a kind that is raised before operators are asked."""
     from grail.errors import InvalidInput, Unsatisfied
 
     return call.excinfo is not None and isinstance(call.excinfo.value, InvalidInput | Unsatisfied)
 
 
-def _end_at_the_call(error: BaseException, project: Path) -> None:
+def _trim_traceback(error: BaseException, project: Path) -> None:
     """Cut the traceback of a `GrailError` after the line that called the SDK.
 
     The frames of an app that refuses stay, for `--pdb`. The error's message explains the rest.
@@ -186,17 +202,20 @@ def _end_at_the_call(error: BaseException, project: Path) -> None:
     library = Path(grail.__file__).parent
     if not isinstance(error, grail.GrailError) or library.is_relative_to(project / "sdk"):
         return
-    step = error.__traceback__
-    while step is not None and step.tb_next is not None:
-        if _package(step.tb_next) in {"grail", "grail_devnet"}:
-            if _package(step) not in {"_pytest", "pluggy"}:  # else our own fixture failed
-                step.tb_next = build_traceback(get_app_traceback_entries(error))
+    entry = error.__traceback__
+    while entry is not None and entry.tb_next is not None:
+        if _get_frame_package(entry.tb_next) in {"grail", "grail_devnet"}:
+            if _get_frame_package(entry) not in {
+                "_pytest",
+                "pluggy",
+            }:  # else our own fixture failed
+                entry.tb_next = build_traceback(get_app_traceback_entries(error))
             return
-        step = step.tb_next
+        entry = entry.tb_next
 
 
-def _package(step: TracebackType) -> str:
-    return str(step.tb_frame.f_globals.get("__name__")).partition(".")[0]
+def _get_frame_package(entry: TracebackType) -> str:
+    return str(entry.tb_frame.f_globals.get("__name__")).partition(".")[0]
 
 
 @pytest.fixture(scope="session")
@@ -204,8 +223,8 @@ def devnet() -> Iterator[Devnet]:
     """A running network of 16 operators with zkBTC. All tests of the session share it."""
     from grail_devnet.devnet import Devnet
 
-    with Devnet(progress=_quiet) as running:
-        yield running
+    with Devnet(progress=_ignore_progress) as network:
+        yield network
 
 
 @pytest.fixture
@@ -218,11 +237,11 @@ def fresh_devnet() -> Iterator[Callable[..., Devnet]]:
 
     with ExitStack() as stack:
 
-        def start(**options: Any) -> Devnet:
-            return stack.enter_context(Devnet(progress=_quiet, **options))
+        def start_devnet(**options: Any) -> Devnet:
+            return stack.enter_context(Devnet(progress=_ignore_progress, **options))
 
-        yield start
+        yield start_devnet
 
 
-def _quiet(_step: str) -> None:
+def _ignore_progress(_step: str) -> None:
     """Show no progress in tests."""

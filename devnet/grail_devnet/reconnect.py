@@ -1,4 +1,4 @@
-"""Connects the page's server to a devnet, and connects it again after the devnet's restart."""
+"""Connects the web UI's server to a devnet, and reconnects after the devnet restarts."""
 
 from __future__ import annotations
 
@@ -9,13 +9,15 @@ from grail.connection.connection import Connection, connect
 from grail.storage import network_file
 
 
-class Follower:
+class Reconnector:
     """The connection to the devnet with this name, or to the only devnet that runs."""
 
-    def __init__(self, name: str | None, opens: Callable[..., Connection] = connect) -> None:
+    def __init__(
+        self, name: str | None, open_connection: Callable[..., Connection] = connect
+    ) -> None:
         self._name = name
-        self._opens = opens
-        self._open: Connection | None = None
+        self._open_connection = open_connection
+        self._connection: Connection | None = None
         self._manager = (0, 0)
         self._lock = threading.Lock()
 
@@ -23,18 +25,18 @@ class Follower:
         """The connection, reopened if the devnet restarted. Raises `Unavailable` if none runs."""
         with self._lock:
             file = network_file.find(self._name)
-            if self._open is None or self._manager != file.manager:
-                self._shut()
-                self._open = self._opens(file, progress=False)
+            if self._connection is None or self._manager != file.manager:
+                self._close_connection()
+                self._connection = self._open_connection(file, progress=False)
                 self._manager, self._name = file.manager, file.name
-            return self._open
+            return self._connection
 
     def close(self) -> None:
         """Close the connection."""
         with self._lock:
-            self._shut()
+            self._close_connection()
 
-    def _shut(self) -> None:
-        if self._open is not None:
-            self._open.close()
-            self._open = None
+    def _close_connection(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+            self._connection = None

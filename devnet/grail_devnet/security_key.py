@@ -54,13 +54,15 @@ class SecurityKey:
 
     def create(self, owner: XOnlyKey, name: str) -> Created:
         """Make a passkey for this owner's entry in the keystore."""
-        made = _Credential(
+        credential = _Credential(
             owner, name, ec.generate_private_key(ec.SECP256R1()), secrets.token_bytes(32)
         )
-        self._held.append(made)
-        public = made.key.public_key()
-        spki = public.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
-        return Created(Passkey(made.identity, spki, self._origin), self._secret(made))
+        self._held.append(credential)
+        public_key = credential.key.public_key()
+        spki = public_key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+        return Created(
+            Passkey(credential.identity, spki, self._origin), self._compute_prf_output(credential)
+        )
 
     def answer(self, challenge: bytes, name: str) -> Answered:
         """Answer a challenge with the newest passkey of this name.
@@ -68,29 +70,31 @@ class SecurityKey:
         If the security key holds only one passkey, that passkey is used for every name. Raises
         `Unavailable` if no passkey fits.
         """
-        named = [each for each in self._held if each.name == name]
-        if not named and len(self._held) != 1:
+        matches = [passkey for passkey in self._held if passkey.name == name]
+        if not matches and len(self._held) != 1:
             raise Unavailable(
                 f"this security key has {len(self._held)} passkeys, and none for {name!r}",
-                hint=", ".join(each.name for each in self._held),
+                hint=", ".join(passkey.name for passkey in self._held),
             )
-        found = (named or self._held)[-1]
-        found.counter += 1
-        said = {
+        credential = (matches or self._held)[-1]
+        credential.counter += 1
+        client_data = {
             "type": "webauthn.get",
             "challenge": urlsafe_b64encode(challenge).rstrip(b"=").decode(),
             "origin": self._origin,
             "crossOrigin": False,
         }
-        client = json.dumps(said, separators=(",", ":")).encode()
-        host = hashlib.sha256(self._origin.partition("://")[2].partition(":")[0].encode())
-        data = struct.pack(">32sBI", host.digest(), PRESENT | VERIFIED, found.counter)
-        signed = data + hashlib.sha256(client).digest()
-        signature = found.key.sign(signed, ec.ECDSA(SHA256()))
-        answer = Answer(found.identity, data, client, signature)
-        return Answered(answer, found.owner, self._secret(found))
+        client_json = json.dumps(client_data, separators=(",", ":")).encode()
+        rp_id_hash = hashlib.sha256(self._origin.partition("://")[2].partition(":")[0].encode())
+        auth_data = struct.pack(
+            ">32sBI", rp_id_hash.digest(), PRESENT | VERIFIED, credential.counter
+        )
+        message = auth_data + hashlib.sha256(client_json).digest()
+        signature = credential.key.sign(message, ec.ECDSA(SHA256()))
+        answer = Answer(credential.identity, auth_data, client_json, signature)
+        return Answered(answer, credential.owner, self._compute_prf_output(credential))
 
-    def _secret(self, held: _Credential) -> bytes | None:
+    def _compute_prf_output(self, credential: _Credential) -> bytes | None:
         """Return the PRF extension's output for `PRF_INPUT` (WebAuthn, section 10.1.4).
 
         Returns None if the security key lacks the extension.
@@ -98,4 +102,4 @@ class SecurityKey:
         if not self._prf:
             return None
         salt = hashlib.sha256(b"WebAuthn PRF\0" + PRF_INPUT).digest()
-        return hmac.digest(held.prf, salt, "sha256")
+        return hmac.digest(credential.prf, salt, "sha256")

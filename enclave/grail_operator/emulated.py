@@ -111,10 +111,10 @@ class Hardware:
         self._backend = ProcessBackend(state.path)
         with contextlib.closing(self._backend), free_ports(1) as (port,):
             if state.credentials(NODE).exists():  # it is written last
-                kms_service.move(state.kms, port)
+                kms_service.set_port(state.kms, port)
             else:
                 launcher.modules([NODE], port)
-            *_, key = KmsKey.of(state.kms, NODE)
+            *_, key = KmsKey.load_operator_keys(state.kms, NODE)
             try:
                 yield {
                     "socket": str(state.socket(NODE)),
@@ -123,7 +123,7 @@ class Hardware:
                     "key": {
                         "arn": key.arn,
                         "credentials": str(state.credentials(NODE)),
-                        "server": kms_service.address(state.kms),
+                        "server": kms_service.read_address(state.kms),
                         "root": str(state.root),
                     },
                 }

@@ -70,7 +70,7 @@ def funding_hint(account: Account) -> str:
 async def _plain_coins(node: Node, account: Account) -> list[Coin]:
     """Return the confirmed coins that are unspent and have no charms, the largest first."""
     coins = []
-    for coin in (await Faucet(node, account).confirmed())[:MAX_INPUTS]:
+    for coin in (await Faucet(node, account).scan_mature_coins())[:MAX_INPUTS]:
         if await node.gettxout(coin.outpoint) is not None:
             found = spell.readable(Tx.parse(await node.getrawtransaction(coin.outpoint.txid)))
             outs = () if found is None else found.outs

@@ -15,7 +15,7 @@ from skips import lacks
 
 from grail.errors import Unavailable
 from grail_devnet.backend.backends import IMAGE
-from grail_devnet.backend.containers import LABEL, engine
+from grail_devnet.backend.containers import LABEL, connect_to_engine
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -28,7 +28,7 @@ def missing(what: str) -> NoReturn:
 @pytest.fixture(scope="session")
 def client() -> Any:
     try:
-        return engine()
+        return connect_to_engine()
     except Unavailable as exc:
         missing(f"{exc}: {exc.hint}; or `make test-containers`, which starts one")
 

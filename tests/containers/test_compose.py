@@ -12,8 +12,8 @@ import grail
 from grail.errors import GrailError, QuorumNotReached
 from grail.storage.network_file import load
 from grail_devnet.devnet import Devnet
-from grail_devnet.export.files import write
-from grail_devnet.export.plan import Place
+from grail_devnet.export.files import export_devnet
+from grail_devnet.export.plan import ExportTarget
 
 pytestmark = pytest.mark.containers
 
@@ -28,7 +28,7 @@ def test_the_same_network_comes_up_elsewhere(compose: list[str], tmp_path: Path)
             net.mine(6)
         devnet.stop()
     out = tmp_path / "moved"
-    _file, steps = write(devnet.folder, out, "compose", Place())
+    _file, steps = export_devnet(devnet.folder, out, "compose", ExportTarget())
     for step in steps[:2]:
         subprocess.run(step.split(), cwd=out, check=True)
     try:

@@ -34,7 +34,7 @@ from grail.errors import (
     Unavailable,
     Unsatisfied,
 )
-from grail_devnet.cli import TASKS as DEVNET_TASKS
+from grail_devnet.cli import HELP_SECTIONS as DEVNET_TASKS
 
 
 def run(*arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:

@@ -19,7 +19,7 @@ from grail.wallet.account import Account
 from grail.wallet.class_names import ClassNames, hash_wallet_claim
 from grail.wallet.names import Labels
 from grail.wallet.payee import script_of
-from grail_devnet.class_register import MOST_NAMES, Register, Report, TokenClaim, WalletClaim
+from grail_devnet.class_register import MAX_NAMES, ClassRegister, Report, TokenClaim, WalletClaim
 
 ZKBTC = App("t", bytes(32), bytes(32))
 ANN, BEN = (Account.generate("alice", REGTEST) for _ in range(2))
@@ -27,9 +27,9 @@ ANN, BEN = (Account.generate("alice", REGTEST) for _ in range(2))
 
 @pytest.fixture
 def register():
-    found = Register(MemoryStore(), ZKBTC)
-    found.record("a", Report("ann", [claim("a", ANN)]))
-    found.record("b", Report("ben", [claim("b", BEN)]))
+    found = ClassRegister(MemoryStore(), ZKBTC)
+    found.record_report("a", Report("ann", [claim("a", ANN)]))
+    found.record_report("b", Report("ben", [claim("b", BEN)]))
     return found
 
 
@@ -51,9 +51,9 @@ def names(register):
 
 @pytest.mark.parametrize("name", ["ben", "teacher", "olli", "0lli", "o1l1"])
 def test_a_name_that_is_taken_or_looks_so_is_refused(register, name):
-    register.enrol("b", "olli")  # his old name stays his
+    register.enroll_student("b", "olli")  # his old name stays his
     with pytest.raises(Refused) as refusal:
-        register.enrol("a", name)
+        register.enroll_student("a", name)
     assert refusal.value.rule == "NameTaken"
     assert register.students["a"].name == "ann"
 
@@ -61,19 +61,19 @@ def test_a_name_that_is_taken_or_looks_so_is_refused(register, name):
 @pytest.mark.parametrize("name", ["", "your name", "<b>", "аnn", "ann\n", "x@ann", "a" * 33])
 def test_D5_a_malformed_name_is_refused_and_nobody_joins(register, name):
     with pytest.raises(InvalidInput):
-        register.enrol("c", name)
+        register.enroll_student("c", name)
     assert set(register.students) == {"a", "b"}
 
 
 def test_a_student_without_a_name_gets_a_free_one(register):
-    register.enrol("b", "student-3")
-    assert register.enrol("c").name == "student-4"
+    register.enroll_student("b", "student-3")
+    assert register.enroll_student("c").name == "student-4"
 
 
 def test_names_stay_taken_when_the_network_is_shared_again(register):
     register.save()
     with pytest.raises(Refused):
-        Register(register.store, ZKBTC).enrol("c", "ann")
+        ClassRegister(register.store, ZKBTC).enroll_student("c", "ann")
 
 
 def test_a_student_cannot_name_anothers_wallet_or_token(register):
@@ -83,14 +83,16 @@ def test_a_student_cannot_name_anothers_wallet_or_token(register):
     no_such_output = msgspec.structs.replace(issued(BEN)[1], vout=1)
     malformed = [TokenClaim("TOK", "t/", b"", 0), issued(BEN, "TOK@ann")[1]]
     wallets = [claim("a", ANN), claim("b", BEN, "x@ann"), WalletClaim("x", b"", b"")]
-    register.record("b", Report(None, wallets, [hers, own_parent, no_such_output, *malformed]))
+    register.record_report(
+        "b", Report(None, wallets, [hers, own_parent, no_such_output, *malformed])
+    )
     assert names(register) == before
 
 
 def test_equal_names_of_two_students_and_a_local_one_stay_apart(register):
     (hers, first), (his, second) = issued(ANN), issued(BEN)
-    register.record("a", Report(tokens=[first]))
-    register.record("b", Report(tokens=[second]))
+    register.record_report("a", Report(tokens=[first]))
+    register.record_report("b", Report(tokens=[second]))
     store = MemoryStore()
     store.write(class_names.FILE, register.save())
     labels = Labels(store, ZKBTC)
@@ -102,7 +104,7 @@ def test_equal_names_of_two_students_and_a_local_one_stay_apart(register):
     assert labels.owners == {ANN.script: "alice@ann", BEN.script: "alice@ben"}
     assert script_of("alice@ben", store, REGTEST) == BEN.script
     assert pickle.loads(pickle.dumps(labels)).show(hers) == "TOK@ann"
-    register.enrol("a", "anna")
+    register.enroll_student("a", "anna")
     store.write(class_names.FILE, register.save())
     labels.read_class()
     assert (labels.show(hers), labels.owners[ANN.script]) == ("TOK@anna", "alice@anna")
@@ -115,16 +117,18 @@ def test_a_teachers_machine_cannot_give_a_local_name(name):
 
 
 def test_a_solved_exercise_stays_solved_and_a_student_has_limited_room(register):
-    register.record("a", Report(results={"1a fee": Progress(True, 2)}))
-    register.record("a", Report(results={"1a fee": Progress(False, 5)}))
+    register.record_report("a", Report(results={"1a fee": Progress(True, 2)}))
+    register.record_report("a", Report(results={"1a fee": Progress(False, 5)}))
     assert register.students["a"].results == {"1a fee": Progress(True, 2)}
-    register.record("a", Report(tokens=[issued(ANN, f"T{n}")[1] for n in range(MOST_NAMES + 1)]))
-    assert len(names(register).tokens) == MOST_NAMES
+    register.record_report(
+        "a", Report(tokens=[issued(ANN, f"T{n}")[1] for n in range(MAX_NAMES + 1)])
+    )
+    assert len(names(register).tokens) == MAX_NAMES
 
 
 @pytest.mark.parametrize("tag", ["\ud800", "\x1b", "\u202e"])
 def test_a_token_with_an_unprintable_tag_gets_no_name_and_spoils_no_other(register, tag):
     token, good = issued(ANN)
     bad = msgspec.structs.replace(good, name="BAD", token=tag + good.token[1:])
-    register.record("a", Report(tokens=[bad, good]))
+    register.record_report("a", Report(tokens=[bad, good]))
     assert names(register).tokens == {"TOK@ann": token}

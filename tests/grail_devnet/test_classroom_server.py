@@ -12,7 +12,7 @@ import pytest
 import grail
 from grail.storage.store import MemoryStore
 from grail_devnet import classroom
-from grail_devnet.class_register import Register
+from grail_devnet.class_register import ClassRegister
 from grail_devnet.classroom import Classroom
 
 MINE = {"method": "generatetodescriptor", "params": [60, "raw(51)"]}
@@ -27,8 +27,8 @@ class Room:
         monkeypatch.setattr(httpx.AsyncHTTPTransport, "handle_async_request", self.answer)
         monkeypatch.setattr(classroom, "POLL_SECONDS", 0, raising=False)
         self.server = Classroom(file, None)
-        self.server.register = Register(MemoryStore(), zkbtc)
-        transport = httpx.ASGITransport(self.server.app())
+        self.server.register = ClassRegister(MemoryStore(), zkbtc)
+        transport = httpx.ASGITransport(self.server.build_asgi_app())
         self.http = httpx.AsyncClient(transport=transport, base_url="http://teacher")
 
     async def answer(self, request):
@@ -40,7 +40,7 @@ class Room:
 
     async def node(self, body, student="eve"):
         raw = body if isinstance(body, str) else json.dumps(body)
-        token = f"{student}.{self.server._drawn(student, 16)}"
+        token = f"{student}.{self.server._derive_secret(student, 16)}"
         return await self.http.post("/node", content=raw, auth=("student", token))
 
 

@@ -12,12 +12,12 @@ def test_long_work_says_a_line_a_minute(
 ) -> None:
     now = 1_000.0
     monkeypatch.setattr(cli.time, "monotonic", lambda: now)
-    monkeypatch.setattr(cli, "_SAID", {})
-    cli.say("configuring Bitcoin Core")
+    monkeypatch.setattr(cli, "_LAST_PRINTED", {})
+    cli.print_progress("configuring Bitcoin Core")
     for step in range(300):  # ten minutes
         now += 2.0
-        cli.say(f"building bitcoind: {step // 3} %")
-    cli.say("first roster")
+        cli.print_progress(f"building bitcoind: {step // 3} %")
+    cli.print_progress("first roster")
     said = capsys.readouterr().err.splitlines()
     assert said[0] == "devnet: configuring Bitcoin Core"
     assert said[-1] == "devnet: first roster"
@@ -28,6 +28,6 @@ def test_progress_is_said_right_after_the_machine_booted(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(cli.time, "monotonic", lambda: 5.0)  # seconds since the boot
-    monkeypatch.setattr(cli, "_SAID", {})
-    cli.say("first roster")
+    monkeypatch.setattr(cli, "_LAST_PRINTED", {})
+    cli.print_progress("first roster")
     assert capsys.readouterr().err == "devnet: first roster\n"

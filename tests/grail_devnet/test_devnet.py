@@ -19,7 +19,7 @@ from grail.storage.network_file import NetworkFile, Operator, start_time
 from grail.storage.private_files import private_folder
 from grail.types import OutPoint, Txid, XOnlyKey
 from grail_devnet import devnet
-from grail_devnet.backend.processes import FILE as PROCESSES
+from grail_devnet.backend.processes import PROCESSES_FILE as PROCESSES
 from grail_devnet.devnet import Devnet
 from grail_host.runtime.peers import Cut
 

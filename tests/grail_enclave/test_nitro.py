@@ -23,8 +23,8 @@ from grail.protocol.attestation.pcr import CONFIGURATION, measured
 from grail.protocol.requests.frames import STATUS, Frame, Status
 from grail_devnet.aws.nsm_module import EmulatedModule
 from grail_devnet.network.enclave_socket import SocketTransport
-from grail_devnet.nsm.__main__ import listen
-from grail_devnet.nsm.__main__ import serve as serve_module
+from grail_devnet.nsm.__main__ import open_unix_listener
+from grail_devnet.nsm.__main__ import serve_module as serve_module
 from grail_enclave.nitro import explained, show_life
 
 
@@ -83,7 +83,7 @@ def test_A13_it_asks_for_its_configuration_binds_it_and_answers(tmp_path: Path) 
     tmp_path.chmod(0o700)
     (tmp_path / "kms").mkdir(mode=0o700)
     module = EmulatedModule.draw(AUTHORITY, dict(enumerate(IMAGE)))
-    listener, file = listen(tmp_path / "module"), tmp_path / "module.json"
+    listener, file = open_unix_listener(tmp_path / "module"), tmp_path / "module.json"
     module.save(file)
     threading.Thread(target=serve_module, args=(listener, module, file), daemon=True).start()
     assert CONFIGURATION not in module.locked

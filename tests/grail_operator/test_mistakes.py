@@ -192,7 +192,7 @@ def test_a_withdrawal_pays_all_but_the_charters_coin_and_burns_no_token():
         with pytest.raises(InsufficientFunds):
             call(wallet.pay_all, node, account, payee.address, None)
         net.mine()
-        got = call(wallet.Faucet(node, payee).confirmed)
+        got = call(wallet.Faucet(node, payee).scan_mature_coins)
         assert [coin.sats for coin in got] == [rest.sats, paid.sats]
 
 

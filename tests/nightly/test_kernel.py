@@ -64,7 +64,7 @@ LACKS = {
 @pytest.fixture(scope="module")
 def built() -> tuple[Path, Path]:
     """Debian's tools and the kernel, as `make eif` has them."""
-    return nitro.shared(RECIPE, print)
+    return nitro.prepare_tools_and_kernel(RECIPE, print)
 
 
 def test_U2_the_kernel_has_the_same_bytes_when_it_is_built_again(
@@ -72,7 +72,7 @@ def test_U2_the_kernel_has_the_same_bytes_when_it_is_built_again(
 ) -> None:
     tools, linux = built
     (tmp_path / "packages").symlink_to(linux.with_name("packages"))
-    again = kernel.built(tools, RECIPE, tmp_path, print)
+    again = kernel.build_kernel(tools, RECIPE, tmp_path, print)
     for name in ("bzImage", "config"):
         assert (again / name).read_bytes() == (linux / name).read_bytes()
 
@@ -82,8 +82,10 @@ def test_the_kernel_has_each_option_of_awss_or_a_reason_why_not(
 ) -> None:
     if not AWS.exists():
         pytest.skip(f"AWS's configuration is missing: put {FROM} into {AWS}")
-    own = kernel.options((built[1] / "config").read_text())
-    theirs = [name for name, value in kernel.options(AWS.read_text()).items() if value in "ym"]
+    own = kernel.parse_kernel_config((built[1] / "config").read_text())
+    theirs = [
+        name for name, value in kernel.parse_kernel_config(AWS.read_text()).items() if value in "ym"
+    ]
     assert len(theirs) == 1_271
     lacks = {name for name in theirs if own.get(name, "n") == "n"}
     explained = set()

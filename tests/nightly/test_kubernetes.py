@@ -18,8 +18,8 @@ from waiting import until
 
 from grail_devnet.backend.bitcoind_process import free_ports
 from grail_devnet.devnet import Devnet
-from grail_devnet.export.files import write
-from grail_devnet.export.plan import Place
+from grail_devnet.export.files import export_devnet
+from grail_devnet.export.plan import ExportTarget
 from grail_devnet.network.state import StateFolder, end_network
 from grail_host.runtime.settings import read_settings
 
@@ -124,13 +124,13 @@ def restricted(kubectl: Kubectl, name: str) -> tuple[str, ...]:
 @pytest.mark.parametrize(
     ("place", "pull"),
     [
-        (Place(), "Never"),
-        (Place("example.org/team/", ("north", "south"), "grail/enclave.json"), "Always"),
+        (ExportTarget(), "Never"),
+        (ExportTarget("example.org/team/", ("north", "south"), "grail/enclave.json"), "Always"),
     ],
 )
 def test_the_api_server_accepts_an_export(kubectl, stopped, tmp_path, place, pull) -> None:
     name = pull.lower()
-    file, _ = write(stopped, tmp_path / "out", "kubernetes", place)
+    file, _ = export_devnet(stopped, tmp_path / "out", "kubernetes", place)
     apply = restricted(kubectl, name)
     for _ in range(2):  # the second time, the objects exist
         applied = kubectl(*apply, given=file.read_text())
@@ -161,7 +161,7 @@ def test_the_api_server_accepts_an_export(kubectl, stopped, tmp_path, place, pul
 
 
 def test_the_api_server_would_notice_a_pod_with_privileges(kubectl, stopped, tmp_path) -> None:
-    file, _ = write(stopped, tmp_path / "out", "kubernetes", Place())
+    file, _ = export_devnet(stopped, tmp_path / "out", "kubernetes", ExportTarget())
     *_, lab = yaml.safe_load_all(file.read_text())
     del lab["spec"]["template"]["spec"]["containers"][0]["securityContext"]["capabilities"]
     applied = kubectl(*restricted(kubectl, "privileges"), given=yaml.safe_dump(lab))

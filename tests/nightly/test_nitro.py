@@ -22,7 +22,7 @@ from grail.protocol.attestation.eif import RAMDISK, registers, sections
 from grail.protocol.requests.frames import STATUS, Frame, Status
 from grail_devnet.devnet import Devnet
 from grail_devnet.image import nitro
-from grail_devnet.image.eif_writer import image_file
+from grail_devnet.image.eif_writer import encode_eif
 from grail_devnet.image.measure import Image
 from grail_devnet.network.enclave_socket import SocketTransport
 from grail_devnet.network.launcher import Launcher
@@ -160,7 +160,7 @@ def test_U13_one_of_four_that_must_all_sign_is_booted(
 def test_a_roster_accepts_an_image_that_nobody_here_runs(tmp_path: Path) -> None:
     """A small one: all that counts is what it measures."""
     small = tmp_path / "small.eif"
-    small.write_bytes(image_file(b"kernel", "panic=30", (b"boots", b"application"), "small"))
+    small.write_bytes(encode_eif(b"kernel", "panic=30", (b"boots", b"application"), "small"))
     build = read_build(small)
     with Devnet(operators=4, quorum=3, folder=tmp_path / "net", progress=str) as net:
         state = net.accept_build(file=small)

@@ -22,7 +22,7 @@ import pytest
 import yaml
 from skips import lacks
 
-from grail_devnet.image.eif_writer import image_file
+from grail_devnet.image.eif_writer import encode_eif
 from grail_operator import setting_up
 from grail_operator.folder import Folder
 
@@ -105,7 +105,7 @@ class Machine:
             self.authorities: "certificates",
             self.bucket / "start": (AWS / "start").read_text(),
             **{self.bucket / name: name for name in public},
-            image: image_file(b"kernel", "panic=30", (b"boots", b"application"), "x"),
+            image: encode_eif(b"kernel", "panic=30", (b"boots", b"application"), "x"),
             self.cloud / "user-data": resolved(user_data, **given),
             self.cloud / "zone": ZONE + "\n",
             self.cloud / "secret-arn": SECRET,

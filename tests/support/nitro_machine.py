@@ -26,7 +26,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from grail.protocol.attestation.eif import COMMAND_LINE, KERNEL, RAMDISK, sections
-from grail_devnet.image.cpio import archive, file
+from grail_devnet.image.cpio import build_cpio_archive, make_file_node
 from grail_enclave.nitro import CALLS, FRAMES, LIFE_PORT, SIGN_OF_LIFE
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -139,7 +139,9 @@ class Machine:
             )
             (folder / "kernel").write_bytes(kernel[0])
             (folder / "disks").write_bytes(
-                b"".join([*disks[0], archive({"init": file(INIT.encode(), 0o555)})])
+                b"".join(
+                    [*disks[0], build_cpio_archive({"init": make_file_node(INIT.encode(), 0o555)})]
+                )
             )
             words = f"{bytes(line[0]).decode()} tsc_early_khz={ticks()}"
             machine = f"microvm,accel=tcg,rtc=on,acpi={'on' if acpi else 'off'},pit=on,pic=on"

@@ -27,7 +27,7 @@ WITHOUT_THE_RULES = {
 def certificates_made(years_ago: int) -> Iterator[None]:
     """In this block, authorities are dated back. The first, the root, lasts ten years; others one."""
     made, spans = now() - years_ago * YEAR - timedelta(days=1), chain([10 * YEAR], repeat(YEAR))
-    with patch.object(nsm_authority, "_from", lambda _: (made, made + next(spans))):
+    with patch.object(nsm_authority, "_make_validity_period", lambda _: (made, made + next(spans))):
         yield
 
 
@@ -35,7 +35,7 @@ def make_old(image: Path) -> None:
     """Take the rules for expired authorities out of an image's files."""
     for folder in image.glob("app/**/"):
         folder.chmod(0o700)
-    (image / launch.WITHOUT_EXPIRY).unlink()
+    (image / launch.NO_EXPIRY_MARKER).unlink()
     for name, line in WITHOUT_THE_RULES.items():
         file = image / name
         text, count = re.subn(r"from \S+attestation.emulated import \w+", line, file.read_text())

@@ -73,7 +73,7 @@ class Story:
         net.mine()
         funded = outputs - 1
         if funded:
-            network._portal.call(network._faucet().pay, [(address, EACH)] * funded)
+            network._portal.call(network._open_faucet().pay, [(address, EACH)] * funded)
         net.mine(net.session.network.k)
         for pending in alice.deposits():
             alice.peg_in(pending)

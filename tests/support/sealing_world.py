@@ -33,11 +33,11 @@ RECIPIENT = cache(new_recipient)
 
 
 @contextmanager
-def key_service(folder: Path) -> Iterator[kms_service.Server]:
+def key_service(folder: Path) -> Iterator[kms_service.KmsServer]:
     """A devnet's key service, under the root that the tests' documents have."""
-    kms_service.make(folder, AUTHORITY, 0)  # the system chooses the port
+    kms_service.create_settings(folder, AUTHORITY, 0)  # the system chooses the port
     (folder / "root.pem").write_bytes(AUTHORITY.root_pem)
-    server = kms_service.Server(folder)
+    server = kms_service.KmsServer(folder)
     server.start()
     yield server
     server.shutdown()
@@ -54,12 +54,12 @@ class Operator:
     earlier: tuple[KeySettings, ...] = ()
 
     @classmethod
-    def of(cls, folder: Path, served: kms_service.Server, key: KmsKey | None = None) -> Operator:
+    def of(cls, folder: Path, served: kms_service.KmsServer, key: KmsKey | None = None) -> Operator:
         """An operator with this key in the key service; a good one if it is None."""
-        key = key or KmsKey.draw("operator-01", [IMAGE[0].hex()])
+        key = key or KmsKey.generate("operator-01", [IMAGE[0].hex()])
         key.save(served.folder)
         credentials = folder / f"{key.id}.credentials"
-        credentials.write_bytes(key.credentials())
+        credentials.write_bytes(key.export_credentials())
         credentials.chmod(0o600)
         settings = KeySettings(
             key.arn,
@@ -70,9 +70,9 @@ class Operator:
         configuration = replace(World.begun().configuration, attesting=attesting())
         return cls(folder, settings, configuration)
 
-    def moved(self, served: kms_service.Server, name: str, *images: bytes) -> Operator:
+    def moved(self, served: kms_service.KmsServer, name: str, *images: bytes) -> Operator:
         """The same with another key, for builds with these PCR0s."""
-        key = KmsKey.draw(name, [image.hex() for image in images])
+        key = KmsKey.generate(name, [image.hex() for image in images])
         return replace(Operator.of(self.folder, served, key), earlier=(self.settings,))
 
     @property

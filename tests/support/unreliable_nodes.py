@@ -53,7 +53,9 @@ class HostLine:
                 self.missed.discard(Tx.parse(bytes.fromhex(raw)).txid)
         if method in (*SENDING, "waitfornewblock"):
             return await self._line.ask(method, request, patience)
-        return self._line.use(lambda all_: self._line._answers(method, self._own(all_), request))
+        return self._line.use(
+            lambda all_: self._line._handle_request(method, self._own(all_), request)
+        )
 
     def spenders(self) -> dict[OutPoint, Tx]:
         """The transactions in this node's mempool, by the outputs that they spend."""

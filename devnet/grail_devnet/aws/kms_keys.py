@@ -27,32 +27,32 @@ from grail.errors import AttestationInvalid, InvalidInput
 from grail.protocol.attestation.attested import attested
 from grail.protocol.attestation.root import Root
 from grail.storage.private_files import write_private
-from grail_devnet.aws.envelope_writer import enveloped
+from grail_devnet.aws.envelope_writer import encrypt_envelope
 
 REGION: Final = "devnet-1"
-NONCE: Final = 12
+NONCE_BYTES: Final = 12
 MAX_CONTEXT: Final = 8_192
-NAME: Final = re.compile(r"[a-z0-9-]{1,64}")
+KEY_NAME: Final = re.compile(r"[a-z0-9-]{1,64}")
 """Pattern of a key's name, which is also the name of the key's file."""
-NUMBERED: Final = re.compile(r"(operator-\d+)-(\d+)")
+NUMBERED_KEY_NAME: Final = re.compile(r"(operator-\d+)-(\d+)")
 """Pattern of the names of an operator's keys after its first, such as `operator-01-2`."""
 
 
 class Complaint(Exception):
-    """An error answer. `kind` is AWS's name for the error."""
+    """A KMS error response. `kind` is AWS's name for the error."""
 
     def __init__(self, kind: str, message: str) -> None:
         super().__init__(message)
         self.kind = kind
 
 
-def policy(account: str, images: list[str]) -> str:
+def build_key_policy(account: str, images: list[str]) -> str:
     """Return a policy that lets only enclaves with one of these image hashes (PCR0) use a key.
 
     The policy gives nobody the right to change it.
     """
     owner = {"AWS": f"arn:aws:iam::{account}:root"}
-    enclaves = {"StringEqualsIgnoreCase": {"kms:RecipientAttestation:PCR0": images}}
+    enclave_condition = {"StringEqualsIgnoreCase": {"kms:RecipientAttestation:PCR0": images}}
     return json.dumps(
         {
             "Version": "2012-10-17",
@@ -63,7 +63,7 @@ def policy(account: str, images: list[str]) -> str:
                     "Principal": owner,
                     "Action": ["kms:GenerateDataKey", "kms:Decrypt"],
                     "Resource": "*",
-                    "Condition": enclaves,
+                    "Condition": enclave_condition,
                 },
                 {
                     "Sid": "Enclaves see that nobody else can",
@@ -89,37 +89,41 @@ class KmsKey:
     secret: str = field(repr=False)
 
     @classmethod
-    def draw(cls, name: str, images: list[str]) -> Self:
+    def generate(cls, name: str, images: list[str]) -> Self:
         """Generate a key in a new account, for builds with these PCR0s."""
         account = f"{secrets.randbelow(10**12):012}"
         return cls(
             account,
             name,
-            policy(account, images),
+            build_key_policy(account, images),
             secrets.token_hex(32),
             f"AKIA{secrets.token_hex(8).upper()}",
             secrets.token_urlsafe(30),
         )
 
-    def next(self, images: list[str]) -> Self:
+    def generate_successor(self, images: list[str]) -> Self:
         """Generate the operator's next key, in the same account, for builds with these PCR0s."""
-        operator, number = _numbered(self.id)
+        operator, number = _parse_key_name(self.id)
         return replace(
             self,
             id=f"{operator}-{number + 1}",
-            policy=policy(self.account, images),
+            policy=build_key_policy(self.account, images),
             material=secrets.token_hex(32),
         )
 
     @classmethod
-    def of(cls, folder: Path, operator: str) -> list[Self]:
+    def load_operator_keys(cls, folder: Path, operator: str) -> list[Self]:
         """Return an operator's keys, the newest last.
 
         An operator has several keys only while its enclave moves to another build.
         """
         names = (path.stem for path in folder.glob(f"{operator}*.key"))
-        own = sorted((_numbered(name)[1], name) for name in names if _numbered(name)[0] == operator)
-        return [cls.load(folder, name) for _, name in own]
+        numbered_names = sorted(
+            (_parse_key_name(name)[1], name)
+            for name in names
+            if _parse_key_name(name)[0] == operator
+        )
+        return [cls.load(folder, name) for _, name in numbered_names]
 
     @property
     def arn(self) -> str:
@@ -130,40 +134,42 @@ class KmsKey:
         """Write the key into the key service's folder (mode 0600)."""
         write_private(folder / f"{self.id}.key", json.dumps(asdict(self)).encode())
 
-    def credentials(self) -> bytes:
+    def export_credentials(self) -> bytes:
         """Return the account's credentials in the format of `aws configure export-credentials`."""
         body = {"Version": 1, "AccessKeyId": self.identity, "SecretAccessKey": self.secret}
         return json.dumps(body).encode()
 
     @classmethod
-    def load(cls, folder: Path, named: str) -> Self:
+    def load(cls, folder: Path, name_or_arn: str) -> Self:
         """Return the key with this name or ARN. Raises `Complaint` if there is none."""
-        name = named.rpartition("/")[2]
+        name = name_or_arn.rpartition("/")[2]
         with suppress(OSError, ValueError, TypeError):
-            if NAME.fullmatch(name):
-                made = cls(**json.loads((folder / f"{name}.key").read_bytes()))
-                if named in (made.id, made.arn):
-                    return made
-        raise Complaint("NotFoundException", f"Key {named[:200]!r} does not exist")
+            if KEY_NAME.fullmatch(name):
+                key = cls(**json.loads((folder / f"{name}.key").read_bytes()))
+                if name_or_arn in (key.id, key.arn):
+                    return key
+        raise Complaint("NotFoundException", f"Key {name_or_arn[:200]!r} does not exist")
 
-    def answer(self, action: str, fields: Mapping[str, Any], root: Root) -> dict[str, Any]:
+    def handle_call(self, action: str, fields: Mapping[str, Any], root: Root) -> dict[str, Any]:
         """Return the answer to a call whose signature has been verified. Raises `Complaint`."""
-        actions: dict[str, Callable[[Mapping[str, Any], RSAPublicKey | None], dict[str, Any]]] = {
-            "DescribeKey": self._describe,
+        handlers: dict[str, Callable[[Mapping[str, Any], RSAPublicKey | None], dict[str, Any]]] = {
+            "DescribeKey": self._describe_key,
             "GetKeyPolicy": lambda *_: {"Policy": self.policy, "PolicyName": "default"},
             "ListGrants": lambda *_: {"Grants": [], "Truncated": False},
-            "GenerateDataKey": self._generate,
-            "Decrypt": self._decrypt,
+            "GenerateDataKey": self._generate_data_key,
+            "Decrypt": self._decrypt_data_key,
         }
-        if action not in actions:
+        if action not in handlers:
             raise Complaint("UnknownOperationException", f"no {action[:60]} here")
-        images, recipient = _recipient(fields.get("Recipient"), root)
-        if not allows(self.policy, f"kms:{action}", images):
+        pcrs, recipient = _verify_recipient(fields.get("Recipient"), root)
+        if not is_action_allowed(self.policy, f"kms:{action}", pcrs):
             raise Complaint("AccessDeniedException", f"not authorized to perform: kms:{action}")
-        return actions[action](fields, recipient)
+        return handlers[action](fields, recipient)
 
-    def _describe(self, _fields: Mapping[str, Any], _to: RSAPublicKey | None) -> dict[str, Any]:
-        described = {
+    def _describe_key(
+        self, _fields: Mapping[str, Any], _recipient_key: RSAPublicKey | None
+    ) -> dict[str, Any]:
+        metadata = {
             "AWSAccountId": self.account,
             "KeyId": self.id,
             "Arn": self.arn,
@@ -174,70 +180,91 @@ class KmsKey:
             "Origin": "AWS_KMS",
             "MultiRegion": False,
         }
-        return {"KeyMetadata": described}
+        return {"KeyMetadata": metadata}
 
-    def _generate(self, fields: Mapping[str, Any], to: RSAPublicKey | None) -> dict[str, Any]:
+    def _generate_data_key(
+        self, fields: Mapping[str, Any], recipient_key: RSAPublicKey | None
+    ) -> dict[str, Any]:
         if fields.get("KeySpec") != "AES_256":
             raise Complaint("ValidationException", "KeySpec: only AES_256 is known here")
-        data, nonce = secrets.token_bytes(32), secrets.token_bytes(NONCE)
-        sealed = AESGCM(bytes.fromhex(self.material)).encrypt(nonce, data, _bound(fields))
-        return {**self._told(data, to), "CiphertextBlob": _text(nonce + sealed)}
+        data_key, nonce = secrets.token_bytes(32), secrets.token_bytes(NONCE_BYTES)
+        ciphertext = AESGCM(bytes.fromhex(self.material)).encrypt(
+            nonce, data_key, _encode_encryption_context(fields)
+        )
+        return {
+            **self._build_key_response(data_key, recipient_key),
+            "CiphertextBlob": _encode_base64(nonce + ciphertext),
+        }
 
-    def _decrypt(self, fields: Mapping[str, Any], to: RSAPublicKey | None) -> dict[str, Any]:
+    def _decrypt_data_key(
+        self, fields: Mapping[str, Any], recipient_key: RSAPublicKey | None
+    ) -> dict[str, Any]:
         try:
             blob = base64.b64decode(fields["CiphertextBlob"], validate=True)
             cipher = AESGCM(bytes.fromhex(self.material))
-            data = cipher.decrypt(blob[:NONCE], blob[NONCE:], _bound(fields))
+            data_key = cipher.decrypt(
+                blob[:NONCE_BYTES], blob[NONCE_BYTES:], _encode_encryption_context(fields)
+            )
         except (KeyError, TypeError, ValueError, InvalidTag) as exc:
             raise Complaint("InvalidCiphertextException", "") from exc
-        return {**self._told(data, to), "EncryptionAlgorithm": "SYMMETRIC_DEFAULT"}
+        return {
+            **self._build_key_response(data_key, recipient_key),
+            "EncryptionAlgorithm": "SYMMETRIC_DEFAULT",
+        }
 
-    def _told(self, data: bytes, to: RSAPublicKey | None) -> dict[str, Any]:
-        """Return a data key in clear, or encrypted to the enclave's key `to`."""
-        if to is None:
-            return {"KeyId": self.arn, "Plaintext": _text(data)}
-        return {"KeyId": self.arn, "CiphertextForRecipient": _text(enveloped(data, to))}
+    def _build_key_response(
+        self, data_key: bytes, recipient_key: RSAPublicKey | None
+    ) -> dict[str, Any]:
+        """Return a data key in plaintext, or encrypted to the enclave's `recipient_key`."""
+        if recipient_key is None:
+            return {"KeyId": self.arn, "Plaintext": _encode_base64(data_key)}
+        return {
+            "KeyId": self.arn,
+            "CiphertextForRecipient": _encode_base64(encrypt_envelope(data_key, recipient_key)),
+        }
 
 
-def _numbered(name: str) -> tuple[str, int]:
+def _parse_key_name(name: str) -> tuple[str, int]:
     """Return the operator's name and the key's number. An operator's first key has the number 1."""
-    found = NUMBERED.fullmatch(name)
-    return (found[1], int(found[2])) if found else (name, 1)
+    match = NUMBERED_KEY_NAME.fullmatch(name)
+    return (match[1], int(match[2])) if match else (name, 1)
 
 
-def allows(policy: str, action: str, images: Mapping[str, str]) -> bool:
+def is_action_allowed(policy: str, action: str, pcrs: Mapping[str, str]) -> bool:
     """Return whether a policy lets the key's own account perform an action.
 
-    `images` are the PCRs in the caller's attestation document.
+    `pcrs` are the PCRs in the caller's attestation document.
     """
     for statement in json.loads(policy)["Statement"]:
-        named = statement["Action"]
+        actions = statement["Action"]
         conditions = statement.get("Condition", {}).get("StringEqualsIgnoreCase", {})
-        met = all(images.get(name) in values for name, values in conditions.items())
-        if met and (named == "kms:*" or action in named):
+        conditions_met = all(pcrs.get(name) in values for name, values in conditions.items())
+        if conditions_met and (actions == "kms:*" or action in actions):
             return bool(statement["Effect"] == "Allow")
     return False
 
 
-def _recipient(given: Any, root: Root) -> tuple[dict[str, str], RSAPublicKey | None]:
+def _verify_recipient(recipient: Any, root: Root) -> tuple[dict[str, str], RSAPublicKey | None]:
     """Return the calling enclave's PCRs, by the names that policies use, and its public key."""
-    if given is None:
+    if recipient is None:
         return {}, None
     try:
-        found = attested(base64.b64decode(given["AttestationDocument"], validate=True), root)
-        key = load_der_public_key(found.public_key or b"")
+        document = attested(base64.b64decode(recipient["AttestationDocument"], validate=True), root)
+        key = load_der_public_key(document.public_key or b"")
     except (KeyError, TypeError, ValueError, AttestationInvalid, InvalidInput) as exc:
         raise Complaint("ValidationException", f"Recipient: {exc}") from exc
-    algorithm = given.get("KeyEncryptionAlgorithm")
+    algorithm = recipient.get("KeyEncryptionAlgorithm")
     if not isinstance(key, RSAPublicKey) or algorithm != "RSAES_OAEP_SHA_256":
         raise Complaint(
             "ValidationException", "Recipient: expected an RSA key and RSAES_OAEP_SHA_256"
         )
-    pcrs = {f"kms:RecipientAttestation:PCR{index}": pcr.hex() for index, pcr in found.pcrs.items()}
+    pcrs = {
+        f"kms:RecipientAttestation:PCR{index}": pcr.hex() for index, pcr in document.pcrs.items()
+    }
     return pcrs, key
 
 
-def _bound(fields: Mapping[str, Any]) -> bytes:
+def _encode_encryption_context(fields: Mapping[str, Any]) -> bytes:
     """Return the bytes of the encryption context.
 
     A data key can be decrypted only with the context for which it was generated.
@@ -248,5 +275,5 @@ def _bound(fields: Mapping[str, Any]) -> bytes:
     return context
 
 
-def _text(raw: bytes) -> str:
+def _encode_base64(raw: bytes) -> str:
     return base64.b64encode(raw).decode()

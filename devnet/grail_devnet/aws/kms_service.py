@@ -26,46 +26,48 @@ from grail_devnet.aws.nsm_module import now
 from grail_enclave.kms.aws_signature import authorization
 
 LOOPBACK: Final = "127.0.0.1"
-SECONDS: Final = 60.0
+TIMEOUT_SECONDS: Final = 60.0
 """Timeout in seconds for each step of a call. When a network starts, sixteen enclaves call at once.
 """
-MAX_CALL: Final = 65_536
-SERVER: Final = "service.json"
+MAX_REQUEST_BYTES: Final = 65_536
+SETTINGS_FILE: Final = "service.json"
 """The file with the service's port, key and certificates."""
 
-SIGNED: Final = re.compile(r"AWS4-HMAC-SHA256 Credential=([^/]+)/.*SignedHeaders=([a-z0-9;-]+), .*")
+AUTHORIZATION_PATTERN: Final = re.compile(
+    r"AWS4-HMAC-SHA256 Credential=([^/]+)/.*SignedHeaders=([a-z0-9;-]+), .*"
+)
 
 
-def make(folder: Path, authority: Authority, port: int) -> None:
+def create_settings(folder: Path, authority: Authority, port: int) -> None:
     """Write a new TLS key, its certificate and the port into the service's folder."""
-    holder = issue_server(authority.zone, now())
-    body = {"port": port, **holder.to_dict()}
-    write_private(private_folder(folder) / SERVER, json.dumps(body).encode())
+    certified_key = issue_server(authority.zone, now())
+    settings = {"port": port, **certified_key.to_dict()}
+    write_private(private_folder(folder) / SETTINGS_FILE, json.dumps(settings).encode())
 
 
-def move(folder: Path, port: int) -> None:
+def set_port(folder: Path, port: int) -> None:
     """Change the service's port. The service uses the new port from its next start on."""
-    body = json.loads((folder / SERVER).read_bytes()) | {"port": port}
-    write_private(folder / SERVER, json.dumps(body).encode())
+    settings = json.loads((folder / SETTINGS_FILE).read_bytes()) | {"port": port}
+    write_private(folder / SETTINGS_FILE, json.dumps(settings).encode())
 
 
-def address(folder: Path) -> str:
+def read_address(folder: Path) -> str:
     """Return the service's address as HOST:PORT."""
-    return f"{LOOPBACK}:{json.loads((folder / SERVER).read_bytes())['port']}"
+    return f"{LOOPBACK}:{json.loads((folder / SETTINGS_FILE).read_bytes())['port']}"
 
 
-class Server(ThreadingHTTPServer):
+class KmsServer(ThreadingHTTPServer):
     """Serves the keys in a folder. Keys that are added later are served, too."""
 
     daemon_threads = True
 
     def __init__(self, folder: Path) -> None:
-        made = json.loads((folder / SERVER).read_bytes())
-        holder, port = Holder.from_dict(made), int(made["port"])
-        self.folder, self.root = folder, Root.of(holder.chain[0])
+        settings = json.loads((folder / SETTINGS_FILE).read_bytes())
+        certified_key, port = Holder.from_dict(settings), int(settings["port"])
+        self.folder, self.root = folder, Root.of(certified_key.chain[0])
         self._context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         with tempfile.NamedTemporaryFile() as file:  # `ssl` loads keys only from files
-            file.write(holder.pem())
+            file.write(certified_key.pem())
             file.flush()
             self._context.load_cert_chain(file.name)
         super().__init__((LOOPBACK, port), _Handler)
@@ -73,9 +75,11 @@ class Server(ThreadingHTTPServer):
     def get_request(self) -> tuple[Any, Any]:
         """Accept a connection. The connection's own thread makes the TLS handshake."""
         stream, address = super().get_request()
-        stream.settimeout(SECONDS)
-        wrapped = self._context.wrap_socket(stream, server_side=True, do_handshake_on_connect=False)
-        return wrapped, address
+        stream.settimeout(TIMEOUT_SECONDS)
+        tls_stream = self._context.wrap_socket(
+            stream, server_side=True, do_handshake_on_connect=False
+        )
+        return tls_stream, address
 
     def handle_error(self, request: Any, client_address: Any) -> None:
         """Ignore errors of a connection. The default would print a traceback."""
@@ -87,12 +91,12 @@ class Server(ThreadingHTTPServer):
 
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    server: Server
+    server: KmsServer
 
     def do_POST(self) -> None:
         """Answer a call."""
         try:
-            status, body = HTTPStatus.OK, self._answered()
+            status, body = HTTPStatus.OK, self._handle_call()
         except Complaint as exc:
             status = HTTPStatus.BAD_REQUEST
             body = {"__type": exc.kind, "message": str(exc)}
@@ -103,11 +107,11 @@ class _Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(raw)
 
-    def _answered(self) -> dict[str, Any]:
+    def _handle_call(self) -> dict[str, Any]:
         size = self.headers.get("Content-Length", "")
-        if not size.isdecimal() or int(size) > MAX_CALL:
+        if not size.isdecimal() or int(size) > MAX_REQUEST_BYTES:
             self.close_connection = True
-            raise Complaint("ValidationException", f"a call has at most {MAX_CALL} bytes")
+            raise Complaint("ValidationException", f"a call has at most {MAX_REQUEST_BYTES} bytes")
         raw = self.rfile.read(int(size))
         try:
             fields = dict(json.loads(raw))
@@ -116,21 +120,21 @@ class _Handler(BaseHTTPRequestHandler):
             raise Complaint("ValidationException", "an object with a KeyId is expected") from exc
         self._check_signature(key, raw)
         action = self.headers.get("X-Amz-Target", "").removeprefix("TrentService.")
-        return key.answer(action, fields, self.server.root)
+        return key.handle_call(action, fields, self.server.root)
 
-    def _check_signature(self, key: KmsKey, raw: bytes) -> None:
+    def _check_signature(self, key: KmsKey, body: bytes) -> None:
         """Raise `Complaint` unless the key's own account has signed the call."""
-        said = self.headers.get("Authorization", "")
-        found = SIGNED.fullmatch(said)
-        if found is None or found[1] != key.identity:
+        auth_header = self.headers.get("Authorization", "")
+        match = AUTHORIZATION_PATTERN.fullmatch(auth_header)
+        if match is None or match[1] != key.identity:
             raise Complaint("AccessDeniedException", "the key is another account's")
-        headers = {name: self.headers.get(name, "") for name in found[2].split(";")}
+        headers = {name: self.headers.get(name, "") for name in match[2].split(";")}
         try:
             datetime.strptime(headers.get("x-amz-date", ""), "%Y%m%dT%H%M%SZ")  # noqa: DTZ007
         except ValueError as exc:
             raise Complaint("IncompleteSignatureException", "x-amz-date is not signed") from exc
-        expected = authorization(key.identity, key.secret, REGION, headers, raw)
-        if not hmac.compare_digest(expected.encode(), said.encode()):
+        expected = authorization(key.identity, key.secret, REGION, headers, body)
+        if not hmac.compare_digest(expected.encode(), auth_header.encode()):
             raise Complaint("InvalidSignatureException", "the signature is not this account's")
 
     def log_message(self, format: str, *args: Any) -> None:  # noqa: A002 -- the library's name

@@ -32,7 +32,7 @@ from grail.errors import InvalidInput
 from grail.protocol.attestation.emulated import ROOT_NAME
 from grail.storage.private_files import write_private
 
-NO_END = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
+NEVER_EXPIRES = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
 """The end of a certificate that never expires (RFC 5280, section 4.1.2.5)."""
 
 LEAF_HOURS = 3
@@ -66,12 +66,12 @@ class Holder:
     @cached_property
     def ders(self) -> tuple[bytes, ...]:
         """The chain in DER, root first."""
-        return tuple(each.public_bytes(Encoding.DER) for each in self.chain)
+        return tuple(certificate.public_bytes(Encoding.DER) for certificate in self.chain)
 
     def to_dict(self) -> dict[str, Any]:
         """Return the secret key and the chain as PEM texts, for a private file."""
         key = self.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-        chain = [each.public_bytes(Encoding.PEM).decode() for each in self.chain]
+        chain = [certificate.public_bytes(Encoding.PEM).decode() for certificate in self.chain]
         return {"key": key.decode(), "chain": chain}
 
     def pem(self) -> bytes:
@@ -121,29 +121,29 @@ def builder(
     validity: tuple[datetime, datetime],
 ) -> x509.CertificateBuilder:
     """Return the builder of a certificate without extensions."""
-    first, last = validity
+    not_before, not_after = validity
     return (
         x509.CertificateBuilder()
         .subject_name(name)
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(secrets.randbits(127) | 1)
-        .not_valid_before(first.replace(microsecond=0))
-        .not_valid_after(last.replace(microsecond=0))
+        .not_valid_before(not_before.replace(microsecond=0))
+        .not_valid_after(not_after.replace(microsecond=0))
     )
 
 
 def draw_root(now: datetime) -> Holder:
     """Generate a root certificate with its key. Its validity began an hour before `now`."""
     key, name = draw_key(), subject(ROOT_NAME)
-    made = (
-        builder(name, name, key.public_key(), _from(now))
+    certificate = (
+        builder(name, name, key.public_key(), _make_validity_period(now))
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .add_extension(usage(CA_USAGE), critical=True)
         .sign(key, SHA384())
     )
-    return Holder(key, (made,))
+    return Holder(key, (certificate,))
 
 
 def issue(above: Holder, common_name: str, path_length: int, now: datetime) -> Holder:
@@ -153,11 +153,11 @@ def issue(above: Holder, common_name: str, path_length: int, now: datetime) -> H
     for a zone, and 0 for an instance.
     """
     key = draw_key()
-    made = builder(
+    cert_builder = builder(
         subject(common_name),
         above.certificate.subject,
         key.public_key(),
-        _from(now),
+        _make_validity_period(now),
     )
     for extension, critical in (
         (x509.BasicConstraints(ca=True, path_length=path_length), True),
@@ -165,14 +165,14 @@ def issue(above: Holder, common_name: str, path_length: int, now: datetime) -> H
         (x509.SubjectKeyIdentifier.from_public_key(key.public_key()), False),
         (usage(CA_USAGE if path_length else INSTANCE_USAGE), True),
     ):
-        made = made.add_extension(extension, critical=critical)
-    return Holder(key, (*above.chain, made.sign(above.key, SHA384())))
+        cert_builder = cert_builder.add_extension(extension, critical=critical)
+    return Holder(key, (*above.chain, cert_builder.sign(above.key, SHA384())))
 
 
 def issue_leaf(instance: Holder, module_id: str, now: datetime) -> Holder:
     """Generate a key that signs attestation documents. Its certificate is valid for three hours."""
     key = draw_key()
-    made = (
+    certificate = (
         builder(
             subject(f"{module_id}.{DOMAIN}"),
             instance.certificate.subject,
@@ -183,19 +183,19 @@ def issue_leaf(instance: Holder, module_id: str, now: datetime) -> Holder:
         .add_extension(usage(LEAF_USAGE), critical=False)
         .sign(instance.key, SHA384())
     )
-    return Holder(key, (*instance.chain, made))
+    return Holder(key, (*instance.chain, certificate))
 
 
 def issue_server(above: Holder, now: datetime) -> Holder:
     """Generate the key of a TLS server on this machine, with its certificate."""
     key = draw_key()
     names = [x509.DNSName("localhost"), x509.IPAddress(ip_address("127.0.0.1"))]
-    made = (
+    certificate = (
         builder(
             subject(f"kms.{DOMAIN}"),
             above.certificate.subject,
             key.public_key(),
-            _from(now),
+            _make_validity_period(now),
         )
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(
@@ -207,7 +207,7 @@ def issue_server(above: Holder, now: datetime) -> Holder:
         .add_extension(usage(frozenset({"digital_signature"})), critical=True)
         .sign(above.key, SHA384())
     )
-    return Holder(key, (*above.chain, made))
+    return Holder(key, (*above.chain, certificate))
 
 
 @dataclass(frozen=True, slots=True)
@@ -252,5 +252,5 @@ class Authority:
         return cls(Holder.from_dict(body))
 
 
-def _from(now: datetime) -> tuple[datetime, datetime]:
-    return now - timedelta(hours=1), NO_END
+def _make_validity_period(now: datetime) -> tuple[datetime, datetime]:
+    return now - timedelta(hours=1), NEVER_EXPIRES

@@ -16,7 +16,7 @@ IMAGE = "grail"
 """Name of the image that `docker build -t grail .` makes."""
 
 
-def choose(folder: Path, *, containers: bool, replicas: int = 1) -> ProcessBackend:
+def choose_backend(folder: Path, *, containers: bool, replicas: int = 1) -> ProcessBackend:
     """Choose the backend of a new network, and record the choice for other processes.
 
     With several `replicas`, an operator has several hosts, and the active host listens at the
@@ -26,26 +26,26 @@ def choose(folder: Path, *, containers: bool, replicas: int = 1) -> ProcessBacke
     """
     require_linux()
     if containers:
-        from grail_devnet.backend.containers import check
+        from grail_devnet.backend.containers import check_image_exists
 
-        check(IMAGE)
+        check_image_exists(IMAGE)
         write_private(
             folder / CONTAINERS_FILE,
             json.dumps({"image": IMAGE, "own_network": replicas == 1}).encode(),
         )
-    return _kind(folder)(folder)
+    return _detect_backend_class(folder)(folder)
 
 
-def attach(folder: Path) -> ProcessBackend:
+def attach_backend(folder: Path) -> ProcessBackend:
     """Return the backend of a network that another process started.
 
     Raises `Unavailable` if the network has containers, and the Docker SDK or the engine is missing.
     """
     require_linux()
-    return _kind(folder).attach(folder)
+    return _detect_backend_class(folder).attach(folder)
 
 
-def _kind(folder: Path) -> type[ProcessBackend]:
+def _detect_backend_class(folder: Path) -> type[ProcessBackend]:
     if not (folder / CONTAINERS_FILE).exists():
         return ProcessBackend
     from grail_devnet.backend.containers import ContainerBackend

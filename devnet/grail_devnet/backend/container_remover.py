@@ -15,13 +15,13 @@ from pathlib import Path
 
 def main() -> None:
     """Wait until standard input ends, then remove the remaining containers."""
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.SIG_IGN)  # this process has to outlive the one that it watches
+    for signum in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(signum, signal.SIG_IGN)  # this process has to outlive the one that it watches
     while os.read(sys.stdin.fileno(), 4_096):
         pass
-    from grail_devnet.backend.containers import cleared, engine
+    from grail_devnet.backend.containers import connect_to_engine, remove_containers
 
-    cleared(engine(), Path(sys.argv[1]))
+    remove_containers(connect_to_engine(), Path(sys.argv[1]))
 
 
 if __name__ == "__main__":

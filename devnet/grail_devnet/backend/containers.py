@@ -51,23 +51,23 @@ from grail_devnet.bitcoin_core.bitcoind_binary import Progress
 LABEL: Final = "grail.network"
 """Label with the path of the state folder. A devnet's containers and its Docker network have it."""
 
-EMPTY: Final = "grail-empty"
+EMPTY_IMAGE: Final = "grail-empty"
 """Name of an empty Docker image. An enclave's container mounts the measured files into it."""
 
 ENGINE_SECONDS: Final = 300
 """Timeout in seconds for an answer of the engine, which starts dozens of containers at once."""
 
-MEMORY: Final = 2 << 30
+MAX_MEMORY: Final = 2 << 30
 """Maximum memory of each container in bytes. This is far above what any container needs."""
 
-PROCESSES: Final = 256
+MAX_PROCESSES: Final = 256
 """Maximum number of processes and threads in a container. An enclave gets a quarter of this."""
 
-AT_ONCE: Final = 8
+PARALLEL_REMOVALS: Final = 8
 """Number of containers that are removed at the same time."""
 
 
-def engine() -> Any:
+def connect_to_engine() -> Any:
     """Return the client of the container engine.
 
     Raises `Unavailable` if the Docker SDK is missing, or if no engine answers.
@@ -83,17 +83,17 @@ def engine() -> Any:
         client = docker.from_env(timeout=ENGINE_SECONDS)
         client.ping()
     except docker.errors.DockerException as exc:
-        where = os.environ.get("DOCKER_HOST", "its usual socket")
+        docker_host = os.environ.get("DOCKER_HOST", "its usual socket")
         raise Unavailable(
-            f"no container engine answers at {where}",
+            f"no container engine answers at {docker_host}",
             hint="start Docker, or install it: https://docs.docker.com/engine/install",
         ) from exc
     return client
 
 
-def check(image: str) -> None:
+def check_image_exists(image: str) -> None:
     """Raise `Unavailable` if there is no container engine, or if the engine lacks this image."""
-    client = engine()
+    client = connect_to_engine()
     try:
         client.images.get(image)
     except importlib.import_module("docker.errors").ImageNotFound as exc:
@@ -103,36 +103,40 @@ def check(image: str) -> None:
         ) from exc
 
 
-def cleared(client: Any, folder: Path, names: Iterable[str] | None = None) -> None:
+def remove_containers(client: Any, folder: Path, names: Iterable[str] | None = None) -> None:
     """Remove the named containers, or with None a devnet's containers and Docker network.
 
     The engine deletes an enclave's output together with the container. So the output is appended to
     the enclave's log first.
     """
-    mine = {"label": f"{LABEL}={folder}"}
-    found = client.containers.list(all=True, filters=mine, ignore_removed=True)
-    chosen = [each for each in found if names is None or each.labels["grail.name"] in set(names)]
-    with ThreadPoolExecutor(AT_ONCE) as pool:
-        list(pool.map(lambda each: _removed(each, folder), chosen))
+    label_filter = {"label": f"{LABEL}={folder}"}
+    containers = client.containers.list(all=True, filters=label_filter, ignore_removed=True)
+    targets = [
+        container
+        for container in containers
+        if names is None or container.labels["grail.name"] in set(names)
+    ]
+    with ThreadPoolExecutor(PARALLEL_REMOVALS) as pool:
+        list(pool.map(lambda container: _remove_container(container, folder), targets))
     if names is None:
-        for network in client.networks.list(filters=mine):
-            _gone(network.remove)
+        for network in client.networks.list(filters=label_filter):
+            _call_ignoring_missing(network.remove)
 
 
-def _removed(container: Any, folder: Path) -> None:
+def _remove_container(container: Any, folder: Path) -> None:
     name = container.labels["grail.name"]
     logs = folder / "logs"
     if name.endswith("/enclave") and logs.is_dir():
         with (logs / f"{name.replace('/', '.')}.log").open("ab") as log:
-            log.write(_gone(lambda: container.logs(timestamps=True)) or b"")
-    _gone(lambda: container.remove(force=True))
+            log.write(_call_ignoring_missing(lambda: container.logs(timestamps=True)) or b"")
+    _call_ignoring_missing(lambda: container.remove(force=True))
 
 
-def _gone(work: Any) -> Any:
-    """Call `work`. Returns None if the container or network is gone, or is being removed."""
+def _call_ignoring_missing(call: Any) -> Any:
+    """Run `call`. Returns None if the container or network is gone, or is being removed."""
     errors = importlib.import_module("docker.errors")
     try:
-        return work()
+        return call()
     except errors.NotFound:
         return None
     except errors.APIError as exc:
@@ -144,20 +148,22 @@ def _gone(work: Any) -> Any:
 class Container(Child):
     """A container, represented by its first process.
 
-    `leash` is the connection that holds the container's standard input open.
+    `stdin_socket` is the connection that holds the container's standard input open.
     """
 
-    def __init__(self, client: Any, identity: str, leash: Any) -> None:
-        self.identity, self._client, self._leash = identity, client, leash
-        self.pid = int(client.api.inspect_container(identity)["State"]["Pid"])
+    def __init__(self, client: Any, container_id: str, stdin_socket: Any) -> None:
+        self.identity, self._client, self._leash = container_id, client, stdin_socket
+        self.pid = int(client.api.inspect_container(container_id)["State"]["Pid"])
         self._started = start_time(self.pid) if self.pid else None
         self._code: int | None = None
 
     def poll(self) -> int | None:
         """Return the container's exit code, negative for a signal, or None while it runs."""
         if self._code is None and (self.pid == 0 or start_time(self.pid) != self._started):
-            found = _gone(lambda: self._client.api.inspect_container(self.identity))
-            state = {"Running": False, "ExitCode": 137} if found is None else found["State"]
+            details = _call_ignoring_missing(
+                lambda: self._client.api.inspect_container(self.identity)
+            )
+            state = {"Running": False, "ExitCode": 137} if details is None else details["State"]
             if not state["Running"]:
                 code = int(state["ExitCode"])
                 self._code = 128 - code if code > 128 else code
@@ -172,8 +178,8 @@ class ContainerBackend(ProcessBackend):
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
-        made = json.loads((folder / CONTAINERS_FILE).read_bytes())
-        self.image, self._own_network = str(made["image"]), made["own_network"] is True
+        settings = json.loads((folder / CONTAINERS_FILE).read_bytes())
+        self.image, self._own_network = str(settings["image"]), settings["own_network"] is True
         self._client: Any = None
         self._keeper: subprocess.Popen[bytes] | None = None
         self._unlearned: set[str] = set()
@@ -182,14 +188,14 @@ class ContainerBackend(ProcessBackend):
     @property
     def client(self) -> Any:
         """The client of the container engine. Raises `Unavailable`."""
-        self._client = self._client or engine()
+        self._client = self._client or connect_to_engine()
         return self._client
 
     @property
-    def prefix(self) -> str:
+    def name_prefix(self) -> str:
         """The name of the Docker network. The names of the containers begin with it."""
-        mark = hashlib.sha256(os.fsencode(self.folder)).hexdigest()[:4]
-        return f"grail-{self.folder.name}-{mark}"
+        folder_hash = hashlib.sha256(os.fsencode(self.folder)).hexdigest()[:4]
+        return f"grail-{self.folder.name}-{folder_hash}"
 
     # --- starting containers ---
 
@@ -200,85 +206,93 @@ class ContainerBackend(ProcessBackend):
     def prepare_hosts(self) -> None:
         """Do nothing, because containers do not use a fork server."""
 
-    def _start_confined(self, name: str, command: Confined) -> None:
-        places = [(*each, True) for each in command.readable.items()]
-        places += [(*each, False) for each in command.writable.items()]
-        self._run(
+    def _start_sandboxed(self, name: str, command: Confined) -> None:
+        mounts = [(*paths, True) for paths in command.readable.items()]
+        mounts += [(*paths, False) for paths in command.writable.items()]
+        self._run_container(
             name,
-            self._empty(),
+            self._ensure_empty_image(),
             command.command,
             environment=dict(command.environment),
-            places=places,
+            places=mounts,
             network_mode="none",
-            pids_limit=PROCESSES // 4,
+            pids_limit=MAX_PROCESSES // 4,
             security_opt=["no-new-privileges", f"seccomp={seccomp_filter.engine_profile()}"],
         )
 
-    def _start_hosted(self, name: str, command: Hosted) -> None:
+    def _start_host_program(self, name: str, command: Hosted) -> None:
         if command.module == NSM:
-            self._start(name, python(NSM, *command.arguments))
+            self._start_process(name, python(NSM, *command.arguments))
             return
         settings = command.arguments[command.arguments.index("--config") + 1]
         port = re.search(r'"port": (\d+)', Path(settings).read_text())
         assert port is not None
         arguments = ["--peers", settings]
-        self._on_network(
+        self._start_behind_relay(
             name, python("grail_host", *command.arguments), int(port[1]), arguments, command
         )
 
-    def _start(
+    def _start_process(
         self,
         name: str,
         command: list[str],
-        passed: Sequence[int] = (),  # noqa: ARG002 -- containers inherit no open files
-        later: int | None = None,  # noqa: ARG002
+        pass_fds: Sequence[int] = (),  # noqa: ARG002 -- containers inherit no open files
+        lifeline_fd: int | None = None,  # noqa: ARG002
     ) -> Container:
-        given = dict(each.split("=", 1) for each in command if each.startswith("-rpcport="))
-        port = int(given["-rpcport"]) if given else None
+        rpc_options = dict(
+            argument.split("=", 1) for argument in command if argument.startswith("-rpcport=")
+        )
+        port = int(rpc_options["-rpcport"]) if rpc_options else None
         if "--kms" in command:
             folder = Path(command[command.index("--kms") + 1])
-            port = int(key_service.address(folder).rpartition(":")[2])
-        return self._on_network(name, command, port, [], command)
+            port = int(key_service.read_address(folder).rpartition(":")[2])
+        return self._start_behind_relay(name, command, port, [], command)
 
-    def _on_network(
+    def _start_behind_relay(
         self,
         name: str,
         command: list[str],
         port: int | None,
-        arguments: list[str],
-        kept: list[str] | Hosted,
+        relay_arguments: list[str],
+        restart_command: list[str] | Hosted,
     ) -> Container:
         """Start a command in a container of the project's image, as a child of `relay`."""
         program = "python" if command[0] == sys.executable else Path(command[0]).name
-        first = ["python", "-P", "-m", "grail_devnet.relay", "--while-open"]
-        first += ["--log", str(self._log(name))]
+        relay_command = ["python", "-P", "-m", "grail_devnet.relay", "--while-open"]
+        relay_command += ["--log", str(self._get_log_path(name))]
         options: dict[str, Any] = {"network_mode": "host"}
         if self._own_network:
-            self._make_network()
-            first += arguments if port is None else [*arguments, "--port", str(port)]
-            options = {"network_mode": self.prefix, "dns": ["127.0.0.1"]}  # no name server
+            self._ensure_docker_network()
+            relay_command += (
+                relay_arguments if port is None else [*relay_arguments, "--port", str(port)]
+            )
+            options = {"network_mode": self.name_prefix, "dns": ["127.0.0.1"]}  # no name server
         if self._own_network and port is not None:
             api = self.client.api
-            ends = {self.prefix: api.create_endpoint_config(aliases=[relay.outer_name(port)])}
+            endpoints = {
+                self.name_prefix: api.create_endpoint_config(
+                    aliases=[relay.get_container_alias(port)]
+                )
+            }
             options |= {
-                "networking_config": api.create_networking_config(ends),
-                "port_bindings": {relay.OUTER: ("127.0.0.1", port)},
+                "networking_config": api.create_networking_config(endpoints),
+                "port_bindings": {relay.EXTERNAL_PORT: ("127.0.0.1", port)},
             }
         self._unlearned.add(name)
-        return self._run(
+        return self._run_container(
             name,
             self.image,
-            [*first, "--", program, *command[1:]],
+            [*relay_command, "--", program, *command[1:]],
             environment={"HOME": "/tmp"},  # noqa: S108 -- the container's own
             places=[(self.folder, str(self.folder), False)],
-            kept=kept,
-            pids_limit=PROCESSES,
+            kept=restart_command,
+            pids_limit=MAX_PROCESSES,
             security_opt=["no-new-privileges"],
             tmpfs={"/tmp": ""},  # noqa: S108
             **options,
         )
 
-    def _run(
+    def _run_container(
         self,
         name: str,
         image: str,
@@ -291,17 +305,19 @@ class ContainerBackend(ProcessBackend):
         **options: Any,
     ) -> Container:
         """Create and start a container. This process holds the container's standard input open."""
-        self._check_free(name)
-        self._keep_clean()
-        cleared(self.client, self.folder, [name])  # an ended container keeps its name and port
+        self._check_not_running(name)
+        self._start_container_remover()
+        remove_containers(
+            self.client, self.folder, [name]
+        )  # an ended container keeps its name and port
         api, types = self.client.api, importlib.import_module("docker.types")
         bindings = options.get("port_bindings") or {}
         try:
-            made = api.create_container(
+            response = api.create_container(
                 image,
                 list(command[1:]),
                 entrypoint=[command[0]],
-                name=f"{self.prefix}-{name.replace('/', '-')}",
+                name=f"{self.name_prefix}-{name.replace('/', '-')}",
                 labels={LABEL: str(self.folder), "grail.name": name},
                 user=f"{os.getuid()}:{os.getgid()}",
                 environment=environment,
@@ -312,40 +328,44 @@ class ContainerBackend(ProcessBackend):
                 host_config=api.create_host_config(
                     cap_drop=["ALL"],
                     read_only=True,
-                    mem_limit=MEMORY,
-                    memswap_limit=MEMORY,
+                    mem_limit=MAX_MEMORY,
+                    memswap_limit=MAX_MEMORY,
                     mounts=[
-                        types.Mount(inside, str(outside), type="bind", read_only=fixed)
-                        for outside, inside, fixed in places
+                        types.Mount(
+                            container_path, str(host_path), type="bind", read_only=read_only
+                        )
+                        for host_path, container_path, read_only in places
                     ],
                     **options,
                 ),
             )
-            leash = api.attach_socket(made["Id"], {"stdin": 1, "stream": 1})
-            api.start(made["Id"])
+            stdin_socket = api.attach_socket(response["Id"], {"stdin": 1, "stream": 1})
+            api.start(response["Id"])
         except importlib.import_module("docker.errors").APIError as exc:
             raise Unavailable(f"{name}: its container does not start: {exc.explanation}") from exc
-        container = Container(self.client, made["Id"], leash)
-        self._keep(name, kept or [], container, self._log(name))
+        container = Container(self.client, response["Id"], stdin_socket)
+        self._register_process(name, kept or [], container, self._get_log_path(name))
         if kept is None:
             del self._commands[name]  # only its launcher can restart a confined command
         return container
 
-    def _make_network(self) -> None:
+    def _ensure_docker_network(self) -> None:
         if not self._has_network:
-            self.client.networks.create(self.prefix, labels={LABEL: str(self.folder)})
+            self.client.networks.create(self.name_prefix, labels={LABEL: str(self.folder)})
             self._has_network = True
 
-    def _empty(self) -> str:
-        if not self.client.images.list(EMPTY):
-            self.client.api.import_image_from_data(bytes(1_024), repository=EMPTY, tag="latest")
-        return EMPTY
+    def _ensure_empty_image(self) -> str:
+        if not self.client.images.list(EMPTY_IMAGE):
+            self.client.api.import_image_from_data(
+                bytes(1_024), repository=EMPTY_IMAGE, tag="latest"
+            )
+        return EMPTY_IMAGE
 
-    def _keep_clean(self) -> None:
+    def _start_container_remover(self) -> None:
         """Start the process that removes all containers when this process has ended."""
         if self._keeper is None:
             command = python("grail_devnet.backend.container_remover", str(self.folder))
-            with appended(self._log("container-keeper")) as log:
+            with appended(self._get_log_path("container-keeper")) as log:
                 self._keeper = subprocess.Popen(
                     command, stdin=subprocess.PIPE, stdout=log, stderr=log, start_new_session=True
                 )
@@ -355,25 +375,25 @@ class ContainerBackend(ProcessBackend):
     def processes(self) -> list[Process]:
         """Return all started processes. For a relay, this lists the command that the relay runs."""
         for name in list(self._unlearned):
-            self._learn_command(name)
+            self._resolve_relay_child(name)
         return super().processes()
 
-    def _learn_command(self, name: str) -> None:
+    def _resolve_relay_child(self, name: str) -> None:
         """Find the process that a relay has started, and list it instead of the relay."""
         self._unlearned.discard(name)
-        first, deadline = self._children[name], time.monotonic() + KILL_SECONDS
-        children = Path(f"/proc/{first.pid}/task/{first.pid}/children")
-        while first.poll() is None and time.monotonic() < deadline:
+        relay_process, deadline = self._children[name], time.monotonic() + KILL_SECONDS
+        children_file = Path(f"/proc/{relay_process.pid}/task/{relay_process.pid}/children")
+        while relay_process.poll() is None and time.monotonic() < deadline:
             try:
-                found = children.read_text().split()
+                child_pids = children_file.read_text().split()
             except OSError:
                 continue
-            if found:
-                pid = int(found[0])
+            if child_pids:
+                pid = int(child_pids[0])
                 self._processes[name] = replace(
                     self._processes[name], pid=pid, started=start_time(pid) or 0
                 )
-                self._save()
+                self._save_process_list()
                 return
             time.sleep(0.01)
 
@@ -384,25 +404,34 @@ class ContainerBackend(ProcessBackend):
             if process.name in self._children:
                 self._children[process.name].wait(KILL_SECONDS)
 
-    def _written(self, process: Process, lines: int) -> str:
+    def _read_process_log(self, process: Process, lines: int) -> str:
         """Return a process's last lines. An enclave's newest lines come from the engine."""
-        before = super()._written(process, lines)
+        file_log = super()._read_process_log(process, lines)
         if not process.name.endswith("/enclave"):
-            return before
-        named = f"{self.prefix}-{process.name.replace('/', '-')}"
-        find = self.client.containers.get
-        since = _gone(lambda: find(named).logs(tail=lines, timestamps=True)) or b""
-        both = before.splitlines() + since.decode("utf-8", "replace").splitlines()
-        return "\n".join(inert(line) for line in both[-lines:])
+            return file_log
+        container_name = f"{self.name_prefix}-{process.name.replace('/', '-')}"
+        get_container = self.client.containers.get
+        engine_log = (
+            _call_ignoring_missing(
+                lambda: get_container(container_name).logs(tail=lines, timestamps=True)
+            )
+            or b""
+        )
+        all_lines = file_log.splitlines() + engine_log.decode("utf-8", "replace").splitlines()
+        return "\n".join(inert(line) for line in all_lines[-lines:])
 
     def stop(self, names: Iterable[str] | None = None) -> None:
         """End these emulated machines, and remove their containers.
 
         Without `names`, end all machines, and remove the Docker network, too.
         """
-        chosen = None if names is None else [each.name for n in names for each in self.named(n)]
-        super().stop(chosen)
-        cleared(self.client, self.folder, chosen)
+        process_names = (
+            None
+            if names is None
+            else [process.name for name in names for process in self.named(name)]
+        )
+        super().stop(process_names)
+        remove_containers(self.client, self.folder, process_names)
 
     def close(self) -> None:
         """Have `container_remover` remove the remaining containers, and wait until it ends."""

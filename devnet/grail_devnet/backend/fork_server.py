@@ -43,7 +43,7 @@ NSM = "grail_devnet.nsm"
 START_SECONDS = 60.0
 """Timeout in seconds for the start of a child, including the fork server's own imports."""
 
-_MESSAGE = 65_536
+_MAX_MESSAGE_BYTES = 65_536
 
 
 class Child(ABC):
@@ -68,7 +68,7 @@ class Child(ABC):
         return code
 
 
-Started: TypeAlias = Child | subprocess.Popen[bytes]
+ChildProcess: TypeAlias = Child | subprocess.Popen[bytes]
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,7 +82,7 @@ class Hosted:
 class ForkServer:
     """The manager's connection to the fork server. `process` is the fork server's own process."""
 
-    def __init__(self, process: Started, channel: socket.socket) -> None:
+    def __init__(self, process: ChildProcess, channel: socket.socket) -> None:
         self.process = process
         self._channel = channel
         self._codes: dict[int, int] = {}
@@ -90,17 +90,17 @@ class ForkServer:
 
     def spawn(self, host: Hosted, log: Path) -> ForkedHost:
         """Start a process that writes to `log`. Raises `Unavailable` if the fork server died."""
-        ask = json.dumps(asdict(host) | {"log": str(log)}).encode()
+        request = json.dumps(asdict(host) | {"log": str(log)}).encode()
         deadline = time.monotonic() + START_SECONDS
         with self._lock:
             try:
-                self._channel.send(ask)
+                self._channel.send(request)
             except OSError as exc:
                 raise Unavailable(f"the hosts' fork server is gone: {exc.strerror}") from exc
-            while (left := deadline - time.monotonic()) > 0:
-                told = self._hear(left)
-                if told is not None and "started" in told:
-                    return ForkedHost(self, int(told["started"]))
+            while (seconds_left := deadline - time.monotonic()) > 0:
+                message = self._receive_message(seconds_left)
+                if message is not None and "started" in message:
+                    return ForkedHost(self, int(message["started"]))
                 if self.process.poll() is not None:
                     break
         raise Unavailable(f"the fork server started no host (exit code {self.process.poll()})")
@@ -111,26 +111,26 @@ class ForkServer:
         If the fork server ended before the child, the code is that of SIGKILL.
         """
         with self._lock:
-            while self._hear(0) is not None:
+            while self._receive_message(0) is not None:
                 pass
             if pid not in self._codes and self.process.poll() is not None:
                 return -signal.SIGKILL
             return self._codes.get(pid)
 
-    def _hear(self, seconds: float) -> dict[str, Any] | None:
+    def _receive_message(self, timeout: float) -> dict[str, Any] | None:
         """Return the next message, or None if no message comes in time. Records exit codes."""
-        if self._channel.fileno() < 0 or not select.select([self._channel], [], [], seconds)[0]:
+        if self._channel.fileno() < 0 or not select.select([self._channel], [], [], timeout)[0]:
             return None
         try:
-            raw = self._channel.recv(_MESSAGE)
+            raw = self._channel.recv(_MAX_MESSAGE_BYTES)
         except ConnectionResetError:  # the fork server died with an unread message
             return None
         if not raw:
             return None
-        told: dict[str, Any] = json.loads(raw)
-        if "ended" in told:
-            self._codes[int(told["ended"])] = int(told["code"])
-        return told
+        message: dict[str, Any] = json.loads(raw)
+        if "ended" in message:
+            self._codes[int(message["ended"])] = int(message["code"])
+        return message
 
     def close(self) -> None:
         """Close the connection, which ends the fork server and its children.
@@ -138,7 +138,7 @@ class ForkServer:
         `code()` still returns the children's exit codes.
         """
         with self._lock:
-            while self._hear(0) is not None:
+            while self._receive_message(0) is not None:
                 pass
             self._channel.close()
 
@@ -161,52 +161,52 @@ class _Children:
     def __init__(self, channel: socket.socket) -> None:
         self._channel = channel
         self._pids: dict[int, int] = {}
-        self._leaving = False
+        self._exit_requested = False
 
-    def leave(self, *_signal: object) -> None:
+    def request_exit(self, *_signal: object) -> None:
         """End the fork server when its last child ends, or at once if there is none."""
-        self._leaving = True
+        self._exit_requested = True
         if not self._pids:
             sys.exit(0)
 
-    def next_host(self) -> dict[str, Any] | None:
+    def receive_request(self) -> dict[str, Any] | None:
         """Return the next request, or None if there will be no more requests."""
-        while not self._leaving or self._pids:
-            for ready in select.select([self._channel.fileno(), *self._pids], [], [])[0]:
-                if ready == self._channel.fileno():
-                    raw = self._channel.recv(_MESSAGE)
-                    asked: dict[str, Any] | None = json.loads(raw) if raw else None
-                    return asked
-                self._ended(ready)
+        while not self._exit_requested or self._pids:
+            for ready_fd in select.select([self._channel.fileno(), *self._pids], [], [])[0]:
+                if ready_fd == self._channel.fileno():
+                    raw = self._channel.recv(_MAX_MESSAGE_BYTES)
+                    request: dict[str, Any] | None = json.loads(raw) if raw else None
+                    return request
+                self._reap_child(ready_fd)
         return None
 
-    def started(self, pid: int) -> None:
+    def register_child(self, pid: int) -> None:
         """Record a new child, and report its process id."""
         self._pids[pidfd_open(pid)] = pid
         self._channel.send(json.dumps({"started": pid}).encode())
 
-    def _ended(self, handle: int) -> None:
-        pid = self._pids.pop(handle)
-        os.close(handle)
+    def _reap_child(self, pidfd: int) -> None:
+        pid = self._pids.pop(pidfd)
+        os.close(pidfd)
         code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
         self._channel.send(json.dumps({"ended": pid, "code": code}).encode())
 
-    def forget(self) -> None:
+    def close_inherited_fds(self) -> None:
         """In a new child, close the file descriptors that it inherited from the fork server."""
         self._channel.close()
-        for handle in self._pids:
-            os.close(handle)
+        for pidfd in self._pids:
+            os.close(pidfd)
 
 
 def main(arguments: list[str]) -> int:
     """Run the fork server. In each child, run the requested program."""
     channel = socket.socket(fileno=int(arguments[0]))
     children = _Children(channel)
-    signal.signal(signal.SIGTERM, children.leave)
-    programs = _loaded()
+    signal.signal(signal.SIGTERM, children.request_exit)
+    programs = _preload_programs()
     gc.freeze()  # garbage collection in a child would copy the shared memory pages
-    own = os.getpid()
-    while (asked := children.next_host()) is not None:
+    server_pid = os.getpid()
+    while (request := children.receive_request()) is not None:
         # A SIGTERM right after the fork is meant for the new child. It must not call the fork
         # server's handler.
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
@@ -215,19 +215,19 @@ def main(arguments: list[str]) -> int:
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGTERM})
         if pid:
-            children.started(pid)
+            children.register_child(pid)
             continue
         end_with_parent()
-        if os.getppid() != own:
+        if os.getppid() != server_pid:
             return 1  # the fork server died before `end_with_parent`
-        children.forget()
+        children.close_inherited_fds()
         os.setsid()
-        write_to(Path(asked["log"]))
-        return programs[asked["module"]](asked["arguments"])
+        write_to(Path(request["log"]))
+        return programs[request["module"]](request["arguments"])
     return 0
 
 
-def _loaded() -> dict[str, Callable[[list[str]], int]]:
+def _preload_programs() -> dict[str, Callable[[list[str]], int]]:
     """Import everything that the programs need later, and return their `main` functions."""
     import anyio
 
@@ -248,10 +248,10 @@ def open_log(log: Path) -> int:
 
 def write_to(log: Path) -> None:
     """Append this process's output and errors to `log`."""
-    handle = open_log(log)
-    os.dup2(handle, 1)
-    os.dup2(handle, 2)
-    os.close(handle)
+    fd = open_log(log)
+    os.dup2(fd, 1)
+    os.dup2(fd, 2)
+    os.close(fd)
 
 
 if __name__ == "__main__":

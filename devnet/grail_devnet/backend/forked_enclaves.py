@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import TypeAlias
 
 from grail_devnet.backend.fork_server import START_SECONDS, Child, open_log
-from grail_devnet.backend.kernel_calls import kill_at_end_of_file
+from grail_devnet.backend.kernel_calls import kill_on_pipe_close
 from grail_devnet.backend.sandbox import Confined
 from grail_enclave.forking import CONFINED
 
@@ -35,7 +35,7 @@ CAPABILITIES = ("--cap-add", "CAP_SYS_ADMIN", "--cap-add", "CAP_SETPCAP")
 Spawn: TypeAlias = Callable[[list[str], Sequence[int], int], subprocess.Popen[bytes]]
 
 _CREDENTIALS = struct.Struct("3i")
-_MESSAGE = 64
+_MAX_MESSAGE_BYTES = 64
 
 
 class NotForked(Exception):
@@ -44,17 +44,17 @@ class NotForked(Exception):
 
 def in_groups(commands: Mapping[str, object]) -> list[dict[str, Confined]]:
     """Return the groups of two or more commands that one process can fork. Keys are node names."""
-    found: list[dict[str, Confined]] = []
+    groups: list[dict[str, Confined]] = []
     for node, command in commands.items():
         if not isinstance(command, Confined) or command.parent is None:
             continue
-        for group in found:
+        for group in groups:
             if len(group) < MAX_TOGETHER and next(iter(group.values())).parent == command.parent:
                 group[node] = command
                 break
         else:
-            found.append({node: command})
-    return [group for group in found if len(group) > 1]
+            groups.append({node: command})
+    return [group for group in groups if len(group) > 1]
 
 
 def argv(commands: Sequence[Confined], channels: Sequence[int]) -> list[str]:
@@ -91,7 +91,7 @@ class ForkedEnclave(Child):
         with self._lock:
             if self._code is None:
                 try:
-                    self._code = int(self._channel.recv(_MESSAGE) or -signal.SIGKILL)
+                    self._code = int(self._channel.recv(_MAX_MESSAGE_BYTES) or -signal.SIGKILL)
                 except BlockingIOError:
                     return None
                 self._channel.close()
@@ -107,16 +107,16 @@ class Group:
     """
 
     def __init__(self, commands: Mapping[str, Confined], leash: int, spawn: Spawn) -> None:
-        self._commands, self._leash = commands, leash
+        self._commands, self._lifeline_fd = commands, leash
         self._channels: dict[str, socket.socket] = {}
         try:
-            with ExitStack() as theirs:
-                passed = []
+            with ExitStack() as child_ends:
+                pass_fds = []
                 for node in commands:
-                    own, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-                    self._channels[node] = own
-                    passed.append(theirs.enter_context(its).fileno())
-                self._bubblewrap = spawn(argv(list(commands.values()), passed), passed, leash)
+                    parent_end, child_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+                    self._channels[node] = parent_end
+                    pass_fds.append(child_ends.enter_context(child_end).fileno())
+                self._bubblewrap = spawn(argv(list(commands.values()), pass_fds), pass_fds, leash)
         except BaseException:
             self.close()
             raise
@@ -127,16 +127,16 @@ class Group:
         Raises `NotForked` if any enclave cannot be forked or confined. The others are then killed.
         Raises `OSError` if a log cannot be opened.
         """
-        with ExitStack() as opened:
-            files = {}
+        with ExitStack() as stack:
+            fds_by_node = {}
             for node in self._channels:
                 # Open the pipe again: an enclave could turn off the kill signal of `_leash`.
-                stdin = opened.enter_context(Path(f"/proc/self/fd/{self._leash}").open("rb"))
-                out = opened.enter_context(os.fdopen(open_log(log(node)), "ab"))
-                files[node] = [stdin.fileno(), out.fileno()]
+                stdin = stack.enter_context(Path(f"/proc/self/fd/{self._lifeline_fd}").open("rb"))
+                log_file = stack.enter_context(os.fdopen(open_log(log(node)), "ab"))
+                fds_by_node[node] = [stdin.fileno(), log_file.fileno()]
             try:
                 for node, channel in self._channels.items():
-                    _send(channel, self._commands[node], files[node])
+                    _send_command(channel, self._commands[node], fds_by_node[node])
                 pids = {
                     node: _wait_until_confined(channel) for node, channel in self._channels.items()
                 }
@@ -144,27 +144,29 @@ class Group:
                 self._bubblewrap.kill()
                 self._bubblewrap.wait()
                 raise NotForked(str(exc)) from exc
-        kill_at_end_of_file(self._bubblewrap.pid, self._leash)
+        kill_on_pipe_close(self._bubblewrap.pid, self._lifeline_fd)
         return {node: ForkedEnclave(self._channels.pop(node), pid) for node, pid in pids.items()}
 
     def close(self) -> None:
         """Free the group's resources. Enclaves that were not started end."""
-        os.close(self._leash)
+        os.close(self._lifeline_fd)
         for channel in self._channels.values():
             channel.close()
 
 
-def _send(channel: socket.socket, command: Confined, files: Sequence[int]) -> None:
+def _send_command(channel: socket.socket, command: Confined, fds: Sequence[int]) -> None:
     # With this option, the kernel adds the sender's process id to each answer.
     channel.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
-    ask = {"command": command.command, "filter": (command.filter or b"").hex()}
-    socket.send_fds(channel, [json.dumps(ask).encode()], files)
+    request = {"command": command.command, "filter": (command.filter or b"").hex()}
+    socket.send_fds(channel, [json.dumps(request).encode()], fds)
 
 
 def _wait_until_confined(channel: socket.socket) -> int:
     """Wait until an enclave is in its own sandbox, and return its process id. Raises `OSError`."""
     channel.settimeout(START_SECONDS)
-    said, more, _flags, _address = channel.recvmsg(_MESSAGE, socket.CMSG_SPACE(_CREDENTIALS.size))
-    if said != CONFINED:
+    message, ancillary_data, _flags, _address = channel.recvmsg(
+        _MAX_MESSAGE_BYTES, socket.CMSG_SPACE(_CREDENTIALS.size)
+    )
+    if message != CONFINED:
         raise ChildProcessError("an enclave ended before it was in its own sandbox")
-    return int(_CREDENTIALS.unpack(more[0][2])[0])
+    return int(_CREDENTIALS.unpack(ancillary_data[0][2])[0])

@@ -19,7 +19,7 @@ _MFD_CLOEXEC = 1
 _LIBC = ctypes.CDLL(None, use_errno=True)
 
 
-def _checked(result: int) -> int:
+def _check_syscall_result(result: int) -> int:
     if result < 0:
         code = ctypes.get_errno()
         raise OSError(code, os.strerror(code))  # gives the subclass, such as ProcessLookupError
@@ -31,24 +31,24 @@ def pidfd_open(pid: int) -> int:
 
     Raises `ProcessLookupError`.
     """
-    return _checked(_LIBC.syscall(_PIDFD_OPEN, pid, 0))
+    return _check_syscall_result(_LIBC.syscall(_PIDFD_OPEN, pid, 0))
 
 
-def pidfd_send_signal(handle: int, number: int) -> None:
+def pidfd_send_signal(pidfd: int, signum: int) -> None:
     """Send a signal to a process that `pidfd_open()` opened. Raises `ProcessLookupError`."""
-    _checked(_LIBC.syscall(_PIDFD_SEND_SIGNAL, handle, number, None, 0))
+    _check_syscall_result(_LIBC.syscall(_PIDFD_SEND_SIGNAL, pidfd, signum, None, 0))
 
 
-def memory_file(name: str) -> int:
+def create_memory_file(name: str) -> int:
     """Return the file descriptor of a new file in memory.
 
     A child process has the file descriptor only if it is passed to the child explicitly.
     """
-    return _checked(_LIBC.memfd_create(name.encode(), _MFD_CLOEXEC))
+    return _check_syscall_result(_LIBC.memfd_create(name.encode(), _MFD_CLOEXEC))
 
 
-def kill_at_end_of_file(pid: int, leash: int) -> None:
-    """Have the kernel kill a process when the other end of the pipe `leash` closes."""
-    fcntl.fcntl(leash, fcntl.F_SETOWN, pid)
-    fcntl.fcntl(leash, fcntl.F_SETSIG, signal.SIGKILL)
-    fcntl.fcntl(leash, fcntl.F_SETFL, fcntl.fcntl(leash, fcntl.F_GETFL) | os.O_ASYNC)
+def kill_on_pipe_close(pid: int, pipe_fd: int) -> None:
+    """Have the kernel kill a process when the other end of the pipe `pipe_fd` closes."""
+    fcntl.fcntl(pipe_fd, fcntl.F_SETOWN, pid)
+    fcntl.fcntl(pipe_fd, fcntl.F_SETSIG, signal.SIGKILL)
+    fcntl.fcntl(pipe_fd, fcntl.F_SETFL, fcntl.fcntl(pipe_fd, fcntl.F_GETFL) | os.O_ASYNC)

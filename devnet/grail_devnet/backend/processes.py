@@ -51,11 +51,11 @@ from grail.errors import InvalidInput, Unavailable
 from grail.storage.network_file import start_time
 from grail.storage.private_files import private_folder, write_private
 from grail_devnet.backend import fork_server
-from grail_devnet.backend.fork_server import ForkServer, Hosted, Started
+from grail_devnet.backend.fork_server import ChildProcess, ForkServer, Hosted
 from grail_devnet.backend.forked_enclaves import Group, NotForked, in_groups
 from grail_devnet.backend.kernel_calls import (
-    kill_at_end_of_file,
-    memory_file,
+    create_memory_file,
+    kill_on_pipe_close,
     pidfd_open,
     pidfd_send_signal,
 )
@@ -63,7 +63,7 @@ from grail_devnet.backend.sandbox import Confined
 from grail_devnet.bitcoin_core import bitcoind_binary
 from grail_devnet.bitcoin_core.bitcoind_binary import Progress
 
-FILE = "processes.json"
+PROCESSES_FILE = "processes.json"
 CONTAINERS_FILE = "containers.json"
 """Name of the file in the state folder that marks a network of containers. The file contains the
 name of the containers' image."""
@@ -80,13 +80,21 @@ KILL_SECONDS = 5.0
 # limits files to 1 GiB (in blocks of 512 bytes), so that a faulty log does not fill the disk. It
 # also checks that this process is still the shell's parent: if this process died before
 # PR_SET_PDEATHSIG was set, nothing would kill the command.
-LEASH = 'ulimit -c 0; ulimit -f 2097152; [ "$PPID" = "$0" ] && exec "$@"'
+LAUNCH_SCRIPT = 'ulimit -c 0; ulimit -f 2097152; [ "$PPID" = "$0" ] && exec "$@"'
 
 # This shell code runs its command when its standard input closes: when this process has died.
-WATCHDOG = 'read -r _; exec "$@"'
+WATCHDOG_SCRIPT = 'read -r _; exec "$@"'
 
 # Children get only these environment variables. The others may contain secrets of the user.
-PASSED_ON = ("PATH", "HOME", "LANG", "TZ", "PYTHONPATH", "PYTHONPYCACHEPREFIX", "VIRTUAL_ENV")
+INHERITED_ENV_VARS = (
+    "PATH",
+    "HOME",
+    "LANG",
+    "TZ",
+    "PYTHONPATH",
+    "PYTHONPYCACHEPREFIX",
+    "VIRTUAL_ENV",
+)
 
 
 Command = Sequence[str] | Confined | Hosted
@@ -143,41 +151,53 @@ class Process:
         cannot reach a later process with the same id.
         """
         try:
-            handle = pidfd_open(self.pid)
+            pidfd = pidfd_open(self.pid)
         except ProcessLookupError:
             return False
         try:
             if not self.alive:
                 return False
-            pidfd_send_signal(handle, number)
+            pidfd_send_signal(pidfd, number)
         except ProcessLookupError:
             return False
         finally:
-            os.close(handle)
+            os.close(pidfd)
         return True
 
 
 @contextlib.contextmanager
-def _resumed_afterwards(processes: Sequence[Process]) -> Iterator[None]:
+def _resume_on_exit(processes: Sequence[Process]) -> Iterator[None]:
     """Resume these processes when the block ends. If this process dies first, a watchdog does."""
     code = f"import sys, {__name__} as backend; backend.resume_all(sys.argv[1:])"
-    named = [f"{each.pid}:{each.started}" for each in processes]
-    command = ["sh", "-c", WATCHDOG, "watchdog", sys.executable, "-P", "-c", code, *named]
-    quiet: dict[str, Any] = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+    process_ids = [f"{process.pid}:{process.started}" for process in processes]
+    command = [
+        "sh",
+        "-c",
+        WATCHDOG_SCRIPT,
+        "watchdog",
+        sys.executable,
+        "-P",
+        "-c",
+        code,
+        *process_ids,
+    ]
+    no_output: dict[str, Any] = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
     # In its own session, the watchdog survives a signal to this process's group.
-    with subprocess.Popen(command, stdin=subprocess.PIPE, start_new_session=True, **quiet) as dog:
+    with subprocess.Popen(
+        command, stdin=subprocess.PIPE, start_new_session=True, **no_output
+    ) as watchdog:
         try:
             yield
         finally:
-            resume_all(named)
-            dog.kill()
+            resume_all(process_ids)
+            watchdog.kill()
 
 
-def resume_all(named: Iterable[str]) -> None:
+def resume_all(process_ids: Iterable[str]) -> None:
     """Resume processes, each given as `PID:START_TIME`."""
-    for each in named:
-        pid, started = map(int, each.split(":"))
-        Process("", pid, started, "").signal(signal.SIGCONT)
+    for process_id in process_ids:
+        pid, start_ticks = map(int, process_id.split(":"))
+        Process("", pid, start_ticks, "").signal(signal.SIGCONT)
 
 
 class ProcessBackend:
@@ -186,7 +206,7 @@ class ProcessBackend:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self._processes: dict[str, Process] = {}
-        self._children: dict[str, Started] = {}
+        self._children: dict[str, ChildProcess] = {}
         self._commands: dict[str, list[str] | Hosted] = {}
         self._fork_server: ForkServer | None = None
         self._forking: list[subprocess.Popen[bytes]] = []  # the bubblewraps of forked enclaves
@@ -211,9 +231,15 @@ class ProcessBackend:
         """
         backend = cls(folder)
         try:
-            listed = [Process(**item) for item in json.loads((folder / FILE).read_text())]
+            processes = [
+                Process(**item) for item in json.loads((folder / PROCESSES_FILE).read_text())
+            ]
             logs = folder / "logs"
-            backend._processes = {each.name: each for each in listed if _is_in(logs, each.log)}
+            backend._processes = {
+                process.name: process
+                for process in processes
+                if _is_log_in_folder(logs, process.log)
+            }
         except FileNotFoundError:
             pass
         except (OSError, ValueError, TypeError, KeyError):
@@ -233,21 +259,21 @@ class ProcessBackend:
         With `behind`, the new processes are listed before the node's earlier processes, so that the
         node's face stays the same. Raises `Unavailable`.
         """
-        before = self._names_of(node) if behind else []
+        earlier_names = self._list_process_names(node) if behind else []
         for process, command in commands.items():
             if isinstance(command, Confined):
-                self._start_confined(f"{node}/{process}", command)
+                self._start_sandboxed(f"{node}/{process}", command)
             elif isinstance(command, Hosted):
-                self._start_hosted(f"{node}/{process}", command)
+                self._start_host_program(f"{node}/{process}", command)
             else:
-                self._start(f"{node}/{process}", list(command))
-        self._list_last(before)
-        self._save()
+                self._start_process(f"{node}/{process}", list(command))
+        self._move_to_end(earlier_names)
+        self._save_process_list()
 
-    def _names_of(self, node: str) -> list[str]:
+    def _list_process_names(self, node: str) -> list[str]:
         return [name for name in self._processes if name.startswith(f"{node}/")]
 
-    def _list_last(self, names: Iterable[str]) -> None:
+    def _move_to_end(self, names: Iterable[str]) -> None:
         for name in names:
             self._processes[name] = self._processes.pop(name)
 
@@ -260,58 +286,63 @@ class ProcessBackend:
         filter. Raises `Unavailable`.
         """
         for node in commands:
-            self._check_free(f"{node}/enclave")
-        left = dict(commands)
+            self._check_not_running(f"{node}/enclave")
+        unforked_commands = dict(commands)
         with contextlib.ExitStack() as stack:
-            groups = [stack.enter_context(self._group(each)) for each in in_groups(commands)]
+            groups = [
+                stack.enter_context(self._open_fork_group(group_commands))
+                for group_commands in in_groups(commands)
+            ]
             yield
             for group in groups:
-                for node, enclave in self._forked(group).items():
-                    name, before = f"{node}/enclave", self._names_of(node)
-                    self._keep(name, None, enclave, self._log(name))
-                    self._list_last(before)
-                    del left[node]
-        self._save()
-        for node, command in left.items():
+                for node, enclave in self._try_fork_enclaves(group).items():
+                    name, earlier_names = f"{node}/enclave", self._list_process_names(node)
+                    self._register_process(name, None, enclave, self._get_log_path(name))
+                    self._move_to_end(earlier_names)
+                    del unforked_commands[node]
+        self._save_process_list()
+        for node, command in unforked_commands.items():
             self.start(node, {"enclave": command}, behind=True)
 
-    def _forked(self, group: Group) -> Mapping[str, Started]:
+    def _try_fork_enclaves(self, group: Group) -> Mapping[str, ChildProcess]:
         try:
-            return group.start(lambda node: self._log(f"{node}/enclave"))
+            return group.start(lambda node: self._get_log_path(f"{node}/enclave"))
         except NotForked as exc:
-            with appended(self._log(FORKING_LOG)) as log:
+            with appended(self._get_log_path(FORKING_LOG)) as log:
                 log.write(f"enclaves cannot be forked, so each starts by itself: {exc}\n".encode())
             return {}
 
-    def _group(self, commands: Mapping[str, Confined]) -> contextlib.closing[Group]:
-        def spawn(argv: list[str], passed: Sequence[int], leash: int) -> subprocess.Popen[bytes]:
-            self._forking.append(self._spawn(FORKING_LOG, argv, passed, leash))
+    def _open_fork_group(self, commands: Mapping[str, Confined]) -> contextlib.closing[Group]:
+        def spawn_bubblewrap(
+            argv: list[str], pass_fds: Sequence[int], lifeline_fd: int
+        ) -> subprocess.Popen[bytes]:
+            self._forking.append(self._spawn_child(FORKING_LOG, argv, pass_fds, lifeline_fd))
             return self._forking[-1]
 
-        return contextlib.closing(Group(commands, self._leash(), spawn))
+        return contextlib.closing(Group(commands, self._reopen_lifeline_pipe(), spawn_bubblewrap))
 
-    def _leash(self) -> int:
-        """Return a new open file for `_end_of_life()`. F_SETSIG applies to one open file."""
-        return os.open(f"/proc/self/fd/{self._end_of_life()}", os.O_RDONLY | os.O_CLOEXEC)
+    def _reopen_lifeline_pipe(self) -> int:
+        """Reopen the pipe of `_get_lifeline_fd()`. F_SETSIG applies to one open file."""
+        return os.open(f"/proc/self/fd/{self._get_lifeline_fd()}", os.O_RDONLY | os.O_CLOEXEC)
 
-    def _start_confined(self, name: str, command: Confined) -> None:
+    def _start_sandboxed(self, name: str, command: Confined) -> None:
         # Bubblewrap reports its child's id in this file. With a pipe, SIGPIPE would kill bubblewrap
         # if this process ended first.
-        told = memory_file("told")
-        leash = self._leash()
-        program = None if command.filter is None else _readable(command.filter)
-        passed = [each for each in (told, program) if each is not None]
+        info_fd = create_memory_file("told")
+        lifeline_fd = self._reopen_lifeline_pipe()
+        filter_fd = None if command.filter is None else _write_to_memory_file(command.filter)
+        pass_fds = [fd for fd in (info_fd, filter_fd) if fd is not None]
         try:
-            self._start(name, command.argv(told, program), passed, leash)
+            self._start_process(name, command.argv(info_fd, filter_fd), pass_fds, lifeline_fd)
         except BaseException:
-            os.close(told)
-            os.close(leash)
+            os.close(info_fd)
+            os.close(lifeline_fd)
             raise
         finally:
-            if program is not None:
-                os.close(program)
+            if filter_fd is not None:
+                os.close(filter_fd)
         del self._commands[name]  # it names closed file descriptors, so it cannot be used again
-        self._untold[name] = told, leash
+        self._untold[name] = info_fd, lifeline_fd
 
     def prepare_hosts(self) -> None:
         """Start the fork server early, so that its imports are done when a host is needed."""
@@ -320,19 +351,19 @@ class ProcessBackend:
                 return
             self._fork_server.close()
         name = f"{fork_server.NAME}/{fork_server.NAME}"
-        own, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        with its:
-            command = python("grail_devnet.backend.fork_server", str(its.fileno()))
-            process = self._start(name, command, [its.fileno()])
+        parent_end, child_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        with child_end:
+            command = python("grail_devnet.backend.fork_server", str(child_end.fileno()))
+            process = self._start_process(name, command, [child_end.fileno()])
         del self._commands[name]  # it names a closed file descriptor, so it cannot be used again
-        self._fork_server = ForkServer(process, own)
+        self._fork_server = ForkServer(process, parent_end)
 
-    def _start_hosted(self, name: str, command: Hosted) -> None:
-        self._check_free(name)
+    def _start_host_program(self, name: str, command: Hosted) -> None:
+        self._check_not_running(name)
         self.prepare_hosts()
         assert self._fork_server is not None
-        log = self._log(name)
-        self._keep(name, command, self._fork_server.spawn(command, log), log)
+        log = self._get_log_path(name)
+        self._register_process(name, command, self._fork_server.spawn(command, log), log)
 
     def start_again(self, name: str, *more: str) -> None:
         """Start an ended process again, with its old command and the arguments `more`.
@@ -345,75 +376,77 @@ class ProcessBackend:
             )
         command = self._commands[name]
         if isinstance(command, Hosted):
-            self._start_hosted(name, command)
+            self._start_host_program(name, command)
         else:
-            self._start(name, [*command, *(each for each in more if each not in command)])
-        self._save()
+            self._start_process(
+                name, [*command, *(argument for argument in more if argument not in command)]
+            )
+        self._save_process_list()
 
-    def _end_of_life(self) -> int:
+    def _get_lifeline_fd(self) -> int:
         """Return the read end of a pipe that closes when this process ends."""
         self._life = self._life or os.pipe2(os.O_CLOEXEC)
         return self._life[0]
 
-    def _start(
+    def _start_process(
         self,
         name: str,
         command: list[str],
-        passed: Sequence[int] = (),
-        later: int | None = None,
-    ) -> Started:
-        """Start a process with `_spawn()`, and list it under its name."""
-        self._check_free(name)
-        child = self._spawn(name, command, passed, later)
-        self._keep(name, command, child, self._log(name))
+        pass_fds: Sequence[int] = (),
+        lifeline_fd: int | None = None,
+    ) -> ChildProcess:
+        """Start a process with `_spawn_child()`, and register it under its name."""
+        self._check_not_running(name)
+        child = self._spawn_child(name, command, pass_fds, lifeline_fd)
+        self._register_process(name, command, child, self._get_log_path(name))
         return child
 
-    def _spawn(
-        self, name: str, command: list[str], passed: Sequence[int], later: int | None
+    def _spawn_child(
+        self, name: str, command: list[str], pass_fds: Sequence[int], lifeline_fd: int | None
     ) -> subprocess.Popen[bytes]:
         """Start a process that the kernel kills when this process ends.
 
-        `later` is a file descriptor for standard input. With `later`, the child is not yet set to
-        die with this process: `kill_at_end_of_file()` sets that once the confined command runs.
+        `lifeline_fd` is a file descriptor for standard input. With `lifeline_fd`, the child is not yet set to
+        die with this process: `kill_on_pipe_close()` sets that once the confined command runs.
         """
         setpriv = shutil.which("setpriv")
         if setpriv is None:
             raise Unavailable("setpriv is missing", hint="install Debian's package util-linux")
-        leash = ["/bin/sh", "-c", LEASH, str(os.getpid())]
-        if later is None:
-            leash = [setpriv, "--pdeathsig", "KILL", *leash]
-        with appended(self._log(name)) as out:
+        wrapper = ["/bin/sh", "-c", LAUNCH_SCRIPT, str(os.getpid())]
+        if lifeline_fd is None:
+            wrapper = [setpriv, "--pdeathsig", "KILL", *wrapper]
+        with appended(self._get_log_path(name)) as log_file:
             try:
                 return self._forker.submit(
                     subprocess.Popen,
-                    leash + command,
-                    stdin=self._end_of_life() if later is None else later,
-                    stdout=out,
+                    wrapper + command,
+                    stdin=self._get_lifeline_fd() if lifeline_fd is None else lifeline_fd,
+                    stdout=log_file,
                     stderr=subprocess.STDOUT,
                     cwd=self.folder,
-                    env={key: os.environ[key] for key in PASSED_ON if key in os.environ},
+                    env={key: os.environ[key] for key in INHERITED_ENV_VARS if key in os.environ},
                     start_new_session=True,
                     umask=0o077,
-                    pass_fds=passed,
+                    pass_fds=pass_fds,
                 ).result()
             except OSError as exc:
                 raise Unavailable(f"{name}: cannot be started: {exc}") from exc
 
-    def _check_free(self, name: str) -> None:
+    def _check_not_running(self, name: str) -> None:
         if name in self._processes and self._processes[name].alive:
             raise InvalidInput(f"{name} is running already")
 
-    def _log(self, name: str) -> Path:
+    def _get_log_path(self, name: str) -> Path:
         return private_folder(self.folder / "logs") / f"{name.replace('/', '.')}.log"
 
-    def _keep(
+    def _register_process(
         self,
         name: str,
         command: list[str] | Hosted | None,
-        child: Started,
+        child: ChildProcess,
         log: Path,
     ) -> None:
-        started = start_time(child.pid)
+        start_ticks = start_time(child.pid)
         if command is not None:
             self._commands.setdefault(name, command)
         if name in self._children:
@@ -422,11 +455,11 @@ class ProcessBackend:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self._children[name].wait(KILL_SECONDS)
         self._children[name] = child
-        self._processes[name] = Process(name, child.pid, started or 0, str(log))
+        self._processes[name] = Process(name, child.pid, start_ticks or 0, str(log))
 
-    def _save(self) -> None:
-        listed = [asdict(process) for process in self._processes.values()]
-        write_private(self.folder / FILE, json.dumps(listed, indent=1).encode())
+    def _save_process_list(self) -> None:
+        records = [asdict(process) for process in self._processes.values()]
+        write_private(self.folder / PROCESSES_FILE, json.dumps(records, indent=1).encode())
 
     def processes(self) -> list[Process]:
         """Return all processes that were started, including dead ones."""
@@ -435,31 +468,31 @@ class ProcessBackend:
         with self._learning:
             if self._untold:
                 for name in list(self._untold):
-                    self._learn(name)
-                self._save()
+                    self._resolve_sandboxed_pid(name)
+                self._save_process_list()
         return list(self._processes.values())
 
-    def _learn(self, name: str) -> None:
+    def _resolve_sandboxed_pid(self, name: str) -> None:
         """When a confined command runs, register its process instead of bubblewrap's process.
 
         From then on, the kernel kills bubblewrap when this process ends. If bubblewrap failed, its
         own process stays registered.
         """
-        told, leash = self._untold.pop(name)
+        info_fd, lifeline_fd = self._untold.pop(name)
         child = self._children[name]
         deadline = time.monotonic() + KILL_SECONDS
         pid = 0
         while time.monotonic() < deadline:
-            ended = child.poll() is not None
+            has_exited = child.poll() is not None
             with contextlib.suppress(ValueError, KeyError, TypeError):
-                pid = int(json.loads(os.pread(told, 4_096, 0))["child-pid"])
-            if ended or (pid and _program(pid) != _program(child.pid)):
+                pid = int(json.loads(os.pread(info_fd, 4_096, 0))["child-pid"])
+            if has_exited or (pid and _read_program_name(pid) != _read_program_name(child.pid)):
                 break
             time.sleep(0.002)
         if child.poll() is None:
-            kill_at_end_of_file(child.pid, leash)
-        for each in (told, leash):
-            os.close(each)
+            kill_on_pipe_close(child.pid, lifeline_fd)
+        for fd in (info_fd, lifeline_fd):
+            os.close(fd)
         if pid:
             self._processes[name] = replace(
                 self._processes[name], pid=pid, started=start_time(pid) or 0
@@ -470,15 +503,15 @@ class ProcessBackend:
         for process in self.processes():
             if process.name.startswith(prefix) and not process.alive:
                 del self._processes[process.name]
-        self._save()
+        self._save_process_list()
 
     def named(self, name: str) -> list[Process]:
         """Return the processes of a node, or the process with this name. Raises `InvalidInput`."""
-        found = [p for p in self.processes() if name in (p.name, p.node)]
-        if not found:
+        matches = [p for p in self.processes() if name in (p.name, p.node)]
+        if not matches:
             nodes = ", ".join(dict.fromkeys(p.node for p in self.processes()))
             raise InvalidInput(f"no node is called {name[:60]!r}", hint=f"there are: {nodes}")
-        return found
+        return matches
 
     def exit_code(self, name: str) -> int | None:
         """Return the exit code of a child process.
@@ -496,38 +529,45 @@ class ProcessBackend:
 
     def kill(self, name: str) -> None:
         """End a node, or one process of it, without warning. Returns when it has ended."""
-        self._end(self.named(name), signal.SIGKILL, KILL_SECONDS)
+        self._terminate_processes(self.named(name), signal.SIGKILL, KILL_SECONDS)
 
     def stop(self, names: Iterable[str] | None = None) -> None:
         """End nodes, or all nodes. Processes that do not end after SIGTERM are killed.
 
         Raises `Unavailable` with the names of processes that could not be ended.
         """
-        chosen = self.processes()
+        targets = self.processes()
         if names is not None:
-            chosen = [process for name in names for process in self.named(name)]
-        for process in chosen:
+            targets = [process for name in names for process in self.named(name)]
+        for process in targets:
             if process.paused:
                 process.signal(signal.SIGCONT)
-        left = self._end(chosen, signal.SIGTERM, TERM_SECONDS, final=False)
-        self._end(left, signal.SIGKILL, KILL_SECONDS)
+        survivors = self._terminate_processes(
+            targets, signal.SIGTERM, TERM_SECONDS, must_exit=False
+        )
+        self._terminate_processes(survivors, signal.SIGKILL, KILL_SECONDS)
 
-    def _end(
-        self, chosen: list[Process], number: signal.Signals, seconds: float, *, final: bool = True
+    def _terminate_processes(
+        self,
+        targets: list[Process],
+        signum: signal.Signals,
+        timeout: float,
+        *,
+        must_exit: bool = True,
     ) -> list[Process]:
-        left = [process for process in chosen if process.signal(number)]
-        deadline = time.monotonic() + seconds
-        while left and time.monotonic() < deadline:
+        survivors = [process for process in targets if process.signal(signum)]
+        deadline = time.monotonic() + timeout
+        while survivors and time.monotonic() < deadline:
             time.sleep(0.01)
             self.processes()
-            left = [process for process in left if process.alive]
-        if left and final:
-            raise Unavailable(f"could not end {', '.join(process.name for process in left)}")
-        return left
+            survivors = [process for process in survivors if process.alive]
+        if survivors and must_exit:
+            raise Unavailable(f"could not end {', '.join(process.name for process in survivors)}")
+        return survivors
 
     def pause(self, name: str) -> None:
         """Pause a node, or one process of it. Returns when it has stopped."""
-        self._stop_in_place(name)
+        self._pause_and_wait(name)
 
     @contextlib.contextmanager
     def standing_still(self) -> Iterator[None]:
@@ -535,17 +575,19 @@ class ProcessBackend:
 
         They continue even if this process is killed in the block.
         """
-        going = [each for each in self.processes() if each.alive and not each.paused]
-        with _resumed_afterwards(going):
-            for process in going:
+        active_processes = [
+            process for process in self.processes() if process.alive and not process.paused
+        ]
+        with _resume_on_exit(active_processes):
+            for process in active_processes:
                 process.signal(signal.SIGSTOP)
-            for process in going:
-                self._stop_in_place(process.name)
+            for process in active_processes:
+                self._pause_and_wait(process.name)
             yield
 
     def resume(self, name: str) -> None:
         """Let a node continue after `pause()` or `cut()`."""
-        self._signal(name, signal.SIGCONT)
+        self._send_signal(name, signal.SIGCONT)
 
     def cut(self, node: str) -> None:
         """Pause only the node's face, the process to which other nodes connect.
@@ -553,10 +595,10 @@ class ProcessBackend:
         The face's socket accepts connections, but never answers, which looks like lost packets. The
         node's other processes keep running.
         """
-        self._stop_in_place(self.named(node)[-1].name)
+        self._pause_and_wait(self.named(node)[-1].name)
 
-    def _stop_in_place(self, name: str) -> None:
-        self._signal(name, signal.SIGSTOP)
+    def _pause_and_wait(self, name: str) -> None:
+        self._send_signal(name, signal.SIGSTOP)
         deadline = time.monotonic() + KILL_SECONDS
         for process in self.named(name):
             # A process stops only when it next runs, or returns from the kernel.
@@ -565,9 +607,9 @@ class ProcessBackend:
                     raise Unavailable(f"{process.name} could not be paused")
                 time.sleep(0.005)
 
-    def _signal(self, name: str, number: signal.Signals) -> None:
+    def _send_signal(self, name: str, signum: signal.Signals) -> None:
         for process in self.named(name):
-            if not process.signal(number):
+            if not process.signal(signum):
                 raise Unavailable(
                     f"{process.name} is not running",
                     hint=f"start it again: `grail devnet restart {process.node}`",
@@ -578,25 +620,25 @@ class ProcessBackend:
 
         Control characters are escaped, because they could change the user's terminal (threat D21).
         """
-        found = self.named(name)
+        processes = self.named(name)
         parts = []
-        for process in found:
-            text = self._written(process, lines)
-            parts.append(f"== {process.name} ==\n{text}" if len(found) > 1 else text)
+        for process in processes:
+            text = self._read_process_log(process, lines)
+            parts.append(f"== {process.name} ==\n{text}" if len(processes) > 1 else text)
         return "\n".join(parts)
 
-    def _written(self, process: Process, lines: int) -> str:
-        return _tail(Path(process.log), lines)
+    def _read_process_log(self, process: Process, lines: int) -> str:
+        return _read_last_lines(Path(process.log), lines)
 
     def close(self) -> None:
         """End the thread that forks. The kernel then kills all children that still run."""
         self._forker.shutdown()
-        for end in self._life or ():
-            os.close(end)
+        for pipe_end in self._life or ():
+            os.close(pipe_end)
         self._life = None
         while self._untold:
-            for each in self._untold.popitem()[1]:
-                os.close(each)
+            for fd in self._untold.popitem()[1]:
+                os.close(fd)
         for child in (*self._children.values(), *self._forking):
             with contextlib.suppress(subprocess.TimeoutExpired):
                 child.wait(KILL_SECONDS)
@@ -604,7 +646,7 @@ class ProcessBackend:
             self._fork_server.close()
 
 
-def _is_in(folder: Path, log: str) -> bool:
+def _is_log_in_folder(folder: Path, log: str) -> bool:
     """Return whether a log is in this folder, even if the folder was renamed."""
     with contextlib.suppress(OSError):
         return Path(log).parent.samefile(folder)
@@ -616,7 +658,7 @@ def appended(log: Path) -> BinaryIO:
     return os.fdopen(fork_server.open_log(log), "ab")
 
 
-def _program(pid: int) -> str:
+def _read_program_name(pid: int) -> str:
     """Return the name of the program that a process runs, or an empty string if it has ended."""
     try:
         return Path(f"/proc/{pid}/comm").read_text()
@@ -624,12 +666,12 @@ def _program(pid: int) -> str:
         return ""
 
 
-def _readable(data: bytes) -> int:
+def _write_to_memory_file(data: bytes) -> int:
     """Return a file descriptor from which these bytes can be read once."""
-    handle = memory_file("filter")
-    os.write(handle, data)
-    os.lseek(handle, 0, os.SEEK_SET)
-    return handle
+    fd = create_memory_file("filter")
+    os.write(fd, data)
+    os.lseek(fd, 0, os.SEEK_SET)
+    return fd
 
 
 def python(module: str, *arguments: str) -> list[str]:
@@ -640,14 +682,14 @@ def python(module: str, *arguments: str) -> list[str]:
     return [sys.executable, "-P", "-m", module, *arguments]
 
 
-def _tail(log: Path, lines: int) -> str:
+def _read_last_lines(log: Path, line_count: int) -> str:
     try:
         with log.open("rb") as file:
             file.seek(max(0, log.stat().st_size - MAX_TAIL))
             text = file.read().decode("utf-8", "replace")
     except FileNotFoundError:
         return ""
-    return "\n".join(inert(line) for line in text.splitlines()[-lines:])
+    return "\n".join(inert(line) for line in text.splitlines()[-line_count:])
 
 
 def inert(line: str) -> str:

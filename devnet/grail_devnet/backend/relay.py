@@ -43,43 +43,43 @@ from typing import Final
 
 LOOPBACK: Final = "127.0.0.1"
 
-OUTER: Final = 8000
+EXTERNAL_PORT: Final = 8000
 """Port at which every relay accepts connections from other containers."""
 
-PAUSE: Final = 0.5
+POLL_SECONDS: Final = 0.5
 """Seconds between two reads of the peers' ports."""
 
 # A container that left its network sends no packets, not even a reset. Only a timeout can detect
 # this, so the timeouts are short.
-DEAD_AFTER: Final = (
+KEEPALIVE_OPTIONS: Final = (
     ("TCP_USER_TIMEOUT", 2_000),
     ("TCP_KEEPIDLE", 1),
     ("TCP_KEEPINTVL", 1),
 )
 
-Joined = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
+ConnectionHandler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 
-def outer_name(port: int) -> str:
+def get_container_alias(port: int) -> str:
     """Return the network name of the container whose command listens at this port."""
     return f"port-{port}"
 
 
-def ports(text: str) -> set[int]:
+def find_loopback_ports(text: str) -> set[int]:
     """Return the ports of 127.0.0.1 that a text mentions."""
     return {int(port) for port in re.findall(rf"\b{re.escape(LOOPBACK)}:(\d{{1,5}})\b", text)}
 
 
-def seeded(seed: Path, copy: Path) -> None:
+def copy_seed_once(seed: Path, destination: Path) -> None:
     """Copy a folder, unless the copy exists. An incomplete copy is made again."""
-    if copy.exists():
+    if destination.exists():
         return
-    beside = copy.with_name(f".{copy.name}.part")
-    if beside.exists():
-        shutil.rmtree(beside)
-    copy.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    shutil.copytree(seed, beside)
-    beside.rename(copy)
+    partial_copy = destination.with_name(f".{destination.name}.part")
+    if partial_copy.exists():
+        shutil.rmtree(partial_copy)
+    destination.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+    shutil.copytree(seed, partial_copy)
+    partial_copy.rename(destination)
 
 
 def make_private(volume: Path) -> None:
@@ -90,13 +90,13 @@ def make_private(volume: Path) -> None:
     """
     for parent, folders, files in os.walk(volume):
         for path in (Path(parent, name) for name in (*folders, *files)):
-            found = path.lstat()
-            mine = found.st_uid == os.geteuid() and not stat.S_ISLNK(found.st_mode)
-            if mine and found.st_mode & 0o077:
-                path.chmod(found.st_mode & 0o700)
+            file_stat = path.lstat()
+            is_ours = file_stat.st_uid == os.geteuid() and not stat.S_ISLNK(file_stat.st_mode)
+            if is_ours and file_stat.st_mode & 0o077:
+                path.chmod(file_stat.st_mode & 0o700)
 
 
-async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _copy_stream(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     with suppress(OSError):
         while data := await reader.read(65_536):
             writer.write(data)
@@ -105,45 +105,49 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
         writer.close()
 
 
-def to(host: str, port: int) -> Joined:
+def make_forwarder(host: str, port: int) -> ConnectionHandler:
     """Return a function that forwards a connection to this address."""
 
-    async def joined(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def forward_connection(
+        reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         try:
-            there, back = await asyncio.open_connection(host, port)
+            upstream_reader, upstream_writer = await asyncio.open_connection(host, port)
         except OSError:
             writer.close()
             return
-        stream = back.get_extra_info("socket")
-        stream.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for name, value in DEAD_AFTER:
+        sock = upstream_writer.get_extra_info("socket")
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for name, value in KEEPALIVE_OPTIONS:
             if hasattr(socket, name):
-                stream.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
-        await asyncio.gather(_copy(reader, back), _copy(there, writer))
+                sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+        await asyncio.gather(
+            _copy_stream(reader, upstream_writer), _copy_stream(upstream_reader, writer)
+        )
 
-    return joined
+    return forward_connection
 
 
-async def reach(own: int, peers: Path) -> None:
+async def forward_to_peers(own_port: int, peers_file: Path) -> None:
     """Listen at the ports of all peers, including peers that join later, and forward to them."""
-    known = {own}
+    handled_ports = {own_port}
     with ExitStack() as stack:
         while True:
             with suppress(OSError, UnicodeDecodeError):
-                text = peers.read_text()  # noqa: ASYNC240 -- a few kilobytes, twice a second
-                for port in ports(text) - known:
-                    joined = to(outer_name(port), OUTER)
-                    server = await asyncio.start_server(joined, LOOPBACK, port)
+                text = peers_file.read_text()  # noqa: ASYNC240 -- a few kilobytes, twice a second
+                for port in find_loopback_ports(text) - handled_ports:
+                    forwarder = make_forwarder(get_container_alias(port), EXTERNAL_PORT)
+                    server = await asyncio.start_server(forwarder, LOOPBACK, port)
                     stack.callback(server.close)
-                    known.add(port)
-            await asyncio.sleep(PAUSE)
+                    handled_ports.add(port)
+            await asyncio.sleep(POLL_SECONDS)
 
 
-async def run(
+async def run_with_forwarding(
     command: list[str],
-    own: int | None,
+    own_port: int | None,
     *,
-    peers: Path | None = None,
+    peers_file: Path | None = None,
     log: Path | None = None,
     while_open: bool = False,
 ) -> int:
@@ -152,11 +156,11 @@ async def run(
     Returns the command's exit code. If a signal killed the command, this is 128 plus the signal's
     number.
     """
-    joining = []
-    if own is not None:
-        await asyncio.start_server(to(LOOPBACK, own), "0.0.0.0", OUTER)  # noqa: S104 -- in a container
-    if own is not None and peers is not None:
-        joining.append(asyncio.create_task(reach(own, peers)))
+    tasks = []
+    if own_port is not None:
+        await asyncio.start_server(make_forwarder(LOOPBACK, own_port), "0.0.0.0", EXTERNAL_PORT)  # noqa: S104 -- in a container
+    if own_port is not None and peers_file is not None:
+        tasks.append(asyncio.create_task(forward_to_peers(own_port, peers_file)))
     output = None
     if log is not None:
         output = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW, 0o600)
@@ -164,17 +168,17 @@ async def run(
         *command, stdin=asyncio.subprocess.DEVNULL, stdout=output, stderr=output
     )
     loop = asyncio.get_running_loop()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, child.send_signal, number)
+    for signum in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(signum, child.send_signal, signum)
 
-    def look() -> None:
+    def kill_child_on_eof() -> None:
         if not os.read(sys.stdin.fileno(), 4_096):
             loop.remove_reader(sys.stdin.fileno())
             with suppress(ProcessLookupError):
                 child.kill()
 
     if while_open:
-        loop.add_reader(sys.stdin.fileno(), look)
+        loop.add_reader(sys.stdin.fileno(), kill_child_on_eof)
     code = await child.wait()
     return code if code >= 0 else 128 - code
 
@@ -189,21 +193,21 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--log", type=Path, help="the file for the command's output")
     parser.add_argument("--while-open", action="store_true", help="end when standard input ends")
     parser.add_argument("command", nargs="*")
-    given = parser.parse_args(arguments)
-    if not given.command:
+    options = parser.parse_args(arguments)
+    if not options.command:
         parser.error("name a command, after --")
     os.umask(0o077)
-    if given.seed is not None:
-        seeded(*given.seed)
-    if given.volume is not None:
-        make_private(given.volume)
+    if options.seed is not None:
+        copy_seed_once(*options.seed)
+    if options.volume is not None:
+        make_private(options.volume)
     return asyncio.run(
-        run(
-            given.command,
-            given.port,
-            peers=given.peers,
-            log=given.log,
-            while_open=given.while_open,
+        run_with_forwarding(
+            options.command,
+            options.port,
+            peers_file=options.peers,
+            log=options.log,
+            while_open=options.while_open,
         )
     )
 

@@ -30,7 +30,7 @@ additional process.
 from bubblewrap, and the child would wait forever. Instead, once the command runs, the module
 `processes` tells the kernel to kill bubblewrap when the devnet's process ends."""
 
-TRY_SECONDS = 10.0
+PROBE_SECONDS = 10.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,9 +75,9 @@ class Confined:
     def mounts(self, root: str = "") -> list[str]:
         """Return bubblewrap's options that put the command's files into the folder `root`."""
         flags = []
-        for option, places in (("--ro-bind", self.readable), ("--bind", self.writable)):
-            for outside, inside in places.items():
-                flags += [option, str(outside), root + inside]
+        for option, paths in (("--ro-bind", self.readable), ("--bind", self.writable)):
+            for host_path, sandbox_path in paths.items():
+                flags += [option, str(host_path), root + sandbox_path]
         return flags
 
 
@@ -123,40 +123,40 @@ CONTAINERS = Sandbox(None, None, engine=True)
 def find() -> Sandbox:
     """Find out which parts of the sandbox work on this machine."""
     missing = []
-    program = None
+    bpf_program = None
     try:
-        program = seccomp_filter.program()
+        bpf_program = seccomp_filter.program()
     except Unavailable as exc:
         missing.append(f"no filter of system calls: {exc} ({exc.hint})")
     bwrap = shutil.which("bwrap")
     if bwrap is None:
         missing.append("no bubblewrap (install Debian's package bubblewrap)")
         return Sandbox(None, None, tuple(missing))
-    refused = _tried(bwrap)
-    if refused is not None:
-        missing.append(f"bubblewrap is refused: {refused} (it needs user namespaces)")
+    failure = _probe_bubblewrap(bwrap)
+    if failure is not None:
+        missing.append(f"bubblewrap is refused: {failure} (it needs user namespaces)")
         return Sandbox(None, None, tuple(missing))
-    return Sandbox(bwrap, program, tuple(missing))
+    return Sandbox(bwrap, bpf_program, tuple(missing))
 
 
-def _tried(bwrap: str) -> str | None:
+def _probe_bubblewrap(bwrap: str) -> str | None:
     """Return the reason why bubblewrap does not work on this machine, or None if it works."""
     command = [bwrap, *ALONE, "--ro-bind", "/", "/", "--", "/bin/true"]
     try:
-        done = subprocess.run(
-            command, capture_output=True, text=True, timeout=TRY_SECONDS, check=False
+        process = subprocess.run(
+            command, capture_output=True, text=True, timeout=PROBE_SECONDS, check=False
         )
     except (OSError, subprocess.TimeoutExpired) as exc:
         return str(exc)[:200]
-    if done.returncode == 0:
+    if process.returncode == 0:
         return None
-    return (done.stderr.strip().splitlines() or [f"exit code {done.returncode}"])[-1][:200]
+    return (process.stderr.strip().splitlines() or [f"exit code {process.returncode}"])[-1][:200]
 
 
 def lacks(file: Path) -> tuple[str, ...]:
     """Return the missing parts of the sandbox, as recorded in a file when the devnet started."""
     try:
         missing = json.loads(file.read_text())["missing"]
-        return tuple(str(each) for each in missing)
+        return tuple(str(feature) for feature in missing)
     except (OSError, ValueError, KeyError, TypeError) as exc:
         return (f"unknown, cannot read {file.name}: {type(exc).__name__}",)

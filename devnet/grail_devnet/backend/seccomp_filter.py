@@ -1,4 +1,4 @@
-"""Makes the seccomp filter by which the kernel refuses certain system calls to an enclave.
+"""Builds the seccomp filter with which the kernel denies an enclave certain system calls.
 
 Namespaces alone do not suffice. They leave much of the kernel accessible, and sockets of the family
 AF_VSOCK ignore them (Linux, vsock(7)): even in its own network namespace, a process could reach the
@@ -63,40 +63,40 @@ def program() -> bytes:
         raise Unavailable(
             "libseccomp is missing", hint="install Debian's package libseccomp2"
         ) from exc
-    made = pyseccomp.SyscallFilter(defaction=pyseccomp.ALLOW)
-    _fill(made, pyseccomp)
-    handle, name = tempfile.mkstemp()
-    with os.fdopen(handle, "w+b") as file:
+    syscall_filter = pyseccomp.SyscallFilter(defaction=pyseccomp.ALLOW)
+    _add_deny_rules(syscall_filter, pyseccomp)
+    fd, name = tempfile.mkstemp()
+    with os.fdopen(fd, "w+b") as file:
         os.unlink(name)  # noqa: PTH108
-        made.export_bpf(file)
+        syscall_filter.export_bpf(file)
         file.seek(0)
         return file.read()
 
 
 def engine_profile() -> str:
     """Return the same filter as JSON for container engines. This needs no library."""
-    refused = {"action": "SCMP_ACT_ERRNO", "errnoRet": errno.EPERM}
-    unix = {"index": 0, "value": int(socket.AF_UNIX), "op": "SCMP_CMP_NE"}
-    process = {"index": 0, "value": CLONE_THREAD, "valueTwo": 0, "op": "SCMP_CMP_MASKED_EQ"}
+    deny = {"action": "SCMP_ACT_ERRNO", "errnoRet": errno.EPERM}
+    not_unix = {"index": 0, "value": int(socket.AF_UNIX), "op": "SCMP_CMP_NE"}
+    not_thread = {"index": 0, "value": CLONE_THREAD, "valueTwo": 0, "op": "SCMP_CMP_MASKED_EQ"}
     rules = [
-        {"names": list(DENIED), **refused},
-        {"names": ["socket", "socketpair"], "args": [unix], **refused},
-        {"names": ["clone"], "args": [process], **refused},
+        {"names": list(DENIED), **deny},
+        {"names": ["socket", "socketpair"], "args": [not_unix], **deny},
+        {"names": ["clone"], "args": [not_thread], **deny},
         {"names": ["clone3"], "action": "SCMP_ACT_ERRNO", "errnoRet": errno.ENOSYS},
     ]
     return json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": rules})
 
 
-def _fill(made: Any, seccomp: Any) -> None:
-    refused, unknown = seccomp.ERRNO(errno.EPERM), seccomp.ERRNO(errno.ENOSYS)
+def _add_deny_rules(syscall_filter: Any, seccomp: Any) -> None:
+    deny, not_implemented = seccomp.ERRNO(errno.EPERM), seccomp.ERRNO(errno.ENOSYS)
     for name in DENIED:
         try:
-            made.add_rule(refused, name)
+            syscall_filter.add_rule(deny, name)
         except (OSError, ValueError):
             continue  # this machine's kernel has no such call
     for name in ("socket", "socketpair"):
-        made.add_rule(refused, name, seccomp.Arg(0, seccomp.NE, socket.AF_UNIX))
+        syscall_filter.add_rule(deny, name, seccomp.Arg(0, seccomp.NE, socket.AF_UNIX))
     # Allow new threads, but no new processes. No filter can read the flags of clone3, which are in
     # memory. So clone3 is refused as unknown, and the C library falls back to clone.
-    made.add_rule(refused, "clone", seccomp.Arg(0, seccomp.MASKED_EQ, CLONE_THREAD, 0))
-    made.add_rule(unknown, "clone3")
+    syscall_filter.add_rule(deny, "clone", seccomp.Arg(0, seccomp.MASKED_EQ, CLONE_THREAD, 0))
+    syscall_filter.add_rule(not_implemented, "clone3")

@@ -1,4 +1,4 @@
-"""Says at once that a devnet cannot run on this system, before anything asks for Linux's tools."""
+"""Fails early on systems other than Linux, where a devnet cannot run."""
 
 from __future__ import annotations
 
@@ -8,12 +8,14 @@ from grail.errors import Unavailable
 
 
 def require_linux() -> None:
-    """Raise `Unavailable` on macOS, Windows and other systems, with what does run there."""
+    """Raise `Unavailable` on any system but Linux. The hint names the alternatives."""
     if (system := platform.system()) == "Linux":
         return
-    here = "grail.simulate()" if system == "Windows" else "grail.simulate() and grail.local()"
-    where = "WSL or Docker" if system == "Windows" else "Docker"
+    alternatives = (
+        "grail.simulate()" if system == "Windows" else "grail.simulate() and grail.local()"
+    )
+    linux_environments = "WSL or Docker" if system == "Windows" else "Docker"
     raise Unavailable(
         f"a devnet needs Linux, and this is {'macOS' if system == 'Darwin' else system}",
-        hint=f"use {here} here; a devnet runs in {where}: see docs/containers.md",
+        hint=f"use {alternatives} here; a devnet runs in {linux_environments}: see docs/containers.md",
     )

@@ -29,7 +29,7 @@ from grail_devnet.bitcoin_core import node_build, node_release
 
 Progress = Callable[[str], None]
 
-OLDEST = 30
+MIN_VERSION = 30
 """Oldest suitable version of Bitcoin Core. An app's transaction has an OP_RETURN (its spell) of 300
 to 1,000 bytes, and older versions do not relay such outputs."""
 
@@ -72,20 +72,20 @@ def made(progress: Progress = lambda _: None, *, release_url: str = node_release
     Raises `Unavailable`, and `InvalidInput` if other users can write to the cache.
     """
     folder = private_folder(cache_root() / "bitcoind")
-    released = folder / f"release-{node_release.VERSION}-{node_release.target()}"
-    built = folder / f"built-{node_build.key()}"
-    for path in (released, built):
+    release_path = folder / f"release-{node_release.VERSION}-{node_release.target()}"
+    build_path = folder / f"built-{node_build.key()}"
+    for path in (release_path, build_path):
         if path.exists():
             return path
     with alone(folder / "lock", "a bitcoind", progress):
-        for path in (released, built):
+        for path in (release_path, build_path):
             if path.exists():
                 return path
         try:
-            return node_release.fetch(released, progress, url=release_url)
+            return node_release.fetch(release_path, progress, url=release_url)
         except (Unavailable, DecodeError) as exc:
             progress(f"{exc}: building it instead (about five minutes, only once)")
-        return node_build.build(built, progress)
+        return node_build.build(build_path, progress)
 
 
 def _check_version(path: Path) -> None:
@@ -94,7 +94,7 @@ def _check_version(path: Path) -> None:
     `bitcoind_process.check_fit()` then tests whether the node relays spells.
     """
     try:
-        done = subprocess.run(
+        process = subprocess.run(
             [str(path), "-version"],
             check=False,
             capture_output=True,
@@ -104,16 +104,16 @@ def _check_version(path: Path) -> None:
         )
     except (OSError, subprocess.TimeoutExpired) as exc:
         raise NodeUnfit(f"{path}: cannot be run as a bitcoind ({exc})") from exc
-    first = done.stdout.partition("\n")[0][:100]
-    found = re.search(r"\bv(\d+)\.", first)
-    if done.returncode or found is None or "bitcoin" not in first.lower():
+    first_line = process.stdout.partition("\n")[0][:100]
+    match = re.search(r"\bv(\d+)\.", first_line)
+    if process.returncode or match is None or "bitcoin" not in first_line.lower():
         raise NodeUnfit(
             f"{path}: `-version` does not say that it is a bitcoind",
             hint="check the environment variable BITCOIND",
         )
-    if int(found[1]) < OLDEST:
+    if int(match[1]) < MIN_VERSION:
         raise NodeUnfit(
-            f"{path}: {first}, expected Bitcoin Core {OLDEST} or newer",
+            f"{path}: {first_line}, expected Bitcoin Core {MIN_VERSION} or newer",
             hint="unset BITCOIND, so that a suitable bitcoind is downloaded or built",
         )
 
@@ -136,13 +136,13 @@ def terminal_progress() -> Progress:
     On a terminal, the function rewrites one line. Without a terminal, it prints a line when a new
     step begins, and at most every ten seconds during a step.
     """
-    terminal = sys.stderr.isatty()
+    is_terminal = sys.stderr.isatty()
     last_subject, last_time = "", 0.0
 
-    def show(text: str) -> None:
+    def show_progress(text: str) -> None:
         nonlocal last_subject, last_time
         subject = text.partition(":")[0]
-        if terminal:
+        if is_terminal:
             end = "\n" if last_subject and last_subject != subject else ""
             sys.stderr.write(f"{end}\r\x1b[K{text}")
         elif last_subject != subject or time.monotonic() - last_time > 10:
@@ -151,7 +151,7 @@ def terminal_progress() -> Progress:
         last_subject = subject
         sys.stderr.flush()
 
-    return show
+    return show_progress
 
 
 def main() -> int:

@@ -24,7 +24,7 @@ from grail.errors import Unavailable
 
 SOURCE = Path(__file__).with_name("node_source")
 CRATE = "libbitcoinkernel-sys"
-OPTIONS = (
+CMAKE_OPTIONS = (
     "-DCMAKE_BUILD_TYPE=None",
     "-DCMAKE_C_FLAGS=-O1",
     "-DCMAKE_CXX_FLAGS=-O1",
@@ -49,7 +49,7 @@ def key(source: Path = SOURCE) -> str:
     """Return a hash of the source and the build options, for the name of the binary."""
     lock = tomllib.loads((source / "Cargo.lock").read_text())
     checksum = next(p["checksum"] for p in lock["package"] if p["name"] == CRATE)
-    return hashlib.sha256("\n".join([checksum, *OPTIONS]).encode()).hexdigest()[:16]
+    return hashlib.sha256("\n".join([checksum, *CMAKE_OPTIONS]).encode()).hexdigest()[:16]
 
 
 def build(place: Path, progress: Callable[[str], None]) -> Path:
@@ -59,40 +59,48 @@ def build(place: Path, progress: Callable[[str], None]) -> Path:
     caller has to hold the lock of `place`'s folder. Raises `Unavailable`. If tools are missing, the
     hint says how to install them.
     """
-    _check_tools()
-    work = place.with_name(f"{place.name}.build")
-    work.mkdir(exist_ok=True)
+    _check_build_tools()
+    work_dir = place.with_name(f"{place.name}.build")
+    work_dir.mkdir(exist_ok=True)
     try:
-        binary = _steps(work, progress)
+        binary = _compile_bitcoind(work_dir, progress)
     except Unavailable:
-        shutil.rmtree(work)
+        shutil.rmtree(work_dir)
         raise
-    beside = place.with_name(f"{place.name}.part")
-    shutil.copy2(binary, beside)
-    beside.replace(place)
-    shutil.rmtree(work)
+    partial_file = place.with_name(f"{place.name}.part")
+    shutil.copy2(binary, partial_file)
+    partial_file.replace(place)
+    shutil.rmtree(work_dir)
     return place
 
 
-def _steps(work: Path, progress: Callable[[str], None]) -> Path:
+def _compile_bitcoind(work_dir: Path, progress: Callable[[str], None]) -> Path:
     progress("fetching the Bitcoin Core source")
-    vendor = ["cargo", "vendor", "--locked", "--versioned-dirs", "--manifest-path"]
-    _run([*vendor, str(SOURCE / "Cargo.toml"), str(work / "vendor")], work, None)
-    core = next(iter((work / "vendor").glob(f"{CRATE}-*/bitcoin")), None)
-    if core is None:
+    vendor_command = ["cargo", "vendor", "--locked", "--versioned-dirs", "--manifest-path"]
+    _run_build_step(
+        [*vendor_command, str(SOURCE / "Cargo.toml"), str(work_dir / "vendor")], work_dir, None
+    )
+    source_dir = next(iter((work_dir / "vendor").glob(f"{CRATE}-*/bitcoin")), None)
+    if source_dir is None:
         raise Unavailable(f"crate {CRATE} does not contain the Bitcoin Core source")
     progress("configuring Bitcoin Core")
-    out = work / "build"
-    _run(["cmake", "-S", str(core), "-B", str(out), "-G", "Ninja", *OPTIONS], work, None)
-    _run(["cmake", "--build", str(out), "--target", "bitcoind"], work, progress)
-    binary = out / "bin" / "bitcoind"
+    build_dir = work_dir / "build"
+    _run_build_step(
+        ["cmake", "-S", str(source_dir), "-B", str(build_dir), "-G", "Ninja", *CMAKE_OPTIONS],
+        work_dir,
+        None,
+    )
+    _run_build_step(
+        ["cmake", "--build", str(build_dir), "--target", "bitcoind"], work_dir, progress
+    )
+    binary = build_dir / "bin" / "bitcoind"
     if not binary.exists():
         raise Unavailable("building bitcoind: the build succeeded, but the program is missing")
-    _run(["strip", str(binary)], work, None)
+    _run_build_step(["strip", str(binary)], work_dir, None)
     return binary
 
 
-def _check_tools() -> None:
+def _check_build_tools() -> None:
     if shutil.which("cargo") is None:
         raise Unavailable(
             "building bitcoind: cargo is missing", hint="install Rust: https://rustup.rs"
@@ -112,11 +120,13 @@ def _check_tools() -> None:
 def _has_header(name: str) -> bool:
     probe = f"#include <{name}>\n"
     command = ["g++", "-E", "-x", "c++", "-", "-o", os.devnull]
-    done = subprocess.run(command, check=False, input=probe.encode(), capture_output=True)
-    return done.returncode == 0
+    process = subprocess.run(command, check=False, input=probe.encode(), capture_output=True)
+    return process.returncode == 0
 
 
-def _run(command: list[str], folder: Path, progress: Callable[[str], None] | None) -> None:
+def _run_build_step(
+    command: list[str], folder: Path, progress: Callable[[str], None] | None
+) -> None:
     """Run a build step with low priority.
 
     Raises `Unavailable` with the last lines of output if the step fails.

@@ -49,41 +49,41 @@ def fetch(
     if expected is None:
         raise Unavailable(f"Bitcoin Core {VERSION}: no archive is known for {target()}")
     name = f"bitcoin-{VERSION}-{target()}.tar.gz"
-    archive = _download(f"{url}/{name}", seconds, progress)
-    got = hashlib.sha256(archive).hexdigest()
-    if got != expected:
-        raise DecodeError(f"{name}: SHA-256 is {got}, expected {expected}")
-    binary = _member(archive, f"bitcoin-{VERSION}/bin/bitcoind")
-    beside = place.with_name(f"{place.name}.part")
-    beside.write_bytes(binary)
-    beside.chmod(0o755)
-    beside.replace(place)
+    archive = _download_archive(f"{url}/{name}", seconds, progress)
+    actual = hashlib.sha256(archive).hexdigest()
+    if actual != expected:
+        raise DecodeError(f"{name}: SHA-256 is {actual}, expected {expected}")
+    binary = _read_archive_member(archive, f"bitcoin-{VERSION}/bin/bitcoind")
+    partial_file = place.with_name(f"{place.name}.part")
+    partial_file.write_bytes(binary)
+    partial_file.chmod(0o755)
+    partial_file.replace(place)
     return place
 
 
-def _download(url: str, seconds: float, progress: Callable[[str], None]) -> bytes:
+def _download_archive(url: str, timeout: float, progress: Callable[[str], None]) -> bytes:
     import httpx  # slow to import, and rarely needed
 
     raw = bytearray()
     try:
-        with httpx.stream("GET", url, timeout=seconds, follow_redirects=True) as response:
+        with httpx.stream("GET", url, timeout=timeout, follow_redirects=True) as response:
             response.raise_for_status()
             total = int(response.headers.get("Content-Length", "0"))
-            for piece in response.iter_bytes(1 << 20):
-                raw += piece
+            for chunk in response.iter_bytes(1 << 20):
+                raw += chunk
                 if len(raw) > MAX_ARCHIVE:
                     raise TooLarge(f"{url}: more than {MAX_ARCHIVE} bytes")
-                share = f" of {total >> 20}" if total else ""
-                progress(f"fetching Bitcoin Core {VERSION}: {len(raw) >> 20}{share} MB")
+                total_suffix = f" of {total >> 20}" if total else ""
+                progress(f"fetching Bitcoin Core {VERSION}: {len(raw) >> 20}{total_suffix} MB")
     except httpx.HTTPError as exc:
-        why = str(exc) or type(exc).__name__  # a timeout may have no text
-        raise Unavailable(f"Bitcoin Core {VERSION}: {why}") from exc
+        reason = str(exc) or type(exc).__name__  # a timeout may have no text
+        raise Unavailable(f"Bitcoin Core {VERSION}: {reason}") from exc
     except ValueError as exc:
         raise Unavailable(f"Bitcoin Core {VERSION}: the server's answer is malformed") from exc
     return bytes(raw)
 
 
-def _member(archive: bytes, name: str) -> bytes:
+def _read_archive_member(archive: bytes, name: str) -> bytes:
     """Return one regular file of the archive, by its exact name.
 
     Nothing is unpacked to disk, so a path in the archive cannot overwrite a file (threat D11).

@@ -37,7 +37,9 @@ def zones_of(number: int, replicas: int, zones: int) -> tuple[str, ...]:
 
     At the start, the enclave in the first zone is active, and the others stand by.
     """
-    return tuple(f"zone-{ascii_lowercase[(number + at) % zones]}" for at in range(replicas))
+    return tuple(
+        f"zone-{ascii_lowercase[(number + replica) % zones]}" for replica in range(replicas)
+    )
 
 
 def nodes_of(operator: str, zones: Sequence[str]) -> dict[str, str]:

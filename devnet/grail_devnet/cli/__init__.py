@@ -10,12 +10,12 @@ import typer
 
 from grail.commands.verb_groups import make_help_group_class
 from grail_devnet.backend.systems import require_linux
-from grail_devnet.cli.chain import verbs as chain
-from grail_devnet.cli.faults import verbs as faults
-from grail_devnet.cli.lifecycle import verbs as lifecycle
-from grail_devnet.cli.roster import verbs as roster
+from grail_devnet.cli.chain import commands as chain
+from grail_devnet.cli.faults import commands as faults
+from grail_devnet.cli.lifecycle import commands as lifecycle
+from grail_devnet.cli.roster import commands as roster
 
-TASKS = {
+HELP_SECTIONS = {
     "Start and end": "up status stop start down",
     "Use": "faucet mine page share logs",
     "Save and move": "save load upgrade salvage export",
@@ -27,10 +27,10 @@ TASKS = {
 
 devnet = typer.Typer(
     name="devnet",
-    cls=make_help_group_class(TASKS),
+    cls=make_help_group_class(HELP_SECTIONS),
     help="A network on this machine: a Bitcoin node and the operators.",
     no_args_is_help=True,
     callback=require_linux,
 )
-for _verbs in (lifecycle, chain, faults, roster):
-    devnet.registered_commands += _verbs.registered_commands
+for _group in (lifecycle, chain, faults, roster):
+    devnet.registered_commands += _group.registered_commands

@@ -1,4 +1,4 @@
-"""What all verbs of `grail devnet` need: the running devnet, and lines of progress."""
+"""Shared by the `grail devnet` subcommands: options, reaching a devnet, and progress."""
 
 from __future__ import annotations
 
@@ -15,24 +15,24 @@ from grail.commands.terminal import print_note
 if TYPE_CHECKING:
     from grail_devnet.devnet import Devnet
 
-Name = Annotated[
+NameOption = Annotated[
     str | None,
     typer.Option("--name", "--network", metavar="NAME", help="Which devnet, if several run."),
 ]
-Node = Annotated[
+NodeArgument = Annotated[
     str,
     typer.Argument(
         metavar="NODE", help="operator-01 to operator-16, bitcoind, or operator-01/enclave."
     ),
 ]
 
-_SAID: dict[str, float] = {}
+_LAST_PRINTED: dict[str, float] = {}
 """When each kind of progress message was last printed."""
 
 MINUTE = 60.0
 
 
-def attach(name: str | None) -> Devnet:
+def attach_devnet(name: str | None) -> Devnet:
     """Connect to the running devnet."""
     from grail_devnet.devnet import Devnet
 
@@ -45,12 +45,14 @@ def run_manager(name: str, *options: str, steps: int, as_json: bool, secret: str
     from grail_devnet.network.daemon import start_daemon
 
     with showing("devnet", steps, shown=sys.stderr.isatty()) as bar:
-        start_daemon(name, options, bar if sys.stderr.isatty() or as_json else say, secret)
+        start_daemon(
+            name, options, bar if sys.stderr.isatty() or as_json else print_progress, secret
+        )
 
 
-def say(step: str) -> None:
+def print_progress(step: str) -> None:
     """Print progress if there is no terminal: for each kind of step, at most one line a minute."""
-    what = re.split(r" of |\d", step)[0]
-    if time.monotonic() >= _SAID.get(what, -math.inf) + MINUTE:
-        _SAID[what] = time.monotonic()
+    step_kind = re.split(r" of |\d", step)[0]
+    if time.monotonic() >= _LAST_PRINTED.get(step_kind, -math.inf) + MINUTE:
+        _LAST_PRINTED[step_kind] = time.monotonic()
         print_note(f"devnet: {step}")

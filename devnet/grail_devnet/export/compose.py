@@ -5,89 +5,108 @@ from __future__ import annotations
 from typing import Any, Final
 
 from grail_devnet.backend import relay
-from grail_devnet.export.plan import LAB_PORT, PROFILE, SHARED, USER, Container, Operator, Plan
+from grail_devnet.export.plan import (
+    LAB_PORT,
+    SECCOMP_FILE,
+    SHARED_DIR,
+    USER_ID,
+    ContainerSpec,
+    ExportPlan,
+    OperatorContainers,
+)
 from grail_host.runtime.settings import METRICS_PORT
 
-MEMORY: Final = "1g"
-CHECKED: Final = {"interval": "5s", "timeout": "20s", "retries": 60}
+MEMORY_LIMIT: Final = "1g"
+HEALTHCHECK_TIMING: Final = {"interval": "5s", "timeout": "20s", "retries": 60}
 
 
-def compose(plan: Plan, registry: str = "") -> dict[str, Any]:
+def build_compose_file(plan: ExportPlan, registry: str = "") -> dict[str, Any]:
     """Return the content of the Compose file. `registry` is a prefix for the images' names."""
     services = {}
-    for each in (plan.node, plan.keys, plan.lab):
-        services[each.name] = _service(plan, each, registry)
+    for container in (plan.node, plan.kms, plan.lab):
+        services[container.name] = _build_service(plan, container, registry)
     for operator in plan.operators:
-        services |= _operator(plan, operator, registry)
+        services |= _build_operator_services(plan, operator, registry)
     services[plan.lab.name]["ports"] = [f"127.0.0.1:{LAB_PORT}:{LAB_PORT}"]
-    volumes = {each.partition(":")[0] for one in services.values() for each in one["volumes"]}
+    volumes = {
+        mount.partition(":")[0] for service in services.values() for mount in service["volumes"]
+    }
     return {
         "name": f"grail-{plan.name}",
         "services": services,
-        "volumes": {each: {} for each in sorted(volumes)},
+        "volumes": {volume: {} for volume in sorted(volumes)},
     }
 
 
-def scrape_targets(plan: Plan) -> dict[str, Any]:
-    """Return how a Prometheus in the Compose project's network finds the hosts."""
-    targets = [f"{each.host.name}:{METRICS_PORT}" for each in plan.operators]
+def scrape_targets(plan: ExportPlan) -> dict[str, Any]:
+    """Return the scrape targets for a Prometheus in the Compose project's network."""
+    targets = [f"{operator.host.name}:{METRICS_PORT}" for operator in plan.operators]
     return {"static_configs": [{"targets": targets}]}
 
 
-def _operator(plan: Plan, operator: Operator, registry: str) -> dict[str, dict[str, Any]]:
+def _build_operator_services(
+    plan: ExportPlan, operator: OperatorContainers, registry: str
+) -> dict[str, dict[str, Any]]:
     """Return an operator's host, security module and enclave. They share a volume for sockets.
 
     Only the host has a network.
     """
-    made = {
-        each.name: _service(plan, each, registry)
-        for each in (operator.host, operator.module, operator.enclave)
+    services = {
+        container.name: _build_service(plan, container, registry)
+        for container in (operator.host, operator.module, operator.enclave)
     }
-    for service in made.values():
-        service["volumes"].append(f"{operator.name}-sockets:{SHARED}")
-    host, module, enclave = made.values()
-    host["depends_on"] = _healthy(plan.node, plan.keys)
-    enclave["depends_on"] = _healthy(operator.host, operator.module)
-    enclave["security_opt"].append(f"seccomp:{PROFILE}")
-    module["depends_on"] = _healthy(operator.host)  # the host's container makes the sockets' folder
-    return made
+    for service in services.values():
+        service["volumes"].append(f"{operator.name}-sockets:{SHARED_DIR}")
+    host, module, enclave = services.values()
+    host["depends_on"] = _build_depends_on(plan.node, plan.kms)
+    enclave["depends_on"] = _build_depends_on(operator.host, operator.module)
+    enclave["security_opt"].append(f"seccomp:{SECCOMP_FILE}")
+    module["depends_on"] = _build_depends_on(
+        operator.host
+    )  # the host's container makes the sockets' folder
+    return services
 
 
-def _healthy(*containers: Container) -> dict[str, dict[str, str]]:
-    return {each.name: {"condition": "service_healthy"} for each in containers}
+def _build_depends_on(*containers: ContainerSpec) -> dict[str, dict[str, str]]:
+    return {container.name: {"condition": "service_healthy"} for container in containers}
 
 
-def _service(plan: Plan, container: Container, registry: str) -> dict[str, Any]:
+def _build_service(plan: ExportPlan, container: ContainerSpec, registry: str) -> dict[str, Any]:
     service: dict[str, Any] = {
-        "image": image_name(plan, container, registry),
+        "image": format_image_name(plan, container, registry),
         "pull_policy": "missing" if registry else "never",
         "entrypoint": [container.command[0]],
-        "command": [_written(each) for each in container.command[1:]],
+        "command": [_escape_dollars(argument) for argument in container.command[1:]],
         "environment": dict(container.environment),
-        "user": f"{USER}:{USER}",
+        "user": f"{USER_ID}:{USER_ID}",
         "restart": "unless-stopped",
         "read_only": container.name != plan.lab.name,
         "cap_drop": ["ALL"],
         "security_opt": ["no-new-privileges:true"],
-        "mem_limit": MEMORY if container.name != plan.lab.name else "4g",
+        "mem_limit": MEMORY_LIMIT if container.name != plan.lab.name else "4g",
         "pids_limit": 256,
-        "volumes": [f"{container.name}:/state"] if container.keeps else [],
+        "volumes": [f"{container.name}:/state"] if container.has_volume else [],
     }
-    if container.check:  # never write `disable: true`: `up --wait` treats it as a failed check
-        service["healthcheck"] = {"test": ["CMD", *map(_written, container.check)], **CHECKED}
+    if (
+        container.healthcheck
+    ):  # never write `disable: true`: `up --wait` treats it as a failed check
+        service["healthcheck"] = {
+            "test": ["CMD", *map(_escape_dollars, container.healthcheck)],
+            **HEALTHCHECK_TIMING,
+        }
     if container.port is None:
         return service | {"network_mode": "none"}
-    alias = {"default": {"aliases": [relay.outer_name(container.port)]}}
-    published = [f"127.0.0.1:{container.port}:{relay.OUTER}"]
-    return service | {"networks": alias, "ports": published, "tmpfs": ["/tmp"]}  # noqa: S108
+    alias = {"default": {"aliases": [relay.get_container_alias(container.port)]}}
+    ports = [f"127.0.0.1:{container.port}:{relay.EXTERNAL_PORT}"]
+    return service | {"networks": alias, "ports": ports, "tmpfs": ["/tmp"]}  # noqa: S108
 
 
-def _written(text: str) -> str:
+def _escape_dollars(text: str) -> str:
     """Escape dollar signs, because Compose would read them as the start of a variable's name."""
     return text.replace("$", "$$")
 
 
-def image_name(plan: Plan, container: Container, registry: str) -> str:
+def format_image_name(plan: ExportPlan, container: ContainerSpec, registry: str) -> str:
     """Return the name of a container's image: `grail-default` or `grail-default-enclave`."""
     suffix = "-enclave" if container.image == "enclave" else ""
     return f"{registry}grail-{plan.name}{suffix}"

@@ -9,20 +9,23 @@ from typing import Any, Final, Literal
 from grail.errors import Unavailable
 from grail.storage.private_files import write_private
 from grail_devnet.export import compose, kubernetes
-from grail_devnet.export.plan import Place, exported
+from grail_devnet.export.plan import ExportTarget, prepare_export
 from grail_devnet.network.state import StateFolder
 
-PROMETHEUS: Final = "prometheus.yml"
+PROMETHEUS_FILE: Final = "prometheus.yml"
 """Prometheus's configuration for the exported network. It contains the token of the metrics."""
 
 
-def write(
-    folder: StateFolder, out: Path, kind: Literal["compose", "kubernetes"], where: Place
+def export_devnet(
+    folder: StateFolder,
+    out_dir: Path,
+    kind: Literal["compose", "kubernetes"],
+    destination: ExportTarget,
 ) -> tuple[Path, list[str]]:
     """Write the files into a new folder.
 
     Returns the path of the Compose or Kubernetes file, and the shell commands to run next. Raises
-    the same errors as `exported()`, and `Unavailable` if PyYAML is missing.
+    the same errors as `prepare_export()`, and `Unavailable` if PyYAML is missing.
     """
     try:
         yaml: Any = importlib.import_module("yaml")
@@ -30,24 +33,29 @@ def write(
         raise Unavailable(
             "PyYAML is missing", hint="install the extra: pip install 'grail-pro[containers]'"
         ) from exc
-    plan = exported(folder, out)
-    names = [
-        compose.image_name(plan, each, where.registry)
-        for each in (plan.node, plan.operators[0].enclave)
+    plan = prepare_export(folder, out_dir)
+    image_names = [
+        compose.format_image_name(plan, container, destination.registry)
+        for container in (plan.node, plan.operators[0].enclave)
     ]
     steps = [
         f"docker build -t {name} --target {target} ."
-        for name, target in zip(names, ("network", "enclave"), strict=True)
+        for name, target in zip(image_names, ("network", "enclave"), strict=True)
     ]
-    if where.registry:
-        steps += [f"docker push {name}" for name in names]
+    if destination.registry:
+        steps += [f"docker push {name}" for name in image_names]
     if kind == "compose":
-        file, documents = out / "compose.yaml", [compose.compose(plan, where.registry)]
+        file, documents = (
+            out_dir / "compose.yaml",
+            [compose.build_compose_file(plan, destination.registry)],
+        )
         steps += ["docker compose up --detach --wait", "docker compose logs lab"]
     else:
-        file, documents = out / "kubernetes.yaml", kubernetes.manifests(plan, where)
-        if not where.registry:
-            steps.append(f"# load {' and '.join(names)} into every node, or export with --registry")
+        file, documents = out_dir / "kubernetes.yaml", kubernetes.build_manifests(plan, destination)
+        if not destination.registry:
+            steps.append(
+                f"# load {' and '.join(image_names)} into every node, or export with --registry"
+            )
         steps += [
             "kubectl apply -f kubernetes.yaml",
             "kubectl logs lab-0",
@@ -59,5 +67,5 @@ def write(
         "authorization": {"credentials": plan.metrics_token},
         **(compose if kind == "compose" else kubernetes).scrape_targets(plan),
     }
-    write_private(out / PROMETHEUS, yaml.safe_dump({"scrape_configs": [job]}).encode())
+    write_private(out_dir / PROMETHEUS_FILE, yaml.safe_dump({"scrape_configs": [job]}).encode())
     return file, steps

@@ -35,16 +35,16 @@ from grail_devnet.network.state import CALLS, StateFolder
 VOLUME: Final = "/state"
 """The folder whose files outlive a container."""
 
-OWN: Final = f"{VOLUME}/own"
+WORK_DIR: Final = f"{VOLUME}/own"
 """The folder in which a container keeps its working copy of seed/NAME."""
 
-SHARED: Final = "/shared"
+SHARED_DIR: Final = "/shared"
 """The folder that an operator's three containers share. The enclave's sockets are in its subfolder
 `e`, and the security module's socket is in `m`."""
 
-SOCKET, MODULE = f"{SHARED}/e/s", f"{SHARED}/m/s"
+ENCLAVE_SOCKET, MODULE_SOCKET = f"{SHARED_DIR}/e/s", f"{SHARED_DIR}/m/s"
 
-USER: Final = 1000
+USER_ID: Final = 1000
 """The user id in the project's image. An operator's three containers need the same user, because
 they refuse connections from other users."""
 
@@ -52,7 +52,7 @@ NODE, KEYS, LAB = "node", "keys", "lab"
 
 LAB_PORT: Final = 8888
 
-PROFILE: Final = "enclave-seccomp.json"
+SECCOMP_FILE: Final = "enclave-seccomp.json"
 
 DOCKERFILE = """\
 # The images of one devnet. They hold all of its keys: push them to no registry but your own.
@@ -71,7 +71,7 @@ USER {user}
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class ExportTarget:
     """Where a network will run.
 
     - `registry`: prefix for the images' names.
@@ -87,57 +87,57 @@ class Place:
 
 
 @dataclass(frozen=True, slots=True)
-class Container:
-    """A container.
+class ContainerSpec:
+    """The description of one exported container.
 
     - `image`: `enclave` or `network`.
     - `command`: the complete command line.
-    - `check`: a command that tests whether the container is ready. It runs every few seconds, so it
+    - `healthcheck`: a command that tests whether the container is ready. It runs every few seconds, so it
       avoids Python's slow start. It is empty for an enclave, whose container has no program for a
       check.
     - `port`: other containers call this container at this port of 127.0.0.1, through a relay.
-    - `keeps`: whether the container's files outlive the container.
+    - `has_volume`: whether the container's files outlive the container.
     """
 
     name: str
     image: str
     command: tuple[str, ...]
-    check: tuple[str, ...]
+    healthcheck: tuple[str, ...]
     port: int | None = None
-    keeps: bool = False
+    has_volume: bool = False
     environment: tuple[tuple[str, str], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
-class Operator:
+class OperatorContainers:
     """The three containers of an operator."""
 
     name: str
-    host: Container
-    enclave: Container
-    module: Container
+    host: ContainerSpec
+    enclave: ContainerSpec
+    module: ContainerSpec
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class ExportPlan:
     """All containers of a network.
 
-    The operators share `node`, the Bitcoin node, and `keys`, the emulated AWS KMS. `lab` runs
+    The operators share `node`, the Bitcoin node, and `kms`, the emulated AWS KMS. `lab` runs
     JupyterLab for users. With `metrics_token`, Prometheus reads the hosts' metrics.
     """
 
     name: str
-    node: Container
-    keys: Container
-    operators: tuple[Operator, ...]
-    lab: Container
+    node: ContainerSpec
+    kms: ContainerSpec
+    operators: tuple[OperatorContainers, ...]
+    lab: ContainerSpec
     metrics_token: str = field(default="", repr=False)
 
 
-def exported(folder: StateFolder, out: Path) -> Plan:
+def prepare_export(folder: StateFolder, out_dir: Path) -> ExportPlan:
     """Copy a stopped network's files into a new folder. Returns the description of its containers.
 
-    Raises `InvalidInput` if `out` exists or an operator has several enclaves, and `Unavailable` if
+    Raises `InvalidInput` if `out_dir` exists or an operator has several enclaves, and `Unavailable` if
     the network is not stopped.
     """
     if not folder.stopped.exists():
@@ -150,84 +150,91 @@ def exported(folder: StateFolder, out: Path) -> Plan:
             "an operator with several enclaves cannot be exported",
             hint="start a network with `grail devnet up --replicas 1`",
         )
-    if out.exists():
-        raise InvalidInput(f"{out} exists already", hint="name a new folder")
-    beside = private_folder(out.absolute().with_name(f".{out.name}.part"))
+    if out_dir.exists():
+        raise InvalidInput(f"{out_dir} exists already", hint="name a new folder")
+    partial_dir = private_folder(out_dir.absolute().with_name(f".{out_dir.name}.part"))
     try:
-        plan = _written(folder, load(folder.path), beside)
-        beside.rename(out)
+        plan = _write_build_context(folder, load(folder.path), partial_dir)
+        partial_dir.rename(out_dir)
     except BaseException:
-        removed(beside)
+        removed(partial_dir)
         raise
     return plan
 
 
-def _written(folder: StateFolder, file: NetworkFile, out: Path) -> Plan:
-    seed = private_folder(out / "seed")
+def _write_build_context(folder: StateFolder, file: NetworkFile, out_dir: Path) -> ExportPlan:
+    seed = private_folder(out_dir / "seed")
     shutil.copyfile(folder.configuration, seed / folder.configuration.name)
     names = sorted(operator.name for operator in file.operators)
     launcher = Launcher.again(folder, names)
-    builds = {image.folder: f"/images/{at}" for at, image in enumerate(launcher.images, 1)}
-    for build, place in builds.items():
-        shutil.copytree(build, out / place[1:], copy_function=shutil.copy)
-    (out / "Dockerfile").write_text(DOCKERFILE.format(user=USER, shared=SHARED))
-    (out / PROFILE).write_text(seccomp_filter.engine_profile())
-    password = _node_files(folder, private_folder(seed / NODE))
+    builds = {image.folder: f"/images/{number}" for number, image in enumerate(launcher.images, 1)}
+    for build, container_path in builds.items():
+        shutil.copytree(build, out_dir / container_path[1:], copy_function=shutil.copy)
+    (out_dir / "Dockerfile").write_text(DOCKERFILE.format(user=USER_ID, shared=SHARED_DIR))
+    (out_dir / SECCOMP_FILE).write_text(seccomp_filter.engine_profile())
+    password = _copy_node_data(folder, private_folder(seed / NODE))
     shutil.copytree(folder.kms, seed / KEYS)
-    _client_files(folder, private_folder(seed / LAB), password)
-    ports = {operator.name: _port(operator.url) for operator in file.operators}
+    _write_client_files(folder, private_folder(seed / LAB), password)
+    ports = {operator.name: _parse_port(operator.url) for operator in file.operators}
     operators, metrics_token = [], secrets.token_hex(16)
     for name in names:
-        _host_files(folder, name, private_folder(seed / name), password, metrics_token)
+        _write_host_files(folder, name, private_folder(seed / name), password, metrics_token)
         image = launcher.image_of(name)
         root = Path(builds[image.folder])
         environment = tuple(launch.environment(root).items())
-        line = ["-m", "grail_enclave", "--socket", SOCKET, "--config", "/config"]
-        line += ["--module", MODULE, "--host", str(Path(SOCKET).with_name(CALLS))]
+        arguments = ["-m", "grail_enclave", "--socket", ENCLAVE_SOCKET, "--config", "/config"]
+        arguments += [
+            "--module",
+            MODULE_SOCKET,
+            "--host",
+            str(Path(ENCLAVE_SOCKET).with_name(CALLS)),
+        ]
         operators.append(
-            Operator(
+            OperatorContainers(
                 name,
-                _relayed(
+                _build_relayed_container(
                     name,
                     ports[name],
-                    ("python", "-P", "-m", "grail_host", "--config", f"{OWN}/host.json"),
-                    peers=f"{OWN}/host.json",
+                    ("python", "-P", "-m", "grail_host", "--config", f"{WORK_DIR}/host.json"),
+                    peers=f"{WORK_DIR}/host.json",
                 ),
-                Container(
+                ContainerSpec(
                     f"{name}-enclave",
                     "enclave",
-                    tuple(launch.command(image, root, *line)),
+                    tuple(launch.command(image, root, *arguments)),
                     (),
                     environment=environment,
                 ),
-                Container(
+                ContainerSpec(
                     f"{name}-module",
                     "network",
                     (
-                        *("python", "-P", "-m", "grail_devnet.nsm", "--socket", MODULE),
+                        *("python", "-P", "-m", "grail_devnet.nsm", "--socket", MODULE_SOCKET),
                         *("--module", f"/seed/{name}/module.json"),
                     ),
-                    ("test", "-S", MODULE),
+                    ("test", "-S", MODULE_SOCKET),
                 ),
             )
         )
-    place = f"{VOLUME}/grail-pro/devnet/{file.name}"
-    return Plan(
+    container_path = f"{VOLUME}/grail-pro/devnet/{file.name}"
+    return ExportPlan(
         file.name,
-        _relayed(NODE, _port(file.node_url), _node_command(folder, file, password)),
-        _relayed(
+        _build_relayed_container(
+            NODE, _parse_port(file.node_url), _build_node_command(folder, file, password)
+        ),
+        _build_relayed_container(
             KEYS,
-            int(key_service.address(folder.kms).rpartition(":")[2]),
+            int(key_service.read_address(folder.kms).rpartition(":")[2]),
             ("python", "-P", "-m", "grail_devnet.nsm", "--kms", f"/seed/{KEYS}"),
         ),
         tuple(operators),
         replace(
-            _relayed(
+            _build_relayed_container(
                 LAB,
                 LAB_PORT,
                 ("grail-lab", "--ip=0.0.0.0"),
-                peers=f"{place}/network.json",
-                place=place,
+                peers=f"{container_path}/network.json",
+                work_dir=container_path,
             ),
             environment=(("XDG_STATE_HOME", VOLUME),),
         ),
@@ -235,28 +242,28 @@ def _written(folder: StateFolder, file: NetworkFile, out: Path) -> Plan:
     )
 
 
-def _relayed(
-    name: str, port: int, command: Sequence[str], *, peers: str = "", place: str = OWN
-) -> Container:
+def _build_relayed_container(
+    name: str, port: int, command: Sequence[str], *, peers: str = "", work_dir: str = WORK_DIR
+) -> ContainerSpec:
     """Return a container that starts a relay first, and then its command.
 
     The relay connects the container with the others. At the first start, it also copies the
-    container's seed to `place`.
+    container's seed to `work_dir`.
     """
-    relay = ("python", "-P", "-m", "grail_devnet.relay", "--port", str(port))
-    seeded = () if name == KEYS else ("--volume", VOLUME, "--seed", f"/seed/{name}", place)
-    read = ("--peers", peers) if peers else ()
-    return Container(
+    relay_command = ("python", "-P", "-m", "grail_devnet.relay", "--port", str(port))
+    seed_options = () if name == KEYS else ("--volume", VOLUME, "--seed", f"/seed/{name}", work_dir)
+    peer_options = ("--peers", peers) if peers else ()
+    return ContainerSpec(
         name,
         "network",
-        (*relay, *seeded, *read, "--", *command),
+        (*relay_command, *seed_options, *peer_options, "--", *command),
         ("bash", "-c", f"exec 3<>/dev/tcp/127.0.0.1/{port}"),
         port=port,
-        keeps=name != KEYS,
+        has_volume=name != KEYS,
     )
 
 
-def _port(url: str) -> int:
+def _parse_port(url: str) -> int:
     return int(url.rpartition(":")[2])
 
 
@@ -265,7 +272,7 @@ def _port(url: str) -> int:
 NODE_USER = "grail"
 
 
-def _node_files(folder: StateFolder, seed: Path) -> str:
+def _copy_node_data(folder: StateFolder, seed: Path) -> str:
     """Copy the Bitcoin node's data, and return a new RPC password.
 
     Other containers cannot use the node's cookie, because it changes at each start.
@@ -274,22 +281,24 @@ def _node_files(folder: StateFolder, seed: Path) -> str:
     return secrets.token_urlsafe(32)
 
 
-def _node_command(folder: StateFolder, file: NetworkFile, password: str) -> tuple[str, ...]:
+def _build_node_command(folder: StateFolder, file: NetworkFile, password: str) -> tuple[str, ...]:
     salt = secrets.token_hex(16)
     digest = hmac.new(salt.encode(), password.encode(), hashlib.sha256).hexdigest()
-    line = bitcoind_process.command(
-        Path(bitcoind_process.NAME), folder.node, _port(file.node_url), again=True
+    command = bitcoind_process.command(
+        Path(bitcoind_process.NAME), folder.node, _parse_port(file.node_url), again=True
     )
-    at_home = [each.replace(str(folder.node), OWN) for each in line]
-    return (*at_home, f"-rpcauth={NODE_USER}:{salt}${digest}")
+    container_command = [argument.replace(str(folder.node), WORK_DIR) for argument in command]
+    return (*container_command, f"-rpcauth={NODE_USER}:{salt}${digest}")
 
 
-def _host_files(folder: StateFolder, name: str, seed: Path, password: str, token: str) -> None:
+def _write_host_files(
+    folder: StateFolder, name: str, seed: Path, password: str, token: str
+) -> None:
     """Write the files of an operator's host: settings, sealed records, journal, credentials.
 
     `password` is that of the Bitcoin node, and `token` that of the metrics.
     """
-    body: dict[str, Any] = json.loads(folder.host(name).read_bytes())
+    settings: dict[str, Any] = json.loads(folder.host(name).read_bytes())
     for source, target in (
         (folder.configuration, "configuration.json"),
         (folder.bundle, "zkbtc.bundle"),
@@ -306,24 +315,25 @@ def _host_files(folder: StateFolder, name: str, seed: Path, password: str, token
         elif source.exists():
             shutil.copy(source, seed / target)
     write_private(seed / "node.cookie", f"{NODE_USER}:{password}".encode())
-    body |= {
-        "socket": SOCKET,
-        "calls": str(Path(SOCKET).with_name(CALLS)),
-        "node": {"url": body["node"]["url"], "cookie": f"{OWN}/node.cookie"},
-        "configuration": f"{OWN}/configuration.json",
-        "journal": f"{OWN}/journal",
-        "bundles": [f"{OWN}/zkbtc.bundle"],
-        "apps": f"{OWN}/apps",
-        "files": f"{OWN}/files",
-        "store": f"{OWN}/store.sqlite",
+    settings |= {
+        "socket": ENCLAVE_SOCKET,
+        "calls": str(Path(ENCLAVE_SOCKET).with_name(CALLS)),
+        "node": {"url": settings["node"]["url"], "cookie": f"{WORK_DIR}/node.cookie"},
+        "configuration": f"{WORK_DIR}/configuration.json",
+        "journal": f"{WORK_DIR}/journal",
+        "bundles": [f"{WORK_DIR}/zkbtc.bundle"],
+        "apps": f"{WORK_DIR}/apps",
+        "files": f"{WORK_DIR}/files",
+        "store": f"{WORK_DIR}/store.sqlite",
         "cut": "",
         "metrics": {"address": "0.0.0.0", "token": token},  # noqa: S104 -- in a container
-        "key": body["key"] | {"credentials": f"{OWN}/credentials", "root": f"{OWN}/root.pem"},
+        "key": settings["key"]
+        | {"credentials": f"{WORK_DIR}/credentials", "root": f"{WORK_DIR}/root.pem"},
     }
-    write_private(seed / "host.json", json.dumps(body, indent=1).encode())
+    write_private(seed / "host.json", json.dumps(settings, indent=1).encode())
 
 
-def _client_files(folder: StateFolder, seed: Path, password: str) -> None:
+def _write_client_files(folder: StateFolder, seed: Path, password: str) -> None:
     """Write the wallets, and the files with which a client connects to the network."""
     for source in (folder.configuration, folder.root, folder.bundle, *folder.measurements):
         shutil.copy(source, seed / source.name)
@@ -331,7 +341,7 @@ def _client_files(folder: StateFolder, seed: Path, password: str) -> None:
     shutil.copytree(folder.path / "wallets", seed / "wallets")
     write_private(seed / "node.cookie", f"{NODE_USER}:{password}".encode())
     body = json.loads((folder.path / "network.json").read_bytes())
-    body["node"]["cookie"] = os.fspath(Path(OWN, "node.cookie"))  # found beside network.json
-    body["configuration"] = os.fspath(Path(OWN, "configuration.json"))
+    body["node"]["cookie"] = os.fspath(Path(WORK_DIR, "node.cookie"))  # found beside network.json
+    body["configuration"] = os.fspath(Path(WORK_DIR, "configuration.json"))
     body["manager"] = {"pid": ELSEWHERE[0], "start_time": ELSEWHERE[1]}
     write_private(seed / "network.json", json.dumps(body, indent=1).encode())

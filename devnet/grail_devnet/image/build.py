@@ -41,13 +41,13 @@ UNCHECKED = 1
 """The flag of PEP 552 for bytecode that Python never compares with its source."""
 
 CACHE_VERSION = b"without docstrings\0"
-"""Part of the cache's keys. Change it with `_compiled`, so that older bytecode is not used."""
+"""Part of the cache's keys. Change it with `_compile_to_pyc`, so that older bytecode is not used."""
 
 
 def main(*, cached: bool = False) -> None:
     """Write an image into the folder that the last command-line argument names."""
-    found = closure()
-    write(found, Path(sys.argv[-1]), bytecode_cache() if cached else None)
+    enclave_files = closure()
+    write(enclave_files, Path(sys.argv[-1]), bytecode_cache() if cached else None)
 
 
 def bytecode_cache() -> Cache:
@@ -64,74 +64,74 @@ def bytecode_cache() -> Cache:
 def write(found: Closure, folder: Path, cache: Cache | None = None) -> None:
     """Write an image of these files into a new folder."""
     version = f"python{sys.version_info.major}.{sys.version_info.minor}"
-    _copy(found.interpreter, folder / "python3", PROGRAM_MODE)
+    _copy_new_file(found.interpreter, folder / "python3", PROGRAM_MODE)
     roots = f"lib/{version}\nlib/{version}/lib-dynload\napp\n"
-    _put(folder / "python3._pth", roots.encode())
+    _write_new_file(folder / "python3._pth", roots.encode())
     for library in found.libraries:
         raw = library.read_bytes()
         target = folder / "lib" / (soname(raw) or library.name)
         if library == found.loader:
-            _put(target, raw.replace(PRELOAD, bytes(len(PRELOAD))), PROGRAM_MODE)
+            _write_new_file(target, raw.replace(PRELOAD, bytes(len(PRELOAD))), PROGRAM_MODE)
         else:
-            _put(target, raw)
+            _write_new_file(target, raw)
     sources = []
     for root, files in ((f"lib/{version}", found.standard), ("app", found.application)):
         for name, source in files.items():
-            _copy(source, folder / root / name, FILE_MODE)
+            _copy_new_file(source, folder / root / name, FILE_MODE)
             if source in found.loaded and source.suffix == ".py":
                 sources.append(f"{root}/{name}")
-    _put(folder / "etc" / "openssl.cnf", b"")
-    _compile_all(folder, sources, cache)
+    _write_new_file(folder / "etc" / "openssl.cnf", b"")
+    _compile_in_parallel(folder, sources, cache)
     for path, _folders, _files in os.walk(folder, topdown=False):
         Path(path).chmod(FOLDER_MODE)
 
 
-def _compile_all(folder: Path, names: list[str], cache: Cache | None) -> None:
+def _compile_in_parallel(folder: Path, names: list[str], cache: Cache | None) -> None:
     """Compile all modules, in two processes."""
     for name in names:
-        cache_from = importlib.util.cache_from_source(str(folder / name))
-        Path(cache_from).parent.mkdir(exist_ok=True, mode=0o700)
-    other = os.fork()
-    if other == 0:
-        done = False
+        pyc_path = importlib.util.cache_from_source(str(folder / name))
+        Path(pyc_path).parent.mkdir(exist_ok=True, mode=0o700)
+    child_pid = os.fork()
+    if child_pid == 0:
+        succeeded = False
         try:
-            _compile_some(folder, names[1::2], cache, "1")
-            done = True
+            _compile_batch(folder, names[1::2], cache, "1")
+            succeeded = True
         finally:
-            os._exit(0 if done else 1)
-    _compile_some(folder, names[::2], cache, "0")
-    _pid, status = os.waitpid(other, 0)
+            os._exit(0 if succeeded else 1)
+    _compile_batch(folder, names[::2], cache, "0")
+    _pid, status = os.waitpid(child_pid, 0)
     if status != 0:
         raise ChildProcessError("image: bytecode could not be made")
 
 
-def _compile_some(folder: Path, names: list[str], cache: Cache | None, part: str) -> None:
+def _compile_batch(folder: Path, names: list[str], cache: Cache | None, cache_key: str) -> None:
     """Compile modules, or take their bytecode from the cache.
 
-    `part` names the cache entry to read. The entry is then rewritten to hold only these modules.
+    `cache_key` names the cache entry to read. The entry is then rewritten to hold only these modules.
     """
-    kept = None if cache is None else cache.load(part)
-    before: dict[bytes, bytes] = {} if kept is None else marshal.loads(kept)  # noqa: S302
-    now: dict[bytes, bytes] = {}
+    cache_entry = None if cache is None else cache.load(cache_key)
+    old_bytecode: dict[bytes, bytes] = {} if cache_entry is None else marshal.loads(cache_entry)  # noqa: S302
+    new_bytecode: dict[bytes, bytes] = {}
     for name in names:
         source = folder / name
         raw = source.read_bytes()
         key = hashlib.sha256(MAGIC_NUMBER + CACHE_VERSION + name.encode() + b"\0" + raw).digest()
-        now[key] = before.get(key) or _compiled(raw, name)
-        _put(Path(importlib.util.cache_from_source(str(source))), now[key])
-    if cache is not None and now.keys() != before.keys():
-        cache.store(part, marshal.dumps(now))
+        new_bytecode[key] = old_bytecode.get(key) or _compile_to_pyc(raw, name)
+        _write_new_file(Path(importlib.util.cache_from_source(str(source))), new_bytecode[key])
+    if cache is not None and new_bytecode.keys() != old_bytecode.keys():
+        cache.store(cache_key, marshal.dumps(new_bytecode))
 
 
-def _compiled(raw: bytes, name: str) -> bytes:
-    tree = ast.parse(raw, name)
-    _empty_docstrings(tree.body)
+def _compile_to_pyc(source: bytes, name: str) -> bytes:
+    tree = ast.parse(source, name)
+    _clear_docstrings(tree.body)
     code = compile(tree, name, "exec", dont_inherit=True)
-    head = MAGIC_NUMBER + UNCHECKED.to_bytes(4, "little")
-    return head + importlib.util.source_hash(raw) + marshal.dumps(code)
+    header = MAGIC_NUMBER + UNCHECKED.to_bytes(4, "little")
+    return header + importlib.util.source_hash(source) + marshal.dumps(code)
 
 
-def _empty_docstrings(body: list[ast.stmt]) -> None:
+def _clear_docstrings(body: list[ast.stmt]) -> None:
     """Empty the docstring of this code, and those of the classes and functions that it defines.
 
     Python's option `-OO` is not used, because it would also remove all `assert` statements.
@@ -141,22 +141,22 @@ def _empty_docstrings(body: list[ast.stmt]) -> None:
             docstring.value = ""
     for node in body:
         if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
-            _empty_docstrings(node.body)
+            _clear_docstrings(node.body)
 
 
-def _copy(source: Path, target: Path, mode: int) -> None:
-    _new(target)
+def _copy_new_file(source: Path, target: Path, mode: int) -> None:
+    _prepare_new_path(target)
     shutil.copyfile(source, target)
     target.chmod(mode)
 
 
-def _put(target: Path, data: bytes, mode: int = FILE_MODE) -> None:
-    _new(target)
+def _write_new_file(target: Path, data: bytes, mode: int = FILE_MODE) -> None:
+    _prepare_new_path(target)
     target.write_bytes(data)
     target.chmod(mode)
 
 
-def _new(target: Path) -> None:
+def _prepare_new_path(target: Path) -> None:
     target.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     if target.exists():
         raise FileExistsError(f"image: two files are called {target.name}")

@@ -23,23 +23,23 @@ def copied(image: Path, target: Path, file: str, more: bytes) -> Image:
     original again before you start an enclave from it. Raises `InvalidInput` if the image has no
     such file.
     """
-    found = _find(image, Path(file))
+    relative_path = _find_file_in_image(image, Path(file))
     for path, _folders, files in os.walk(image):
-        inside = target / Path(path).relative_to(image)
-        inside.mkdir(mode=0o700)
+        target_dir = target / Path(path).relative_to(image)
+        target_dir.mkdir(mode=0o700)
         for name in files:
-            os.link(Path(path, name), inside / name)
-    place = target / found
-    raw, mode = place.read_bytes(), place.stat().st_mode
-    place.unlink()
-    place.write_bytes(raw + more)
-    place.chmod(mode)
-    if place.suffix == ".py":
-        Path(importlib.util.cache_from_source(str(place))).unlink(missing_ok=True)
+            os.link(Path(path, name), target_dir / name)
+    changed_file = target / relative_path
+    raw, mode = changed_file.read_bytes(), changed_file.stat().st_mode
+    changed_file.unlink()
+    changed_file.write_bytes(raw + more)
+    changed_file.chmod(mode)
+    if changed_file.suffix == ".py":
+        Path(importlib.util.cache_from_source(str(changed_file))).unlink(missing_ok=True)
     return measure(target)
 
 
-def _find(image: Path, file: Path) -> Path:
+def _find_file_in_image(image: Path, file: Path) -> Path:
     """Return the path of a file in the image, although its module may have moved.
 
     The image of a stored network may be of an earlier version, and so may the caller's path. A
@@ -49,10 +49,14 @@ def _find(image: Path, file: Path) -> Path:
         if (image / file).is_file():
             return file
         package, rest = image.joinpath(*file.parts[:2]), file.parts[2:]
-        deeper = [folder.joinpath(*rest) for folder in package.glob("*/")]
-        moved = [each for each in (package.joinpath(*rest[1:]), *deeper) if rest and each.is_file()]
-        if len(moved) == 1:
-            return moved[0].relative_to(image)
+        nested_paths = [folder.joinpath(*rest) for folder in package.glob("*/")]
+        matches = [
+            candidate
+            for candidate in (package.joinpath(*rest[1:]), *nested_paths)
+            if rest and candidate.is_file()
+        ]
+        if len(matches) == 1:
+            return matches[0].relative_to(image)
     raise InvalidInput(
         f"the image has no {str(file)[:80]!r}",
         hint="name a file of the image, such as app/grail_enclave/group/signer.py",

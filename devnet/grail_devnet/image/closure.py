@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from importlib.machinery import PathFinder
 from pathlib import Path
 
-APPLICATION = "grail_enclave"
+ENCLAVE_PACKAGE = "grail_enclave"
 
 PROJECT = ("grail", "grail_enclave")
 """The project's own packages. The image contains only the modules that the enclave imports from
@@ -59,47 +59,50 @@ class Closure:
 
 def closure() -> Closure:
     """Import the whole enclave into this process, and return the files that the enclave needs."""
-    package = importlib.import_module(APPLICATION)
-    for module in pkgutil.walk_packages(package.__path__, f"{APPLICATION}."):
+    package = importlib.import_module(ENCLAVE_PACKAGE)
+    for module in pkgutil.walk_packages(package.__path__, f"{ENCLAVE_PACKAGE}."):
         importlib.import_module(module.name)
     for name in LATER:
         importlib.import_module(name)
-    loaded = _loaded()
-    files = sorted(loaded.keys() | _rest(loaded))
-    mapped = _mapped()
+    imported_files = _list_imported_files()
+    files = sorted(imported_files.keys() | _list_lazy_import_files(imported_files))
+    binaries = _list_mapped_binaries()
     interpreter = Path(sys.executable).resolve()
     standard_root = Path(importlib.import_module("os").__file__ or "").resolve().parent
-    site = [Path(each).resolve() for each in sys.path if Path(each).is_dir()]
+    import_roots = [Path(entry).resolve() for entry in sys.path if Path(entry).is_dir()]
     standard, application = dict[str, Path](), dict[str, Path]()
     for file in files:
-        root = max((each for each in site if file.is_relative_to(each)), key=lambda p: len(p.parts))
+        root = max(
+            (folder for folder in import_roots if file.is_relative_to(folder)),
+            key=lambda p: len(p.parts),
+        )
         if root.is_relative_to(standard_root):
             standard[str(file.relative_to(standard_root))] = file
         else:
             application[str(file.relative_to(root))] = file
-    libraries = mapped - set(files) - {interpreter}
-    (loader,) = {each for each in libraries if each.name.startswith(("ld-", "ld."))}
+    libraries = binaries - set(files) - {interpreter}
+    (loader,) = {library for library in libraries if library.name.startswith(("ld-", "ld."))}
     return Closure(
         interpreter,
         loader,
         tuple(sorted(libraries)),
         standard,
         application,
-        frozenset(loaded),
+        frozenset(imported_files),
     )
 
 
-def _loaded() -> dict[Path, str]:
+def _list_imported_files() -> dict[Path, str]:
     return {
         Path(file).resolve(): name
         for name, module in list(sys.modules.items())
         if name.partition(".")[0] not in (NOT_MEASURED, "__main__")
-        for file in (_found(name), getattr(module, "__file__", None))
+        for file in (_find_module_file(name), getattr(module, "__file__", None))
         if file is not None
     }
 
 
-def _found(name: str) -> str | None:
+def _find_module_file(name: str) -> str | None:
     """Return the file that an import of this module runs, or None if the module has no file.
 
     A module may replace itself in `sys.modules` during the import. Its `__file__` is then the
@@ -113,25 +116,27 @@ def _found(name: str) -> str | None:
     return spec.origin if spec is not None and spec.has_location else None
 
 
-def _rest(loaded: dict[Path, str]) -> set[Path]:
+def _list_lazy_import_files(imported_files: dict[Path, str]) -> set[Path]:
     """Return all Python files of the imported third-party packages, and all encodings.
 
     Third-party packages may import more of their own modules later, for example from native code.
     """
-    found = set()
-    for path, name in loaded.items():
-        foreign = {"site-packages", "dist-packages"} & set(path.parts) and name not in PROJECT
-        whole = foreign and "." not in name and path.name == "__init__.py"
-        if whole or name == "encodings":
-            found |= {each.resolve() for each in path.parent.rglob("*.py")}
-    return found
+    files = set()
+    for path, name in imported_files.items():
+        is_third_party = {"site-packages", "dist-packages"} & set(
+            path.parts
+        ) and name not in PROJECT
+        is_package_root = is_third_party and "." not in name and path.name == "__init__.py"
+        if is_package_root or name == "encodings":
+            files |= {file.resolve() for file in path.parent.rglob("*.py")}
+    return files
 
 
-def _mapped() -> set[Path]:
+def _list_mapped_binaries() -> set[Path]:
     """Return all programs and shared libraries that this process has loaded."""
-    found = set()
+    binaries = set()
     for line in Path("/proc/self/maps").read_text().splitlines():
-        _span, rights, _offset, _device, inode, *name = line.split(maxsplit=5)
-        if "x" in rights and inode != "0" and name:
-            found.add(Path(name[0]).resolve())
-    return found
+        _span, permissions, _offset, _device, inode, *name = line.split(maxsplit=5)
+        if "x" in permissions and inode != "0" and name:
+            binaries.add(Path(name[0]).resolve())
+    return binaries

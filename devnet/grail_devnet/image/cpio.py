@@ -13,13 +13,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-END = b"TRAILER!!!"
-BLOCK = 512
+TRAILER_NAME = b"TRAILER!!!"
+BLOCK_BYTES = 512
 FOLDER_MODE = 0o555
 
 
 @dataclass(frozen=True, slots=True)
-class Node:
+class CpioNode:
     """A file, folder, link or device.
 
     `mode` includes the type. The `data` of a link is the path that the link points to.
@@ -30,28 +30,30 @@ class Node:
     device: tuple[int, int] = (0, 0)
 
 
-def file(data: bytes, mode: int = 0o444) -> Node:
+def make_file_node(data: bytes, mode: int = 0o444) -> CpioNode:
     """An ordinary file."""
-    return Node(stat.S_IFREG | mode, data)
+    return CpioNode(stat.S_IFREG | mode, data)
 
 
-def archive(nodes: Mapping[str, Node]) -> bytes:
+def build_cpio_archive(nodes: Mapping[str, CpioNode]) -> bytes:
     """Return an archive of these files, by path. Missing parent folders are added.
 
     The paths have no leading slash.
     """
-    whole = dict(nodes)
+    all_nodes = dict(nodes)
     for path in nodes:
-        above = path
-        while above := os.path.dirname(above):  # noqa: PTH120 -- a name, not a path on disk
-            whole.setdefault(above, Node(stat.S_IFDIR | FOLDER_MODE))
-    ordered = sorted((path.encode(), node) for path, node in whole.items())
-    entries = [_entry(path, node, number) for number, (path, node) in enumerate(ordered, 1)]
-    raw = b"".join((*entries, _entry(END, Node(0), 0)))
-    return _padded(raw, BLOCK)
+        parent = path
+        while parent := os.path.dirname(parent):  # noqa: PTH120 -- a name, not a path on disk
+            all_nodes.setdefault(parent, CpioNode(stat.S_IFDIR | FOLDER_MODE))
+    sorted_nodes = sorted((path.encode(), node) for path, node in all_nodes.items())
+    entries = [
+        _encode_entry(path, node, inode) for inode, (path, node) in enumerate(sorted_nodes, 1)
+    ]
+    raw = b"".join((*entries, _encode_entry(TRAILER_NAME, CpioNode(0), 0)))
+    return _pad_to_multiple(raw, BLOCK_BYTES)
 
 
-def _entry(name: bytes, node: Node, inode: int) -> bytes:
+def _encode_entry(name: bytes, node: CpioNode, inode: int) -> bytes:
     links = 2 if stat.S_ISDIR(node.mode) else 1
     fields = (
         inode,
@@ -67,24 +69,24 @@ def _entry(name: bytes, node: Node, inode: int) -> bytes:
         len(name) + 1,
         0,
     )
-    head = b"070701" + b"".join(b"%08X" % field for field in fields) + name + b"\0"
-    return _padded(head, 4) + _padded(node.data, 4)
+    header = b"070701" + b"".join(b"%08X" % field for field in fields) + name + b"\0"
+    return _pad_to_multiple(header, 4) + _pad_to_multiple(node.data, 4)
 
 
-def _padded(raw: bytes, size: int) -> bytes:
-    return raw + bytes(-len(raw) % size)
+def _pad_to_multiple(raw: bytes, alignment: int) -> bytes:
+    return raw + bytes(-len(raw) % alignment)
 
 
-def below(folder: Path) -> dict[str, Node]:
+def read_file_nodes(folder: Path) -> dict[str, CpioNode]:
     """Return all files in a folder and its subfolders, by relative path.
 
     The modes do not depend on the umask: files are read-only, and executable if the owner may run
     them.
     """
-    found = {}
+    nodes = {}
     for path in folder.rglob("*"):
         if path.is_file():
-            runs = path.stat().st_mode & stat.S_IXUSR
-            node = file(path.read_bytes(), 0o555 if runs else 0o444)
-            found[path.relative_to(folder).as_posix()] = node
-    return found
+            is_executable = path.stat().st_mode & stat.S_IXUSR
+            node = make_file_node(path.read_bytes(), 0o555 if is_executable else 0o444)
+            nodes[path.relative_to(folder).as_posix()] = node
+    return nodes

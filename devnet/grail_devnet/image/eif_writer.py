@@ -29,40 +29,46 @@ MEMORY, PROCESSORS = 1 << 30, 2
 """AWS's crate always writes these values. The real size is chosen when the enclave is started."""
 
 
-def image_file(kernel: bytes, command_line: str, ramdisks: Sequence[bytes], name: str) -> bytes:
+def encode_eif(kernel: bytes, command_line: str, ramdisks: Sequence[bytes], name: str) -> bytes:
     """Return the bytes of an image file. `name` is the image's name in its metadata."""
-    parts = (
+    sections = (
         Section(KERNEL, kernel),
         Section(COMMAND_LINE, command_line.encode()),
-        Section(METADATA, _metadata(name)),
+        Section(METADATA, _encode_metadata(name)),
         *(Section(RAMDISK, ramdisk) for ramdisk in ramdisks),
     )
-    offsets, at = [], FIRST
-    for part in parts:
-        offsets.append(at)
-        at += SECTION.size + len(part.data)
-    unused = [0] * (MOST - len(parts))
-    sizes = [len(part.data) for part in parts]
-    numbers = (VERSION, 0, MEMORY, PROCESSORS, 0, len(parts))
-    head = HEAD.pack(MAGIC, *numbers, *offsets, *unused, *sizes, *unused, 0)
+    offsets, offset = [], FIRST
+    for section in sections:
+        offsets.append(offset)
+        offset += SECTION.size + len(section.data)
+    padding = [0] * (MOST - len(sections))
+    sizes = [len(section.data) for section in sections]
+    header_fields = (VERSION, 0, MEMORY, PROCESSORS, 0, len(sections))
+    header = HEAD.pack(MAGIC, *header_fields, *offsets, *padding, *sizes, *padding, 0)
     body = b"".join(
-        each
-        for part in parts
-        for each in (SECTION.pack(part.kind, 0, len(part.data)), bytes(part.data))
+        chunk
+        for section in sections
+        for chunk in (SECTION.pack(section.kind, 0, len(section.data)), bytes(section.data))
     )
-    return head + CRC.pack(zlib.crc32(body, zlib.crc32(head))) + body
+    return header + CRC.pack(zlib.crc32(body, zlib.crc32(header))) + body
 
 
-def _metadata(name: str) -> bytes:
+def _encode_metadata(name: str) -> bytes:
     """Return the metadata that AWS's tools expect.
 
     Most fields are empty, so that the bytes do not depend on the date or the machine of the build.
     """
-    build = ("BuildTime", "BuildTool", "BuildToolVersion", "OperatingSystem", "KernelVersion")
+    build_fields = (
+        "BuildTime",
+        "BuildTool",
+        "BuildToolVersion",
+        "OperatingSystem",
+        "KernelVersion",
+    )
     body = {
         "ImageName": name,
         "ImageVersion": "",
-        "BuildMetadata": dict.fromkeys(build, ""),
+        "BuildMetadata": dict.fromkeys(build_fields, ""),
         "DockerInfo": {},
         "CustomMetadata": {},
     }

@@ -14,40 +14,44 @@ from grail.errors import DecodeError
 _PT_LOAD, _PT_DYNAMIC = 1, 2
 _DT_NULL, _DT_STRTAB, _DT_SONAME = 0, 5, 14
 
-_HEAD: Final = struct.Struct("<4sBB26xQ14xHH")
+_HEADER: Final = struct.Struct("<4sBB26xQ14xHH")
 """Start of an ELF file: magic, class, byte order, e_phoff, e_phentsize and e_phnum (System V ABI).
 """
 
 _SEGMENT: Final = struct.Struct("<IIQQQQQQ")
-_ENTRY: Final = struct.Struct("<qQ")
+_DYNAMIC_ENTRY: Final = struct.Struct("<qQ")
 
 
 def soname(raw: bytes) -> str | None:
     """Return the library's DT_SONAME, or None if there is none. Raises `DecodeError`."""
     try:
-        return _soname(raw)
+        return _parse_soname(raw)
     except (struct.error, ValueError) as exc:
         raise DecodeError(f"shared library: damaged: {exc}") from exc
 
 
-def _soname(raw: bytes) -> str | None:
-    magic, size, order, table, entry, count = _HEAD.unpack_from(raw)
-    if (magic, size, order) != (b"\x7fELF", 2, 1):
+def _parse_soname(raw: bytes) -> str | None:
+    magic, elf_class, byte_order, table_offset, entry_size, count = _HEADER.unpack_from(raw)
+    if (magic, elf_class, byte_order) != (b"\x7fELF", 2, 1):
         raise DecodeError("shared library: expected ELF of 64 bits, little-endian")
-    segments = [_SEGMENT.unpack_from(raw, table + entry * index) for index in range(count)]
-    dynamic = next((each for each in segments if each[0] == _PT_DYNAMIC), None)
+    segments = [
+        _SEGMENT.unpack_from(raw, table_offset + entry_size * index) for index in range(count)
+    ]
+    dynamic = next((segment for segment in segments if segment[0] == _PT_DYNAMIC), None)
     if dynamic is None:
         return None
     _, _, offset, _, _, length, _, _ = dynamic
-    part = raw[offset : offset + length]
-    if len(part) != length:
+    dynamic_bytes = raw[offset : offset + length]
+    if len(dynamic_bytes) != length:
         raise DecodeError("shared library: it is shorter than its header says")
-    values = dict(takewhile(lambda each: each[0] != _DT_NULL, _ENTRY.iter_unpack(part)))
+    values = dict(
+        takewhile(lambda entry: entry[0] != _DT_NULL, _DYNAMIC_ENTRY.iter_unpack(dynamic_bytes))
+    )
     if _DT_SONAME not in values:
         return None
     address = values[_DT_STRTAB]
-    for kind, _, start, virtual, _, filled, _, _ in segments:
-        if kind == _PT_LOAD and virtual <= address < virtual + filled:
-            begin = address - virtual + start + values[_DT_SONAME]
-            return raw[begin : raw.index(b"\0", begin)].decode("ascii")
+    for kind, _, start, vaddr, _, file_size, _, _ in segments:
+        if kind == _PT_LOAD and vaddr <= address < vaddr + file_size:
+            name_offset = address - vaddr + start + values[_DT_SONAME]
+            return raw[name_offset : raw.index(b"\0", name_offset)].decode("ascii")
     raise DecodeError("shared library: its string table lies in no segment")

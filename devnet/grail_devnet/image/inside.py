@@ -14,11 +14,11 @@ from pathlib import Path
 
 from grail.errors import Unavailable
 
-ALONE = ("--unshare-all", "--die-with-parent", "--clearenv")
+ISOLATION_FLAGS = ("--unshare-all", "--die-with-parent", "--clearenv")
 
 
 @dataclass(frozen=True, slots=True)
-class Inside:
+class BuildSandbox:
     """A folder that commands see as their whole file system."""
 
     root: Path
@@ -26,31 +26,33 @@ class Inside:
     def run(
         self,
         command: Sequence[str],
-        what: str,
+        description: str,
         *,
         environment: Mapping[str, str],
         readable: Mapping[Path, str],
         writable: Mapping[Path, str],
-        heard: Callable[[str], None] = lambda _line: None,
+        on_output: Callable[[str], None] = lambda _line: None,
     ) -> None:
         """Run a command in the sandbox.
 
-        `readable` and `writable` map folders of this machine to their paths in the sandbox. `heard`
+        `readable` and `writable` map folders of this machine to their paths in the sandbox. `on_output`
         is called with each line of the command's output. Raises `Unavailable` with the last lines
         of output if the command fails.
         """
         bwrap = shutil.which("bwrap")
         if bwrap is None:
-            raise Unavailable(f"{what}: bubblewrap is missing", hint="apt-get install bubblewrap")
-        flags = [*ALONE, "--tmpfs", "/"]
+            raise Unavailable(
+                f"{description}: bubblewrap is missing", hint="apt-get install bubblewrap"
+            )
+        flags = [*ISOLATION_FLAGS, "--tmpfs", "/"]
         for folder in sorted(self.root.iterdir()):
             flags += ["--ro-bind", str(folder), f"/{folder.name}"]
         flags += ["--proc", "/proc", "--dev", "/dev", "--tmpfs", "/tmp"]  # noqa: S108
         for name, value in environment.items():
             flags += ["--setenv", name, value]
-        for option, places in (("--ro-bind", readable), ("--bind", writable)):
-            for outside, inside in places.items():
-                flags += [option, str(outside), inside]
+        for option, paths in (("--ro-bind", readable), ("--bind", writable)):
+            for host_path, sandbox_path in paths.items():
+                flags += [option, str(host_path), sandbox_path]
         lines = deque[str](maxlen=30)
         with subprocess.Popen(
             ["nice", "-n", "10", bwrap, *flags, "--", *command],
@@ -63,6 +65,6 @@ class Inside:
             assert process.stdout is not None
             for line in process.stdout:
                 lines.append(line)
-                heard(line)
+                on_output(line)
         if process.returncode != 0:
-            raise Unavailable(f"{what}:\n{''.join(lines).strip()}")
+            raise Unavailable(f"{description}:\n{''.join(lines).strip()}")

@@ -1,6 +1,6 @@
 """Builds the enclave's kernel from Debian's source package, and caches it.
 
-The kernel's options are in `enclave/image/kernel.config`. `CHANGES` lists the changes to the
+The kernel's options are in `enclave/image/kernel.config`. `PATCHES` lists the changes to the
 source.
 """
 
@@ -16,9 +16,9 @@ from typing import Final
 from grail.errors import Unavailable
 from grail_devnet.image import debian
 from grail_devnet.image.debian import Progress
-from grail_devnet.image.inside import Inside
+from grail_devnet.image.inside import BuildSandbox
 
-CHANGES: Final = (
+PATCHES: Final = (
     # Linux stops receiving from a vsock while much data waits to be sent. On Nitro, both ends of a
     # connection do that, and can deadlock. So always receive, as AWS's own kernel does.
     (
@@ -48,7 +48,7 @@ ENVIRONMENT: Final = {
 }
 """The build's environment. The kernel embeds a host name, user and date, so these are fixed."""
 
-UNPACK: Final = """
+UNPACK_SCRIPT: Final = """
 for folder in drivers/gpu drivers/media drivers/net/ethernet drivers/net/wireless sound; do
     set -- "$@" --exclude="*/$folder/*.[ch]"
 done
@@ -58,61 +58,69 @@ tar --extract --file "$(echo /package/usr/src/*.tar.xz)" "$@"
 """Unpacks the source, but skips drivers that enclaves do not need. They make up half of Linux."""
 
 
-def options(text: str) -> dict[str, str]:
+def parse_kernel_config(text: str) -> dict[str, str]:
     """Return the options in a kernel configuration. A disabled option has the value `n`."""
-    found = re.findall(r"^(?:# )?CONFIG_(\w+)(?:=(.+)| is not set)$", text, re.MULTILINE)
-    return {name: value or "n" for name, value in found}
+    matches = re.findall(r"^(?:# )?CONFIG_(\w+)(?:=(.+)| is not set)$", text, re.MULTILINE)
+    return {name: value or "n" for name, value in matches}
 
 
-def built(tools: Path, recipe: Path, cache: Path, progress: Progress) -> Path:
+def build_kernel(tools: Path, recipe: Path, cache: Path, progress: Progress) -> Path:
     """Return a folder with the kernel, `bzImage`, and its complete configuration, `config`.
 
     The kernel is built only if the cache has none for this source, configuration and set of tools.
     Raises `Unavailable`.
     """
-    (source,) = debian.locked((recipe / "kernel.lock").read_text())
+    (source,) = debian.parse_lock_file((recipe / "kernel.lock").read_text())
     config = recipe / "kernel.config"
-    wanted = config.read_text()
-    parts = (tools.name, source.sha256, wanted, CHANGES, ENVIRONMENT)
-    folder = cache / f"kernel-{hashlib.sha256(repr(parts).encode()).hexdigest()[:16]}"
+    config_text = config.read_text()
+    cache_key = (tools.name, source.sha256, config_text, PATCHES, ENVIRONMENT)
+    folder = cache / f"kernel-{hashlib.sha256(repr(cache_key).encode()).hexdigest()[:16]}"
     if folder.exists():
         return folder
-    work = folder.with_suffix(".part")
-    shutil.rmtree(work, ignore_errors=True)
-    package, linux = work / "package", work / "linux"
+    work_dir = folder.with_suffix(".part")
+    shutil.rmtree(work_dir, ignore_errors=True)
+    package, linux = work_dir / "package", work_dir / "linux"
     package.mkdir(parents=True)
     linux.mkdir()
     progress("the kernel's source")
-    debian.extract(debian.fetched(source, cache / "packages"), package)
+    debian.extract_package(debian.fetch_package(source, cache / "packages"), package)
 
-    def run(*command: str) -> None:
-        Inside(tools).run(
+    def run_in_sandbox(*command: str) -> None:
+        BuildSandbox(tools).run(
             command,
             "building the kernel",
             environment=ENVIRONMENT,
             readable={config: "/wanted", package: "/package"},
             writable={linux: "/linux"},
-            heard=lambda line: progress(f"building the kernel (ten minutes): {line.strip()[:60]}"),
+            on_output=lambda line: progress(
+                f"building the kernel (ten minutes): {line.strip()[:60]}"
+            ),
         )
 
-    run("sh", "-ec", UNPACK, "sh")
-    for path, old, new in CHANGES:
-        _change(linux / path, old, new)
-    run("make", "-C", "/linux", "alldefconfig")
-    made = (linux / ".config").read_text()
-    got = options(made)
-    if refused := [name for name, value in options(wanted).items() if got.get(name, "n") != value]:
-        raise Unavailable(f"{config.name}: Linux refuses these options: {', '.join(refused)}")
-    run("make", "-C", "/linux", f"-j{os.cpu_count()}", "bzImage")
-    shutil.copyfile(linux / "arch/x86/boot/bzImage", work / "bzImage")
-    (work / "config").write_text(made)
+    run_in_sandbox("sh", "-ec", UNPACK_SCRIPT, "sh")
+    for path, old, new in PATCHES:
+        _patch_file(linux / path, old, new)
+    run_in_sandbox("make", "-C", "/linux", "alldefconfig")
+    full_config = (linux / ".config").read_text()
+    actual_options = parse_kernel_config(full_config)
+    if rejected_options := [
+        name
+        for name, value in parse_kernel_config(config_text).items()
+        if actual_options.get(name, "n") != value
+    ]:
+        raise Unavailable(
+            f"{config.name}: Linux refuses these options: {', '.join(rejected_options)}"
+        )
+    run_in_sandbox("make", "-C", "/linux", f"-j{os.cpu_count()}", "bzImage")
+    shutil.copyfile(linux / "arch/x86/boot/bzImage", work_dir / "bzImage")
+    (work_dir / "config").write_text(full_config)
     shutil.rmtree(package)
     shutil.rmtree(linux)
-    work.rename(folder)
+    work_dir.rename(folder)
     return folder
 
 
-def _change(file: Path, old: bytes, new: bytes) -> None:
+def _patch_file(file: Path, old: bytes, new: bytes) -> None:
     raw = file.read_bytes()
     if raw.count(old) != 1:
         raise Unavailable(

@@ -34,7 +34,7 @@ SECONDS = 60.0
 ENVIRONMENT = {"LC_ALL": "C", "OPENSSL_CONF": "etc/openssl.cnf", "OPENSSL_MODULES": "lib"}
 """Environment variables of an enclave. The last two are paths in the image."""
 
-WITHOUT_EXPIRY = "app/grail/protocol/attestation/emulated.py"
+NO_EXPIRY_MARKER = "app/grail/protocol/attestation/emulated.py"
 """Images without this file refuse a devnet's expired authorities, and need `no_expiry`."""
 
 
@@ -45,9 +45,19 @@ def made(folder: Path) -> Image:
     the bytecode cache.
     """
     bytecode_cache()  # check the cache now, because an error from the subprocess is less clear
-    command = [*LEASH, sys.executable, "-I", "-S", "-B", "-c", CACHED, *_roots(), str(folder)]
+    command = [
+        *LEASH,
+        sys.executable,
+        "-I",
+        "-S",
+        "-B",
+        "-c",
+        CACHED,
+        *_find_import_roots(),
+        str(folder),
+    ]
     try:
-        done = subprocess.run(
+        process = subprocess.run(
             command,
             capture_output=True,
             text=True,
@@ -57,25 +67,25 @@ def made(folder: Path) -> Image:
         )
     except (OSError, subprocess.TimeoutExpired) as exc:
         raise Unavailable(f"the enclave's image cannot be made: {exc}") from exc
-    if done.returncode != 0:
-        last = (done.stderr.strip().splitlines() or ["no error message"])[-1]
+    if process.returncode != 0:
+        last_error = (process.stderr.strip().splitlines() or ["no error message"])[-1]
         raise Unavailable(
-            f"the enclave's image cannot be made: {last[:300]}",
+            f"the enclave's image cannot be made: {last_error[:300]}",
             hint="check the installed packages, and that the state folder has 60 MB free",
         )
     return measure(folder)
 
 
-def _roots() -> list[str]:
+def _find_import_roots() -> list[str]:
     """Return the folders that contain the enclave's packages and their dependencies."""
-    found = []
+    roots = []
     for package in ("grail_enclave", "grail", "grail_devnet"):
         spec = importlib.util.find_spec(package)
         if spec is None or not spec.submodule_search_locations:
             raise InvalidInput(f"{package} is not installed")
-        found.append(str(Path(spec.submodule_search_locations[0]).parent))
-    found += [sysconfig.get_path("purelib"), sysconfig.get_path("platlib")]
-    return list(dict.fromkeys(found))
+        roots.append(str(Path(spec.submodule_search_locations[0]).parent))
+    roots += [sysconfig.get_path("purelib"), sysconfig.get_path("platlib")]
+    return list(dict.fromkeys(roots))
 
 
 def command(image: Image, root: Path, *arguments: str) -> list[str]:
@@ -84,13 +94,13 @@ def command(image: Image, root: Path, *arguments: str) -> list[str]:
     `root` is the path at which the command sees the image's folder. In an image of release 0.3.0 or
     0.4.0, `-m MODULE` runs the module through `no_expiry`.
     """
-    if arguments[:1] == ("-m",) and all(each.path != WITHOUT_EXPIRY for each in image.entries):
+    if arguments[:1] == ("-m",) and all(entry.path != NO_EXPIRY_MARKER for entry in image.entries):
         source = (files("grail_devnet.image") / "no_expiry.py").read_text("utf-8")
         arguments = ("-c", source, *arguments[1:])
     (loader,) = (
-        each.path
-        for each in image.entries
-        if each.path.startswith(("lib/ld-", "lib/ld.")) and each.mode & 0o100
+        entry.path
+        for entry in image.entries
+        if entry.path.startswith(("lib/ld-", "lib/ld.")) and entry.mode & 0o100
     )
     python = str(root / "python3")
     libraries = ["--inhibit-cache", "--library-path", str(root / "lib")]

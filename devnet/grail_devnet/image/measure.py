@@ -23,8 +23,8 @@ from grail.errors import InvalidInput
 from grail.protocol.attestation.pcr import CONFIGURATION, measured
 from grail.protocol.attestation.verifier import Measurement
 
-APPLICATION = "app/"
-PIECE = 1 << 20
+APP_PREFIX = "app/"
+CHUNK_BYTES = 1 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,8 +59,8 @@ class Image:
     @cached_property
     def pcrs(self) -> Mapping[int, bytes]:
         """PCR0, PCR1 and PCR2, by index. Each is a hash over a `manifest()` of files."""
-        platform = [each for each in self.entries if not each.path.startswith(APPLICATION)]
-        application = [each for each in self.entries if each.path.startswith(APPLICATION)]
+        platform = [entry for entry in self.entries if not entry.path.startswith(APP_PREFIX)]
+        application = [entry for entry in self.entries if entry.path.startswith(APP_PREFIX)]
         parts = (self.entries, platform, application)
         registers = {index: measured(manifest(part)) for index, part in enumerate(parts)}
         return MappingProxyType(registers)
@@ -87,10 +87,10 @@ class Image:
         This reads only metadata. Every write changes a file's ctime, and no system call can set the
         ctime back.
         """
-        now = look(self.folder)
-        if now != self.seen:
-            before, after = set(self.seen), set(now)
-            names = sorted({each.path for each in before ^ after})
+        current_stats = look(self.folder)
+        if current_stats != self.seen:
+            old_stats, new_stats = set(self.seen), set(current_stats)
+            names = sorted({file_stat.path for file_stat in old_stats ^ new_stats})
             raise InvalidInput(
                 f"image: {names[0]} was changed after it was measured ({len(names)} files)",
                 hint="start the network again, and let no program write to the image's files",
@@ -102,8 +102,8 @@ def manifest(entries: Iterable[Entry]) -> bytes:
 
     The array is sorted by the bytes of the paths.
     """
-    ordered = sorted(entries, key=lambda each: each.path.encode())
-    return encode([[each.path, each.mode, each.sha384] for each in ordered])
+    sorted_entries = sorted(entries, key=lambda entry: entry.path.encode())
+    return encode([[entry.path, entry.mode, entry.sha384] for entry in sorted_entries])
 
 
 def measure(folder: Path) -> Image:
@@ -111,27 +111,27 @@ def measure(folder: Path) -> Image:
 
     Raises `InvalidInput` if the folder contains links, or files of other users.
     """
-    seen = look(folder)
+    file_stats = look(folder)
     with ThreadPoolExecutor(2) as pool:
-        hashes = pool.map(lambda each: _hashed(folder / each.path), seen)
+        hashes = pool.map(lambda file_stat: _hash_file(folder / file_stat.path), file_stats)
         entries = tuple(
-            Entry(each.path, stat.S_IMODE(each.mode), sha384)
-            for each, sha384 in zip(seen, hashes, strict=True)
+            Entry(file_stat.path, stat.S_IMODE(file_stat.mode), sha384)
+            for file_stat, sha384 in zip(file_stats, hashes, strict=True)
         )
-    image = Image(folder, entries, seen)
+    image = Image(folder, entries, file_stats)
     image.check()
     return image
 
 
-_KNOWN: dict[Path, Image] = {}
+_IMAGE_CACHE: dict[Path, Image] = {}
 
 
 def measured_before(folder: Path) -> Image:
     """Return the same as `measure()`, but reuse the last result if no file has changed."""
-    known = _KNOWN.get(folder)
-    if known is None or known.seen != look(folder):
-        known = _KNOWN[folder] = measure(folder)
-    return known
+    image = _IMAGE_CACHE.get(folder)
+    if image is None or image.seen != look(folder):
+        image = _IMAGE_CACHE[folder] = measure(folder)
+    return image
 
 
 def look(folder: Path) -> tuple[Seen, ...]:
@@ -139,18 +139,18 @@ def look(folder: Path) -> tuple[Seen, ...]:
 
     Raises `InvalidInput` if the folder contains links, devices, or files of other users.
     """
-    found = []
+    file_stats = []
     for path, folders, files in os.walk(folder):
         for name in (*folders, *files):
-            whole = f"{path}/{name}"  # `Path` takes five times as long for a thousand files
-            info = os.lstat(whole)
-            place = whole[len(f"{folder}/") :]
+            full_path = f"{path}/{name}"  # `Path` takes five times as long for a thousand files
+            info = os.lstat(full_path)
+            relative_path = full_path[len(f"{folder}/") :]
             if info.st_uid != os.geteuid():
-                raise InvalidInput(f"image: {place} belongs to another user")
+                raise InvalidInput(f"image: {relative_path} belongs to another user")
             if stat.S_ISREG(info.st_mode):
-                found.append(
+                file_stats.append(
                     Seen(
-                        place,
+                        relative_path,
                         info.st_ino,
                         info.st_size,
                         info.st_mode,
@@ -159,13 +159,13 @@ def look(folder: Path) -> tuple[Seen, ...]:
                     )
                 )
             elif not stat.S_ISDIR(info.st_mode):
-                raise InvalidInput(f"image: {place} is neither a file nor a folder")
-    return tuple(sorted(found, key=lambda each: each.path.encode()))
+                raise InvalidInput(f"image: {relative_path} is neither a file nor a folder")
+    return tuple(sorted(file_stats, key=lambda file_stat: file_stat.path.encode()))
 
 
-def _hashed(path: Path) -> bytes:
-    state = hashlib.sha384()
+def _hash_file(path: Path) -> bytes:
+    hasher = hashlib.sha384()
     with path.open("rb") as file:
-        while piece := file.read(PIECE):
-            state.update(piece)
-    return state.digest()
+        while chunk := file.read(CHUNK_BYTES):
+            hasher.update(chunk)
+    return hasher.digest()

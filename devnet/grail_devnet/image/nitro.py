@@ -23,11 +23,11 @@ from grail.protocol.attestation.eif import registers, sections
 from grail.storage.private_files import cache_root, private_folder
 from grail_devnet.bitcoin_core.bitcoind_binary import alone, terminal_progress
 from grail_devnet.image import debian, kernel, launch
-from grail_devnet.image.cpio import Node, archive, below, file
+from grail_devnet.image.cpio import CpioNode, build_cpio_archive, make_file_node, read_file_nodes
 from grail_devnet.image.debian import Progress
-from grail_devnet.image.eif_writer import image_file
-from grail_devnet.image.inside import Inside
-from grail_devnet.image.measure import APPLICATION
+from grail_devnet.image.eif_writer import encode_eif
+from grail_devnet.image.inside import BuildSandbox
+from grail_devnet.image.measure import APP_PREFIX
 
 ROOT = Path(__file__).resolve().parents[3]
 """The checkout of the project. The build needs a checkout, because an installed package has neither
@@ -39,7 +39,7 @@ COMMAND_LINE = "reboot=k panic=30 console=ttyS0 random.trust_cpu=on"
 PYTHON = "3.11"
 """The Python version of Debian 12."""
 
-CRATE_FLAGS = {
+CARGO_ENV = {
     "CARGO_HOME": "/tmp/cargo",  # noqa: S108 -- the sandbox has its own /tmp
     "CARGO_INCREMENTAL": "0",
     "CARGO_TARGET_DIR": "/target",
@@ -52,82 +52,99 @@ CRATE_FLAGS = {
 FOLDER, LINK, DEVICE = stat.S_IFDIR, stat.S_IFLNK, stat.S_IFCHR
 
 
-def build(root: Path, work: Path, progress: Progress) -> bytes:
+def build_eif(root: Path, work_dir: Path, progress: Progress) -> bytes:
     """Build the image file from the checkout at `root`, and return its bytes.
 
-    `work` keeps files that the next build can use again. Raises `Unavailable` if this machine lacks
+    `work_dir` keeps files that the next build can use again. Raises `Unavailable` if this machine lacks
     something. The error's hint then says what to do.
     """
-    tools, linux = shared(root / "enclave/image", progress)
-    with alone(work / "lock", "an image", progress):
-        library = _crate(Inside(tools), root, work, progress)
+    tools, linux = prepare_tools_and_kernel(root / "enclave/image", progress)
+    with alone(work_dir / "lock", "an image", progress):
+        library = _build_native_crate(BuildSandbox(tools), root, work_dir, progress)
         progress("the enclave's files")
-        image = _image(Inside(tools), root, work, library)
-        ramdisks = packed(image, (root / "enclave/image/init").read_bytes())
-    return image_file((linux / "bzImage").read_bytes(), COMMAND_LINE, ramdisks, "grail-enclave")
+        image = _collect_enclave_files(BuildSandbox(tools), root, work_dir, library)
+        ramdisks = build_ramdisks(image, (root / "enclave/image/init").read_bytes())
+    return encode_eif((linux / "bzImage").read_bytes(), COMMAND_LINE, ramdisks, "grail-enclave")
 
 
-def shared(recipe: Path, progress: Progress) -> tuple[Path, Path]:
+def prepare_tools_and_kernel(recipe: Path, progress: Progress) -> tuple[Path, Path]:
     """Return the folder of Debian's build tools, and the folder of the kernel.
 
     All checkouts on this machine share these folders. Raises `Unavailable`.
     """
     cache = private_folder(cache_root() / "eif")
     with alone(cache / "lock", "a kernel", progress):
-        packages = debian.locked((recipe / "packages.lock").read_text())
-        tools = debian.unpacked(packages, cache, progress)
-        return tools, kernel.built(tools, recipe, cache, progress)
+        packages = debian.parse_lock_file((recipe / "packages.lock").read_text())
+        tools = debian.unpack_packages(packages, cache, progress)
+        return tools, kernel.build_kernel(tools, recipe, cache, progress)
 
 
-def _crate(inside: Inside, root: Path, work: Path, progress: Progress) -> bytes:
+def _build_native_crate(
+    sandbox: BuildSandbox, root: Path, work_dir: Path, progress: Progress
+) -> bytes:
     """Build the Rust crate from vendored sources. Returns the shared library."""
-    vendor, target = work / "vendor", work / "target"
+    vendor, target = work_dir / "vendor", work_dir / "target"
     lock = (root / "sdk/native/Cargo.lock").read_bytes()
     stamp = vendor / hashlib.sha256(lock).hexdigest()
     if not stamp.exists():
         shutil.rmtree(vendor, ignore_errors=True)
         manifest = str(root / "sdk/native/Cargo.toml")
         command = ["cargo", "vendor", "--locked", "--versioned-dirs", "--manifest-path", manifest]
-        _run([*command, str(vendor)], "fetching the crates")
+        _run_command([*command, str(vendor)], "fetching the crates")
         stamp.touch()
     target.mkdir(exist_ok=True)
-    rust = Path(_run(["rustc", "--print", "sysroot"], "the Rust toolchain").strip())
+    rust = Path(_run_command(["rustc", "--print", "sysroot"], "the Rust toolchain").strip())
     command = ["cargo", "build", "--release", "--lib", "--locked", "--offline"]
     command += ["--config", 'source.crates-io.replace-with="vendored"']
     command += ["--config", 'source.vendored.directory="/vendor"']
-    inside.run(
+    sandbox.run(
         [*command, "--manifest-path", "/crate/Cargo.toml"],
         "building the crate",
-        environment=CRATE_FLAGS,
+        environment=CARGO_ENV,
         readable={root / "sdk/native": "/crate", vendor: "/vendor", rust: "/rust"},
         writable={target: "/target"},
-        heard=lambda line: progress(f"building the crate (up to ten minutes): {line.strip()[:60]}"),
+        on_output=lambda line: progress(
+            f"building the crate (up to ten minutes): {line.strip()[:60]}"
+        ),
     )
     return (target / "release/lib_native.so").read_bytes()
 
 
-def _image(inside: Inside, root: Path, work: Path, library: bytes) -> Path:
+def _collect_enclave_files(
+    sandbox: BuildSandbox, root: Path, work_dir: Path, library: bytes
+) -> Path:
     """Return a folder with the enclave's files, in the same form as a devnet's image."""
-    site, source, out = work / "site", work / "source", work / "files"
+    site, source, out = work_dir / "site", work_dir / "source", work_dir / "files"
     shutil.rmtree(site, ignore_errors=True)
     shutil.rmtree(source, ignore_errors=True)
     if out.exists():
         launch.removed(out)
     out.mkdir()
     uv = str(root / ".tools/bin/uv")
-    only = ["--frozen", "--no-default-groups", "--no-emit-project", "--quiet"]
-    listed = work / "requirements.txt"
-    listed.write_text(_run([uv, "export", "--project", str(root), *only], "reading uv.lock"))
-    wheels = ["--require-hashes", "--no-deps", "--only-binary", ":all:", "--target", str(site)]
-    system = ["--python-version", PYTHON, "--python-platform", "x86_64-manylinux_2_28"]
-    command = [uv, "pip", "install", "--quiet", *wheels, *system, "-r", str(listed)]
-    _run(command, "fetching Python's packages")
+    export_flags = ["--frozen", "--no-default-groups", "--no-emit-project", "--quiet"]
+    requirements = work_dir / "requirements.txt"
+    requirements.write_text(
+        _run_command([uv, "export", "--project", str(root), *export_flags], "reading uv.lock")
+    )
+    wheel_flags = ["--require-hashes", "--no-deps", "--only-binary", ":all:", "--target", str(site)]
+    platform_flags = ["--python-version", PYTHON, "--python-platform", "x86_64-manylinux_2_28"]
+    command = [
+        uv,
+        "pip",
+        "install",
+        "--quiet",
+        *wheel_flags,
+        *platform_flags,
+        "-r",
+        str(requirements),
+    ]
+    _run_command(command, "fetching Python's packages")
     for name in ("sdk/grail", "enclave/grail_enclave", "devnet/grail_devnet"):
-        skipped = shutil.ignore_patterns("*.so", "__pycache__")
-        shutil.copytree(root / name, source / Path(name).name, ignore=skipped)
+        ignore = shutil.ignore_patterns("*.so", "__pycache__")
+        shutil.copytree(root / name, source / Path(name).name, ignore=ignore)
     (source / "grail/_native.abi3.so").write_bytes(library)
     python = [f"/usr/bin/python{PYTHON}", "-I", "-S", "-B", "-c", launch.BUILD]
-    inside.run(
+    sandbox.run(
         [*python, "/source", "/site-packages", "/out/image"],
         "collecting the enclave's files",
         environment={"LC_ALL": "C", "PATH": "/usr/bin"},
@@ -137,36 +154,38 @@ def _image(inside: Inside, root: Path, work: Path, library: bytes) -> Path:
     return out / "image"
 
 
-def packed(image: Path, init: bytes) -> tuple[bytes, bytes]:
+def build_ramdisks(image: Path, init: bytes) -> tuple[bytes, bytes]:
     """Return two ramdisks: the files that boot, with `/init`, and the application.
 
     The hashes PCR1 and PCR2 then cover the same files as in a devnet's image.
     """
-    files = below(image)
-    boots = {path: node for path, node in files.items() if not path.startswith(APPLICATION)}
-    application = {path: node for path, node in files.items() if path not in boots}
-    machine = {
-        "init": file(init, 0o555),
-        "lib64": Node(LINK | 0o777, b"lib"),
-        "dev": Node(FOLDER | 0o755),
-        "dev/console": Node(DEVICE | 0o600, device=(5, 1)),
+    files = read_file_nodes(image)
+    boot_files = {path: node for path, node in files.items() if not path.startswith(APP_PREFIX)}
+    application = {path: node for path, node in files.items() if path not in boot_files}
+    system_nodes = {
+        "init": make_file_node(init, 0o555),
+        "lib64": CpioNode(LINK | 0o777, b"lib"),
+        "dev": CpioNode(FOLDER | 0o755),
+        "dev/console": CpioNode(DEVICE | 0o600, device=(5, 1)),
     }
-    return archive({**boots, **machine}), archive(application)
+    return build_cpio_archive({**boot_files, **system_nodes}), build_cpio_archive(application)
 
 
-def _run(command: list[str], what: str) -> str:
+def _run_command(command: list[str], description: str) -> str:
     try:
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        process = subprocess.run(command, capture_output=True, text=True, check=False)
     except OSError as exc:
-        raise Unavailable(f"{what}: {command[0]}: {exc.strerror}", hint="make setup") from exc
-    if done.returncode != 0:
-        raise Unavailable(f"{what}:\n{done.stderr.strip()[-2_000:]}")
-    return done.stdout
+        raise Unavailable(
+            f"{description}: {command[0]}: {exc.strerror}", hint="make setup"
+        ) from exc
+    if process.returncode != 0:
+        raise Unavailable(f"{description}:\n{process.stderr.strip()[-2_000:]}")
+    return process.stdout
 
 
-def measurements(raw: bytes) -> dict[str, dict[str, str]]:
+def compute_measurements(eif: bytes) -> dict[str, dict[str, str]]:
     """Return PCR0, PCR1 and PCR2 in the format of `nitro-cli describe-eif`."""
-    pcrs = {f"PCR{index}": pcr.hex() for index, pcr in enumerate(registers(sections(raw)))}
+    pcrs = {f"PCR{index}": pcr.hex() for index, pcr in enumerate(registers(sections(eif)))}
     return {"Measurements": {"HashAlgorithm": "Sha384 { ... }", **pcrs}}
 
 
@@ -180,24 +199,24 @@ def main() -> int:
         default=ROOT / "build" / "eif",
         help="the folder for intermediate files",
     )
-    given = parser.parse_args()
+    options = parser.parse_args()
     try:
         if not (ROOT / "enclave/image/packages.lock").exists():
             raise InvalidInput(
                 "the image can be built only in a clone of the project, by `make eif`"
             )
-        given.work.mkdir(parents=True, exist_ok=True)
-        raw = build(ROOT, given.work, terminal_progress())
+        options.work.mkdir(parents=True, exist_ok=True)
+        eif = build_eif(ROOT, options.work, terminal_progress())
     except GrailError as exc:
         sys.stderr.write(f"\neif: {exc}\n{exc.hint and f'    {exc.hint}'}\n")
         return 1
-    given.out.parent.mkdir(parents=True, exist_ok=True)
-    part = given.out.with_suffix(".part")
-    part.write_bytes(raw)
-    part.replace(given.out)
-    found = json.dumps(measurements(raw), indent=2) + "\n"
-    given.out.with_suffix(".json").write_text(found)
-    sys.stdout.write(f"{given.out}: {len(raw):,} bytes\n{found}")
+    options.out.parent.mkdir(parents=True, exist_ok=True)
+    partial_file = options.out.with_suffix(".part")
+    partial_file.write_bytes(eif)
+    partial_file.replace(options.out)
+    measurements_json = json.dumps(compute_measurements(eif), indent=2) + "\n"
+    options.out.with_suffix(".json").write_text(measurements_json)
+    sys.stdout.write(f"{options.out}: {len(eif):,} bytes\n{measurements_json}")
     return 0
 
 

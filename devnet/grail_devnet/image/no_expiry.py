@@ -16,22 +16,22 @@ NO_CHECK_TIME = 0x200000
 def _patch_chain(module: Any) -> None:
     check = module.ChainLink.check
 
-    def without_end(link: Any, *, signs: bool, below: int, time: Any) -> None:
-        end = link.certificate.not_valid_after_utc
-        check(link, signs=signs, below=below, time=min(time, end) if signs else time)
+    def check_ignoring_expiry(link: Any, *, signs: bool, below: int, time: Any) -> None:
+        expiry = link.certificate.not_valid_after_utc
+        check(link, signs=signs, below=below, time=min(time, expiry) if signs else time)
 
-    module.ChainLink.check = without_end
+    module.ChainLink.check = check_ignoring_expiry
 
 
 def _patch_key_service(module: Any) -> None:
     trust = vars(module)["_trust"]
 
-    def without_dates(*given: Any) -> tuple[str, Any]:
-        name, context = trust(*given)
+    def trust_ignoring_dates(*args: Any) -> tuple[str, Any]:
+        name, context = trust(*args)
         context.verify_flags |= NO_CHECK_TIME
         return name, context
 
-    vars(module)["_trust"] = without_dates
+    vars(module)["_trust"] = trust_ignoring_dates
 
 
 PATCHES = {
@@ -42,7 +42,7 @@ PATCHES = {
 }
 
 
-class _Finder:
+class _PatchingFinder:
     """Patches a module when it is imported. The parent of forked enclaves must import none."""
 
     @staticmethod
@@ -52,16 +52,16 @@ class _Finder:
             return None
         execute = spec.loader.exec_module
 
-        def patched(module: Any) -> None:
+        def exec_and_patch(module: Any) -> None:
             execute(module)
             PATCHES[name](module)
 
-        spec.loader.exec_module = patched
-        found: ModuleSpec = spec
-        return found
+        spec.loader.exec_module = exec_and_patch
+        typed_spec: ModuleSpec = spec
+        return typed_spec
 
 
 if __name__ == "__main__":
-    sys.meta_path.insert(0, _Finder)
+    sys.meta_path.insert(0, _PatchingFinder)
     del sys.argv[0]
     runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

@@ -33,6 +33,6 @@ class Attestation:
 
     def module(self, configuration: Configuration) -> Module:
         """Return the security module of an enclave that was started with this configuration."""
-        measured = dict(enumerate(IMAGE))
-        measured[pcr.CONFIGURATION] = pcr.measured(configuration.to_json().encode())
-        return Module(EmulatedModule.draw(self.authority, measured).answer)
+        pcrs = dict(enumerate(IMAGE))
+        pcrs[pcr.CONFIGURATION] = pcr.measured(configuration.to_json().encode())
+        return Module(EmulatedModule.draw(self.authority, pcrs).answer)

@@ -19,13 +19,13 @@ KEPT = 100
 
 PASSED = "passed"
 
-UNSENT = Txid(bytes(32))
+UNSENT_TXID = Txid(bytes(32))
 """The txid in the trace of a preview or a refusal."""
 
 
 @dataclass(frozen=True)
 class Checked:
-    """A check by one operator. `verdict` is "passed" or the name of the refusal."""
+    """The result of one operator's check. `verdict` is "passed" or the rejection's name."""
 
     operator: str
     check: str
@@ -42,22 +42,22 @@ class RequestTrace(Trace):
 
     @property
     def refusals(self) -> dict[str, str]:
-        """The operators that refused, with the names of their refusals."""
-        return {each.operator: each.verdict for each in self.steps if each.verdict != PASSED}
+        """The name of each rejection, by the operator that rejected the request."""
+        return {step.operator: step.verdict for step in self.steps if step.verdict != PASSED}
 
     def _title(self) -> str:
-        refused = len(self.refusals)
-        outcome = f"refused by {refused} operators" if refused else "all passed"
+        rejection_count = len(self.refusals)
+        outcome = f"refused by {rejection_count} operators" if rejection_count else "all passed"
         return f"checks of {self.txid}, in ms: {outcome}"
 
     def _head(self) -> Sequence[str]:
-        return ("refuses as", *dict.fromkeys(each.operator for each in self.steps))
+        return ("refuses as", *dict.fromkeys(step.operator for step in self.steps))
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        cells = {(each.check, each.operator): each for each in self.steps}
+        cells = {(step.check, step.operator): step for step in self.steps}
         return [
-            (check, *(_shown(cells.get((check, operator))) for operator in self._head()[1:]))
-            for check in dict.fromkeys(each.check for each in self.steps)
+            (check, *(_format_check(cells.get((check, operator))) for operator in self._head()[1:]))
+            for check in dict.fromkeys(step.check for step in self.steps)
         ]
 
     def __str__(self) -> str:
@@ -73,11 +73,11 @@ class RequestTrace(Trace):
         return [*super()._render_parts(), *checks]
 
 
-def _shown(step: Checked | None) -> str:
+def _format_check(step: Checked | None) -> str:
     if step is None:
         return ""
-    took = f"{1000 * step.seconds:.1f}"
-    return f"{took} ok" if step.verdict == PASSED else f"{took} {step.verdict}"
+    milliseconds = f"{1000 * step.seconds:.1f}"
+    return f"{milliseconds} ok" if step.verdict == PASSED else f"{milliseconds} {step.verdict}"
 
 
 @dataclass
@@ -108,22 +108,22 @@ class Traces:
 
     def of(self, txid: Txid | None, calls: Sequence[CallTrace] = ()) -> RequestTrace:
         """Return the checks of `txid`, or of the newest transaction. Raises `InvalidInput`."""
-        found: list[Checked] = []
+        steps: list[Checked] = []
         for request in reversed(self._requests.values()):
             if request.steps and request.raw:
-                this = _txid(request.raw)
-                if txid is None or this == txid:
-                    txid = this
-                    found = [*request.steps, *found]
-        if txid is None or not (found or calls):
+                request_txid = _parse_request_txid(request.raw)
+                if txid is None or request_txid == txid:
+                    txid = request_txid
+                    steps = [*request.steps, *steps]
+        if txid is None or not (steps or calls):
             raise InvalidInput(
                 "no operator here checked this transaction",
                 hint=f"trace one of the last {KEPT} requests; plain payments ask no operator",
             )
-        return RequestTrace(txid, found, calls=calls)
+        return RequestTrace(txid, steps, calls=calls)
 
 
-def _txid(request: bytes) -> Txid | None:
+def _parse_request_txid(request: bytes) -> Txid | None:
     try:
         return Psbt.parse(SigningRequest.parse(request).psbt).tx.txid
     except GrailError:

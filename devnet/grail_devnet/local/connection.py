@@ -17,7 +17,7 @@ from grail.errors import DecodeError, InvalidInput, Unavailable
 from grail.payments.receipt import Receipt, txid_of
 from grail.protocol.charms.history import HistoryKind
 from grail.wallet.account import Account
-from grail_devnet.local.checks_trace import UNSENT, RequestTrace
+from grail_devnet.local.checks_trace import UNSENT_TXID, RequestTrace
 from grail_devnet.local.network import Client, LocalNetwork, Moment
 
 FUNDS = 100_000_000
@@ -59,17 +59,20 @@ class LocalConnection(Connection):
     def connect(self, *, history: HistoryKind = "full") -> LocalConnection:
         """Return another connection to the same network, like that of a second program."""
         check_history(history)
-        other = LocalConnection(self.network, history, self.funds)
-        other._saved = self._saved
-        return other
+        connection = LocalConnection(self.network, history, self.funds)
+        connection._saved = self._saved
+        return connection
 
     # ---- back in time
 
     def snapshot(self) -> Snapshot:
         """Save the state of the network: chain, mempool, operators and wallets."""
-        receipts = {each: tuple(each.session.receipts) for each in self.network.connections}
-        moment = self.network.snapshot()
-        return Snapshot(moment.bitcoin.chain.tip.height, moment, receipts)
+        receipts = {
+            connection: tuple(connection.session.receipts)
+            for connection in self.network.connections
+        }
+        network_state = self.network.snapshot()
+        return Snapshot(network_state.bitcoin.chain.tip.height, network_state, receipts)
 
     def save(self, name: str) -> None:
         """Save the state under a name.
@@ -86,8 +89,8 @@ class LocalConnection(Connection):
         """
         if isinstance(to, str):
             if to not in self._saved:
-                known = ", ".join(self._saved) or "none"
-                raise Unavailable(f"no state {to!r:.60} is saved", hint=f"there are: {known}")
+                saved_names = ", ".join(self._saved) or "none"
+                raise Unavailable(f"no state {to!r:.60} is saved", hint=f"there are: {saved_names}")
             to = self._saved[to]
         if not isinstance(to, Snapshot):
             raise InvalidInput(
@@ -118,12 +121,12 @@ class LocalConnection(Connection):
         signed in the `with` block stay valid after it, so put an `undo()` around it. Raises
         `InvalidInput` for a rule that cannot be switched off.
         """
-        before = self.network.switched_off
-        self.network.switch_off((*before, *rules))
+        already_disabled = self.network.switched_off
+        self.network.switch_off((*already_disabled, *rules))
         try:
             yield
         finally:
-            self.network.switch_off(before)
+            self.network.switch_off(already_disabled)
 
     def corrupt(self, operators: int) -> None:
         """Have this many operators ignore the apps' rules.
@@ -146,7 +149,7 @@ class LocalConnection(Connection):
         from grail.client.tracing.traces import is_unsent, trace_transaction
 
         if is_unsent(which):
-            return RequestTrace(UNSENT, (), calls=super().trace(which).calls)
+            return RequestTrace(UNSENT_TXID, (), calls=super().trace(which).calls)
         txid = self.network.traces.of(None).txid if which is None else txid_of(which)
         try:
             calls = self.portal.call(trace_transaction, self.session, txid)

@@ -13,16 +13,16 @@ from grail.runtime.timed_lines import timed
 KEPT = 1_000
 """Maximum number of lines in each operator's log. The oldest lines are dropped first."""
 
-Lines = deque[str]
+LogLines = deque[str]
 
-_WRITING: ContextVar[Lines | None] = ContextVar("operator's log", default=None)
+_CURRENT_LOG: ContextVar[LogLines | None] = ContextVar("operator's log", default=None)
 
 
-class _Apart(logging.Filter):
+class _OperatorLogFilter(logging.Filter):
     """Moves operators' messages from the process's log into the operators' own logs."""
 
     def filter(self, record: logging.LogRecord) -> bool:
-        lines = _WRITING.get()
+        lines = _CURRENT_LOG.get()
         if lines is None:
             return True
         text = f"{record.levelname} {record.name}: {record.getMessage()}"
@@ -32,25 +32,25 @@ class _Apart(logging.Filter):
         return False
 
 
-_APART = _Apart()
+_LOG_FILTER = _OperatorLogFilter()
 
 
-def new_log() -> Lines:
+def new_log() -> LogLines:
     """Return an empty log for an operator."""
     log = logging.getLogger("grail_host")
-    log.addFilter(_APART)  # adding it again does nothing
+    log.addFilter(_LOG_FILTER)  # adding it again does nothing
     log.setLevel(logging.INFO)
     return deque(maxlen=KEPT)
 
 
 @contextlib.contextmanager
-def writing_to(lines: Lines) -> Iterator[None]:
+def writing_to(lines: LogLines) -> Iterator[None]:
     """Write hosts' log messages to `lines` during the `with` block.
 
     This also applies to tasks that are started in the block.
     """
-    token = _WRITING.set(lines)
+    token = _CURRENT_LOG.set(lines)
     try:
         yield
     finally:
-        _WRITING.reset(token)
+        _CURRENT_LOG.reset(token)

@@ -45,7 +45,7 @@ from grail_devnet.local.operators import (
     Operator,
     Operators,
 )
-from grail_devnet.local.rule_switches import SWITCHES, shared_rules
+from grail_devnet.local.rule_switches import SWITCHABLE_RULES, build_shared_rules
 from grail_devnet.local.sharing_enclave import AuditedParts, SharingEnclave, ShownHeaders
 from grail_enclave.enclave import Enclave
 from grail_enclave.rules.rule import RequestRule
@@ -75,7 +75,7 @@ class Client(Protocol):
 
 @dataclass(frozen=True)
 class Moment:
-    """A saved state of the network. It consists of copies, so you can return to it many times."""
+    """A snapshot of the network. It consists of copies, so it can be restored many times."""
 
     configuration: Configuration = field(repr=False)
     bitcoin: Bitcoin = field(repr=False)
@@ -107,20 +107,20 @@ class LocalNetwork:
         self.apps = shipped(simulated=simulated)
         self.connections: list[Client] = []
         self.traces = Traces()
-        self._rules = shared_rules()
+        self._rules = build_shared_rules()
         self.switched_off: tuple[str, ...] = ()
         self._shown = ShownHeaders()
         self._audited = AuditedParts()
         self._undone: dict[str, bytes] = {}
         self._ahead = 0.0
         try:
-            self.portal.call(self._begin, operators, quorum, attested)
+            self.portal.call(self._bootstrap_network, operators, quorum, attested)
         except BaseException:
             self.portal.close()
             raise
 
-    async def _begin(self, count: int, quorum: int, attested: bool) -> None:
-        self.line = MemoryNodeTransport(Bitcoin(self._now))
+    async def _bootstrap_network(self, operator_count: int, quorum: int, attested: bool) -> None:
+        self.line = MemoryNodeTransport(Bitcoin(self._read_node_clock))
         self.node: Node = NodeHere(self.line)
         faucet = Faucet(self.node, Account.create_in(self.store, FAUCET, REGTEST))
         await faucet.mine(MATURITY + COINS)
@@ -129,36 +129,40 @@ class LocalNetwork:
             from grail_devnet.local.attestation import Attestation
 
             attestation = Attestation()
-        terms = None if attestation is None else attestation.terms()
-        self.configuration = await genesis.configure(faucet, self.apps.zkbtc, count, quorum, terms)
-        keys = sorted((KeyPair.generate() for _ in range(count)), key=lambda key: key.public)
-        found = [self._operator(number, key, attestation) for number, key in enumerate(keys)]
-        self.operators = Operators(self.node, self.configuration, found, self.traces)
+        attestation_settings = None if attestation is None else attestation.terms()
+        self.configuration = await genesis.configure(
+            faucet, self.apps.zkbtc, operator_count, quorum, attestation_settings
+        )
+        keys = sorted(
+            (KeyPair.generate() for _ in range(operator_count)), key=lambda key: key.public
+        )
+        operators = [self._operator(index, key, attestation) for index, key in enumerate(keys)]
+        self.operators = Operators(self.node, self.configuration, operators, self.traces)
         await self.operators.start()
-        enclaves, public = EnclavesHere(found), [key.public for key in keys]
-        roster = await genesis.agree_on_roster(enclaves, self.configuration, public)
+        enclaves, public_keys = EnclavesHere(operators), [key.public for key in keys]
+        roster = await genesis.agree_on_roster(enclaves, self.configuration, public_keys)
         # The deploy's proof is simulated from the secrets of the Groth16 setup, which is faster.
         app = replace(self.apps.zkbtc, simulated=True)
         await genesis.deploy(faucet, enclaves, self.configuration, app, roster)
         if attested:
-            await genesis.until_alive(enclaves, count)
+            await genesis.until_alive(enclaves, operator_count)
 
-    def _operator(self, number: int, key: KeyPair, attestation: Attestation | None) -> Operator:
+    def _operator(self, index: int, key: KeyPair, attestation: Attestation | None) -> Operator:
         module = None if attestation is None else attestation.module(self.configuration)
-        name = genesis.operator_name(number)
-        note = partial(self.traces.note, name)
-        made = SharingEnclave(self.configuration, key, module=module, trace=note)
-        made.share(self._rules)
-        made.shown, made.audited = self._shown, self._audited
-        return Operator(name, key.public, EnclaveHere(made))
+        name = genesis.operator_name(index)
+        record_check = partial(self.traces.note, name)
+        enclave = SharingEnclave(self.configuration, key, module=module, trace=record_check)
+        enclave.set_rules(self._rules)
+        enclave.header_cache, enclave.audit_cache = self._shown, self._audited
+        return Operator(name, key.public, EnclaveHere(enclave))
 
     def session(self, history: HistoryKind = "full") -> Session:
         """Return a new session, for one more user of the network."""
-        return self.portal.call(self._session, history)
+        return self.portal.call(self._open_session, history)
 
-    async def _session(self, history: HistoryKind) -> Session:
-        made = Session(
-            self._file(),
+    async def _open_session(self, history: HistoryKind) -> Session:
+        session = Session(
+            self._build_network_file(),
             self.configuration,
             self.node,
             self.apps,
@@ -166,21 +170,21 @@ class LocalNetwork:
             connect=self.operators.connect,
             store=self.store,
         )
-        await made.refresh()
-        made.check_roster()
-        return made
+        await session.refresh()
+        session.check_roster()
+        return session
 
-    def _file(self) -> NetworkFile:
+    def _build_network_file(self) -> NetworkFile:
         """Return the same data that a devnet has in its network file. Nothing is on disk."""
-        nowhere = Path(NAME)
+        dummy_path = Path(NAME)
         return NetworkFile(
             name=NAME,
-            folder=nowhere,
+            folder=dummy_path,
             chain=REGTEST.name,
             node_url=self.node.url,
-            node_cookie=nowhere,
-            configuration=nowhere,
-            operators=tuple(Listed(o.name, o.key, o.url, nowhere) for o in self.operators),
+            node_cookie=dummy_path,
+            configuration=dummy_path,
+            operators=tuple(Listed(o.name, o.key, o.url, dummy_path) for o in self.operators),
             manager=(0, 0),
             token=secrets.token_hex(8),
         )
@@ -190,7 +194,7 @@ class LocalNetwork:
     def snapshot(self) -> Moment:
         """Return the current state of the network."""
         settle_ended_calls()  # or else the snapshot would record finished payments as unfinished
-        return self.portal.call(self._snapshot)
+        return self.portal.call(self._take_snapshot)
 
     def keys(self) -> dict[str, bytes]:
         """Return the bytes of each wallet's key file, by the wallet's name."""
@@ -203,16 +207,23 @@ class LocalNetwork:
         if name in self._undone:
             self.store.create(f"{WALLETS}/{name}{KEY}", self._undone.pop(name))
 
-    async def _snapshot(self) -> Moment:
+    async def _take_snapshot(self) -> Moment:
         return Moment(
             self.configuration,
             self.line.save(),
             self.line.up,
             self._ahead,
-            {each.name: each.going_on.is_set() for each in self.operators if each.host is not None},
-            {each.name: each.line.enclave and each.line.enclave.copy() for each in self.operators},
-            {each.name: dict(each.journal.kept) for each in self.operators},
-            {each.name: tuple(each.log) for each in self.operators},
+            {
+                operator.name: operator.going_on.is_set()
+                for operator in self.operators
+                if operator.host is not None
+            },
+            {
+                operator.name: operator.line.enclave and operator.line.enclave.copy()
+                for operator in self.operators
+            },
+            {operator.name: dict(operator.journal.kept) for operator in self.operators},
+            {operator.name: tuple(operator.log) for operator in self.operators},
             self.store.copy(),
         )
 
@@ -227,35 +238,35 @@ class LocalNetwork:
                 hint="each grail.local() is a new network: take a snapshot of this one",
             )
         settle_ended_calls()
-        self.portal.call(self._revert, to)
+        self.portal.call(self._restore_snapshot, to)
 
-    async def _revert(self, to: Moment) -> None:
+    async def _restore_snapshot(self, snapshot: Moment) -> None:
         await self.operators.aclose()  # new hosts continue from the journals, as after a restart
-        self.line.restore(to.bitcoin)
+        self.line.restore(snapshot.bitcoin)
         # Switching the node off empties its mempool. No loss: the saved one is empty then, too.
-        if self.line.up != to.node_up:
-            self.line.up = to.node_up
-        self._ahead = to.ahead
+        if self.line.up != snapshot.node_up:
+            self.line.up = snapshot.node_up
+        self._ahead = snapshot.ahead
         self._shown.clear()
         self._audited.clear()
         self._undone |= self.keys()
-        self.store.restore(to.store)
+        self.store.restore(snapshot.store)
         for name in self.keys():
             self._undone.pop(name, None)
         for operator in self.operators:
-            enclave = to.enclaves[operator.name]
+            enclave = snapshot.enclaves[operator.name]
             operator.line.enclave = enclave and enclave.copy()
-            operator.journal = Journal(to.journals[operator.name])
+            operator.journal = Journal(snapshot.journals[operator.name])
             operator.log.clear()
-            operator.log.extend(to.logs[operator.name])
-            if operator.name in to.hosts:
+            operator.log.extend(snapshot.logs[operator.name])
+            if operator.name in snapshot.hosts:
                 await self.operators.start_host(operator)
-                if not to.hosts[operator.name]:
+                if not snapshot.hosts[operator.name]:
                     operator.going_on.clear()
 
     # ---- blocks
 
-    def _now(self) -> float:
+    def _read_node_clock(self) -> float:
         """Return the time of the node's clock, which `travel()` moves forward."""
         return time.time() + self._ahead
 
@@ -264,66 +275,70 @@ class LocalNetwork:
 
         With attested enclaves, the clock is not moved, and the blocks have the current time.
         """
-        self.portal.call(self._travel, blocks, script)
+        self.portal.call(self._mine_in_batches, blocks, script)
 
-    async def _travel(self, blocks: int, script: bytes) -> None:
+    async def _mine_in_batches(self, blocks: int, script: bytes) -> None:
         while blocks:
             height = await self.node.getblockcount()  # raises `Unavailable` if the node is off
-            step = frame_end(height + 1, height + blocks) - height
-            self.line.use(partial(self._mine, script, step))
-            blocks -= step
+            batch_size = frame_end(height + 1, height + blocks) - height
+            self.line.use(partial(self._mine_and_advance_clock, script, batch_size))
+            blocks -= batch_size
             await asyncio.sleep(0)  # lets Ctrl-C interrupt, and lets hosts read the new blocks
 
-    def _mine(self, script: bytes, blocks: int, bitcoin: Bitcoin) -> None:
-        apart = BLOCK_SECONDS if self.configuration.attesting is None else 0
+    def _mine_and_advance_clock(self, script: bytes, blocks: int, bitcoin: Bitcoin) -> None:
+        block_interval = BLOCK_SECONDS if self.configuration.attesting is None else 0
         while blocks and bitcoin.mempool.entries:
-            self._ahead += apart
+            self._ahead += block_interval
             bitcoin.mine(script)
             blocks -= 1
-        now, step = bitcoin.now, 0 if bitcoin.stopped_at else apart
-        bitcoin.chain.extend_empty(script, [now + step * n for n in range(1, blocks + 1)])
-        self._ahead += apart * blocks
+        now, time_step = bitcoin.now, 0 if bitcoin.stopped_at else block_interval
+        bitcoin.chain.extend_empty(script, [now + time_step * n for n in range(1, blocks + 1)])
+        self._ahead += block_interval * blocks
         bitcoin.mempool.mined((), bitcoin.now)
 
     # ---- rules
 
     def switch_off(self, rules: Sequence[str]) -> None:
         """Have all enclaves and wallets skip exactly these rules. Raises `InvalidInput`."""
-        self.portal.call(self._follow, shared_rules(rules), rules)
+        self.portal.call(self._apply_rules, build_shared_rules(rules), rules)
 
-    async def _follow(self, shared: tuple[RequestRule, ...], off: Sequence[str]) -> None:
-        self._rules = shared
-        self.switched_off = tuple(off)
+    async def _apply_rules(
+        self, rules: tuple[RequestRule, ...], disabled_names: Sequence[str]
+    ) -> None:
+        self._rules = rules
+        self.switched_off = tuple(disabled_names)
         for operator in self.operators:
             if not operator.line.lies:  # a corrupt operator goes on skipping all these rules
-                operator.line.follow(shared)
+                operator.line.follow(rules)
         for connection in self.connections:
-            connection.session.ledger.judge_by([each for each in RULES if each.name not in off])
+            connection.session.ledger.judge_by(
+                [rule for rule in RULES if rule.name not in disabled_names]
+            )
 
     def corrupt(self, count: int) -> None:
         """Have the first `count` operators vote for invalid transactions and for double spends."""
         total = len(list(self.operators))
         if not 0 <= count <= total:
             raise InvalidInput(f"operators: got {count}, expected 0 to {total}")
-        self.portal.call(self._corrupt, count)
+        self.portal.call(self._corrupt_operators, count)
 
-    async def _corrupt(self, count: int) -> None:
-        nothing = shared_rules(SWITCHES)
-        for number, operator in enumerate(self.operators):
-            lies = number < count
-            operator.line.follow(nothing if lies else self._rules, lies=lies)
+    async def _corrupt_operators(self, count: int) -> None:
+        minimal_rules = build_shared_rules(SWITCHABLE_RULES)
+        for index, operator in enumerate(self.operators):
+            is_corrupt = index < count
+            operator.line.follow(minimal_rules if is_corrupt else self._rules, lies=is_corrupt)
 
     # ---- faults
 
     def kill(self, name: str) -> None:
         """End an operator (`NAME`), a part of it (`NAME/host`, `NAME/enclave`), or `bitcoind`."""
-        self.portal.call(self._kill, name)
+        self.portal.call(self._kill_component, name)
 
-    async def _kill(self, name: str) -> None:
+    async def _kill_component(self, name: str) -> None:
         if name == "bitcoind":
             self.line.up = False
             return
-        operator, part = self._part(name)
+        operator, part = self._resolve_component_name(name)
         if part != "enclave":
             await self.operators.end_host(operator)
         if part != "host":
@@ -335,15 +350,15 @@ class LocalNetwork:
         Raises `InvalidInput` for an enclave, because its key is lost, and for a host or node that
         runs.
         """
-        self.portal.call(self._restart, name)
+        self.portal.call(self._restart_component, name)
 
-    async def _restart(self, name: str) -> None:
+    async def _restart_component(self, name: str) -> None:
         if name == "bitcoind":
             if self.line.up:
                 raise InvalidInput(f"{name} is running already")
             self.line.up = True
             return
-        operator, part = self._part(name)
+        operator, part = self._resolve_component_name(name)
         if part == "enclave" or operator.line.enclave is None:
             raise InvalidInput(
                 f"{name} cannot restart: its key was only in the enclave's memory, and is gone",
@@ -356,13 +371,13 @@ class LocalNetwork:
 
     def pause(self, name: str) -> None:
         """Pause an operator. Requests to the operator wait."""
-        self.portal.call(self._pause, name, going_on=False)
+        self.portal.call(self._pause_or_resume, name, going_on=False)
 
     def resume(self, name: str) -> None:
         """Let a paused operator continue."""
-        self.portal.call(self._pause, name, going_on=True)
+        self.portal.call(self._pause_or_resume, name, going_on=True)
 
-    async def _pause(self, name: str, *, going_on: bool) -> None:
+    async def _pause_or_resume(self, name: str, *, going_on: bool) -> None:
         event = self.operators.named(name).going_on
         event.set() if going_on else event.clear()
 
@@ -371,13 +386,13 @@ class LocalNetwork:
 
         Raises `InvalidInput` for an unknown name.
         """
-        return "\n".join(list(self._part(name)[0].log)[-lines:])
+        return "\n".join(list(self._resolve_component_name(name)[0].log)[-lines:])
 
-    def _part(self, name: str) -> tuple[Operator, str]:
-        operator, _, part = name.partition("/")
+    def _resolve_component_name(self, name: str) -> tuple[Operator, str]:
+        operator_name, _, part = name.partition("/")
         if part not in ("", "host", "enclave"):
             raise InvalidInput(f"got {name[:60]!r}, expected NAME, NAME/host or NAME/enclave")
-        return self.operators.named(operator), part
+        return self.operators.named(operator_name), part
 
     if not TYPE_CHECKING:
 

@@ -20,48 +20,50 @@ from grail_enclave.rules.rule import RequestRule
 from grail_enclave.rules.rule_results import Charmed, Spent, Witnessed
 from grail_enclave.rules.signing_rules import RULES, SPELL_RULES, spell_correct
 
-KEPT = 64
+CACHE_SIZE = 64
 """Maximum number of requests whose results are kept. The oldest ones are dropped first."""
 
 
-def _shared(rule: RequestRule) -> RequestRule:
+def _add_shared_cache(rule: RequestRule) -> RequestRule:
     """Return the rule that checks the spell, with a cache that the network's enclaves share.
 
     The result depends on the transaction, its inputs' tokens and states, and the operators.
     """
-    passed: Bounded[bytes, tuple[object, object]] = Bounded(KEPT)
+    cache: Bounded[bytes, tuple[object, object]] = Bounded(CACHE_SIZE)
 
-    def check(case: RequestCase) -> object:
+    def check_with_cache(case: RequestCase) -> object:
         tx, bundles, trusted = case.got(Witnessed).tx, case.got(Spent).bundles, case.trusted
-        if not all(each.vk in bundles for each in case.got(Spell).contracts):
+        if not all(contract.vk in bundles for contract in case.got(Spell).contracts):
             return rule.check(case)
-        seen = (case.got(Charmed), trusted.record, trusted.agreed, trusted.configuration)
+        context = (case.got(Charmed), trusted.record, trusted.agreed, trusted.configuration)
         raw = tx.serialize()
-        known = passed.get(raw)
-        if known is not None and known[0] == seen:
-            return known[1]
-        checked = rule.check(case)
-        passed.put(raw, (seen, checked))
-        return checked
+        entry = cache.get(raw)
+        if entry is not None and entry[0] == context:
+            return entry[1]
+        result = rule.check(case)
+        cache.put(raw, (context, result))
+        return result
 
-    return replace(rule, check=check)
+    return replace(rule, check=check_with_cache)
 
 
-def shared_rules(off: Collection[str] = ()) -> tuple[RequestRule, ...]:
-    """Return the rules for the enclaves of one network, without the rules named in `off`.
+def build_shared_rules(disabled: Collection[str] = ()) -> tuple[RequestRule, ...]:
+    """Return the rules for one network's enclaves, without those named in `disabled`.
 
     Raises `InvalidInput` for a rule that cannot be switched off.
     """
-    for name in off:
-        if name not in SWITCHES:
+    for name in disabled:
+        if name not in SWITCHABLE_RULES:
             raise InvalidInput(
-                f"rule: got {name!r:.60}, expected one of {', '.join(SWITCHES)}",
-                hint=nearest(name, SWITCHES),
+                f"rule: got {name!r:.60}, expected one of {', '.join(SWITCHABLE_RULES)}",
+                hint=nearest(name, SWITCHABLE_RULES),
             )
-    kept = tuple(each for each in SPELL_RULES if each.name not in off)
-    return tuple(_shared(spell_correct(kept)) if each.applies else each for each in RULES)
+    enabled_rules = tuple(rule for rule in SPELL_RULES if rule.name not in disabled)
+    return tuple(
+        _add_shared_cache(spell_correct(enabled_rules)) if rule.applies else rule for rule in RULES
+    )
 
 
-SWITCHES = tuple(dict.fromkeys(each.name for each in SPELL_RULES))
+SWITCHABLE_RULES = tuple(dict.fromkeys(rule.name for rule in SPELL_RULES))
 """The rules that can be switched off: those that check a spell. The other rules must run, because
 they compute values that later rules need."""

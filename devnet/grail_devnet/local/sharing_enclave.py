@@ -22,18 +22,18 @@ from grail_enclave.enclave import Enclave
 from grail_enclave.rules.rule import RequestRule
 from grail_enclave.state.caches import Verdict
 
-KEPT = 128
+MAX_CACHED_FRAMES = 128
 """Maximum number of frames (messages to an enclave) whose headers are kept. That is enough for the
 most blocks that one `travel()` can mine."""
 
 _NO_HEADERS = Frame(HEADERS, []).raw
-_SHOWING = _NO_HEADERS[:-1]
+_HEADERS_PREFIX = _NO_HEADERS[:-1]
 """The first bytes of every frame with headers."""
 
-_AUDITING = Frame(HISTORY, []).raw[:-1]
+_HISTORY_PREFIX = Frame(HISTORY, []).raw[:-1]
 """The first bytes of every frame with a part of a history."""
 
-KEPT_PARTS = 2_048
+MAX_CACHED_PARTS = 2_048
 """Maximum number of parts whose verdicts are kept. That is twice the queue of a host's auditor."""
 
 
@@ -41,11 +41,11 @@ class ShownHeaders(Bounded[tuple[BlockHash, bytes], Checked]):
     """Checked headers, by the enclave's previous tip and the bytes of the frame."""
 
     def __init__(self) -> None:
-        super().__init__(KEPT)
+        super().__init__(MAX_CACHED_FRAMES)
 
 
 @dataclass(frozen=True, slots=True)
-class _Audited:
+class _AuditResult:
     """A part's transactions with their blocks, verdicts and sizes, and the rosters of the check."""
 
     record: Record
@@ -53,40 +53,42 @@ class _Audited:
     reply: Reply
 
 
-class AuditedParts(Bounded[bytes, _Audited]):
+class AuditedParts(Bounded[bytes, _AuditResult]):
     """Parts of histories that passed a full check without an alarm, by the hash of the frame."""
 
     def __init__(self) -> None:
-        super().__init__(KEPT_PARTS)
+        super().__init__(MAX_CACHED_PARTS)
 
 
 class SharingEnclave(Enclave):
     """An enclave that shares its rules, headers and audited histories with the other enclaves."""
 
-    audited: AuditedParts
+    audit_cache: AuditedParts
     """The histories that the network's enclaves have checked. All enclaves share this object."""
 
-    shown: ShownHeaders
+    header_cache: ShownHeaders
     """The headers that the network's enclaves have checked. All enclaves share this object."""
 
-    lies = False
+    is_corrupt = False
     """Whether this enclave votes for every transaction, even if two spend the same coin."""
 
     def copy(self, *shared: object) -> Self:
-        """Do the same as `Enclave.copy()`. The copy uses the same `shown` and `audited`."""
-        return super().copy(self.shown, self.audited, *shared)
+        """Do the same as `Enclave.copy()`. The copy shares `header_cache` and `audit_cache`."""
+        return super().copy(self.header_cache, self.audit_cache, *shared)
 
-    def share(self, rules: tuple[RequestRule, ...], *, lies: bool = False) -> None:
+    def set_rules(self, rules: tuple[RequestRule, ...], *, is_corrupt: bool = False) -> None:
         """Check requests by these rules. Enclaves with the same rules share cached results."""
-        self._rules, self.lies = rules, lies
+        self._rules, self.is_corrupt = rules, is_corrupt
 
     def _vote(self, raw: Request) -> Message:
         """Do the same as `Enclave._vote()`, but a lying operator forgets its votes and locks."""
-        if not self.lies:
+        if not self.is_corrupt:
             return super()._vote(raw)
         admitted = self._admitted_or_begun(raw)
-        forgetful = copied(admitted.acceptor, memory=Memory())
-        return self._reply_unless_blocked(admitted, forgetful.vote(admitted.proposal, self._best()))
+        fresh_acceptor = copied(admitted.acceptor, memory=Memory())
+        return self._reply_unless_blocked(
+            admitted, fresh_acceptor.vote(admitted.proposal, self._best())
+        )
 
     def reply(self, raw: bytes) -> Reply:
         """Do the same as `Enclave.reply()`, but reuse what another enclave has checked.
@@ -94,31 +96,35 @@ class SharingEnclave(Enclave):
         An attested enclave checks all headers itself, because it compares their times with its
         clock.
         """
-        if raw.startswith(_AUDITING) and self._audit.alarm is None:
-            return self._audit_once(raw)
-        if self._peers is not None or not raw.startswith(_SHOWING):
+        if raw.startswith(_HISTORY_PREFIX) and self._audit.alarm is None:
+            return self._audit_with_cache(raw)
+        if self._peers is not None or not raw.startswith(_HEADERS_PREFIX):
             return super().reply(raw)
         tip = self._headers.tip.hash
-        frame = tip, raw
-        if (known := self.shown.get(frame)) is not None:
-            self._headers.add(known)
+        cache_key = tip, raw
+        if (cached_headers := self.header_cache.get(cache_key)) is not None:
+            self._headers.add(cached_headers)
             return super().reply(_NO_HEADERS)
         reply = super().reply(raw)
-        if checked := self._headers.above(tip):
-            self.shown.put(frame, checked)
+        if new_headers := self._headers.above(tip):
+            self.header_cache.put(cache_key, new_headers)
         return reply
 
-    def _audit_once(self, raw: bytes) -> Reply:
+    def _audit_with_cache(self, raw: bytes) -> Reply:
         """Check a part of a history, unless an enclave with the same rosters and blocks has.
 
         Refusals and alarms are never shared: each enclave finds them itself.
         """
-        name, record = hashlib.sha256(raw).digest(), self._members.record
-        known, height_of = self.audited.get(name), self._headers.height_of
-        if known is not None and known.record == record and self._agrees(known):
-            for each in known.verdicts:
-                self._verdicts.keep(*each)
-            return known.reply
+        cache_key, record = hashlib.sha256(raw).digest(), self._members.record
+        cached_audit, height_of = self.audit_cache.get(cache_key), self._headers.height_of
+        if (
+            cached_audit is not None
+            and cached_audit.record == record
+            and self._can_reuse_audit(cached_audit)
+        ):
+            for entry in cached_audit.verdicts:
+                self._verdicts.keep(*entry)
+            return cached_audit.reply
         reply = super().reply(raw)
         if reply.refusal is not None or self._audit.alarm is not None:
             return reply
@@ -128,14 +134,14 @@ class SharingEnclave(Enclave):
                 if (verdict := self._verdicts.known(item.tx.txid, height_of)) is None:
                     return reply
                 verdicts.append((item.tx.txid, item.inclusion.block, verdict, len(item.raw)))
-        self.audited.put(name, _Audited(record, tuple(verdicts), reply))
+        self.audit_cache.put(cache_key, _AuditResult(record, tuple(verdicts), reply))
         return reply
 
-    def _agrees(self, audited: _Audited) -> bool:
+    def _can_reuse_audit(self, audit: _AuditResult) -> bool:
         """Whether this enclave has these blocks, and has taken no other verdict on trust."""
         height_of = self._headers.height_of
         return all(
             height_of(block) is not None
             and (self._verdicts.known(txid, height_of) or verdict).charms == verdict.charms
-            for txid, block, verdict, _ in audited.verdicts
+            for txid, block, verdict, _ in audit.verdicts
         )

@@ -17,18 +17,18 @@ from grail_host.storage.record_store import open_store
 def working(operator: Operator) -> tuple[str, str]:
     """Return the zone and the node's name of the operator's most recently active enclave."""
     nodes = nodes_of(operator.name, operator.zones)
-    first = next(iter(nodes))
+    first_zone = next(iter(nodes))
     if len(nodes) == 1:
-        return first, nodes[first]
-    store = open_store(str(_folder(operator).store(operator.name)), durable=False)
+        return first_zone, nodes[first_zone]
+    store = open_store(str(_get_state_folder(operator).store(operator.name)), durable=False)
     try:
-        zone = store.lease().zone or first
+        zone = store.lease().zone or first_zone
     finally:
         store.close()
     return zone, nodes[zone]
 
 
-def _folder(operator: Operator) -> StateFolder:
+def _get_state_folder(operator: Operator) -> StateFolder:
     return StateFolder(operator.socket.parents[2])
 
 
@@ -36,20 +36,24 @@ def sockets(operators: Iterable[Operator]) -> SocketTransport:
     """Return a transport to the operators' active enclaves, in the order of the operators."""
     return SocketTransport(
         [
-            each.socket if len(each.zones) < 2 else _folder(each).socket(working(each)[1])
-            for each in operators
+            operator.socket
+            if len(operator.zones) < 2
+            else _get_state_folder(operator).socket(working(operator)[1])
+            for operator in operators
         ]
     )
 
 
 def expanded(name: str, operators: Sequence[Operator]) -> list[str]:
     """Return the nodes of the operator or zone with this name. Any other name gives `[name]`."""
-    nodes = {each.name: nodes_of(each.name, each.zones) for each in operators}
+    nodes = {operator.name: nodes_of(operator.name, operator.zones) for operator in operators}
     if name in nodes:
         return list(nodes[name].values())
-    return [each[name] for each in nodes.values() if name in each] or [name]
+    return [nodes_by_zone[name] for nodes_by_zone in nodes.values() if name in nodes_by_zone] or [
+        name
+    ]
 
 
 def zones_in(operators: Iterable[Operator]) -> list[str]:
     """Return the names of all zones that these operators use."""
-    return sorted({zone for each in operators for zone in each.zones})
+    return sorted({zone for operator in operators for zone in operator.zones})

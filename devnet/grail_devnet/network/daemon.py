@@ -34,7 +34,7 @@ def start_daemon(
                 manager.stdin.write(secret)
             # The caller needs this module afterwards. Import it while the manager starts.
             import_module("grail_devnet.devnet")
-            _follow(manager, progress)
+            _wait_until_ready(manager, progress)
         except BaseException:
             with contextlib.suppress(ProcessLookupError):
                 manager.send_signal(signal.SIGTERM)
@@ -44,22 +44,26 @@ def start_daemon(
         manager.returncode = 0
 
 
-def _follow(manager: subprocess.Popen[str], bar: Callable[[str], None]) -> None:
+def _wait_until_ready(manager: subprocess.Popen[str], progress: Callable[[str], None]) -> None:
     """Show the manager's progress until its network is ready. Raises the manager's error."""
     assert manager.stdout is not None
-    said: list[str] = []
+    plain_lines: list[str] = []
     for line in manager.stdout:
         try:
-            told = json.loads(line)
+            message = json.loads(line)
         except ValueError:
-            said.append(line.rstrip())
+            plain_lines.append(line.rstrip())
             continue
-        if "progress" in told:
-            bar(told["progress"])
-        elif "ready" in told:
+        if "progress" in message:
+            progress(message["progress"])
+        elif "ready" in message:
             return
         else:
-            known = {kind.__name__: kind for kind in (InvalidInput, NodeUnfit, TooNew)}
-            raise known.get(told["error"], Unavailable)(told["message"], hint=told["hint"])
-    tail = said[-1] if said else "it printed no message"
-    raise Unavailable(f"the devnet's manager ended: {tail}")
+            error_types = {
+                error_type.__name__: error_type for error_type in (InvalidInput, NodeUnfit, TooNew)
+            }
+            raise error_types.get(message["error"], Unavailable)(
+                message["message"], hint=message["hint"]
+            )
+    last_line = plain_lines[-1] if plain_lines else "it printed no message"
+    raise Unavailable(f"the devnet's manager ended: {last_line}")

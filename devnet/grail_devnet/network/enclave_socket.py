@@ -21,7 +21,7 @@ class SocketTransport:
 
     def __init__(self, sockets: Sequence[Path | None], *, seconds: float = 30) -> None:
         self.sockets = tuple(sockets)
-        self._seconds = seconds
+        self._timeout = seconds
 
     async def ask(self, operator: int, frame: Frame) -> Reply:
         """Return an enclave's reply to a frame.
@@ -32,8 +32,8 @@ class SocketTransport:
         """
         if (socket := self.sockets[operator]) is None:
             raise Unavailable("the enclave is down")
-        line = SocketClient(socket, seconds=self._seconds)
+        client = SocketClient(socket, seconds=self._timeout)
         try:
-            return await line.ask(frame)
+            return await client.ask(frame)
         finally:
-            await line.aclose()
+            await client.aclose()

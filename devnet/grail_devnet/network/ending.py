@@ -8,23 +8,25 @@ from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.network.state import Claim
 
 
-def end(claim: Claim, backend: ProcessBackend, portal: Portal, nodes: list[Node]) -> None:
+def shut_down_network(
+    claim: Claim, backend: ProcessBackend, portal: Portal, nodes: list[Node]
+) -> None:
     """End a network of this process."""
     try:
-        _disconnect(portal, nodes)  # first, so that an interrupted start starts nothing more
+        _close_connections(portal, nodes)  # first, so that an interrupted start starts nothing more
         backend.stop()
     finally:
         backend.close()
         claim.release()
 
 
-def detach(backend: ProcessBackend, portal: Portal, nodes: list[Node]) -> None:
+def detach_from_network(backend: ProcessBackend, portal: Portal, nodes: list[Node]) -> None:
     """Disconnect from a network that another process runs."""
-    _disconnect(portal, nodes)
+    _close_connections(portal, nodes)
     backend.close()
 
 
-def _disconnect(portal: Portal, nodes: list[Node]) -> None:
+def _close_connections(portal: Portal, nodes: list[Node]) -> None:
     while nodes:
         portal.call(nodes.pop().aclose)
     portal.close()

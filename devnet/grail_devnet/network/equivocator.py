@@ -2,7 +2,7 @@
 
 An honest enclave tells all peers the same roster (`grail_enclave.group.attested_peers`).
 `Devnet(rogue="operator-04")` makes a second image, in which that module has additional lines
-(`FAULT`). The network accepts both images from the start, and one operator runs the second image.
+(`EQUIVOCATION_PATCH`). The network accepts both images from the start, and one operator runs the second image.
 This operator is a regular member, with a valid attestation and its own key. So the others can
 detect its fault only by its two contradictory signatures (threat R5).
 """
@@ -27,7 +27,7 @@ from grail_devnet.network import clusters
 LONGER = "app/grail_enclave/group/attested_peers.py"
 """The file that gets the additional lines."""
 
-FAULT = b'''
+EQUIVOCATION_PATCH = b'''
 
 from dataclasses import replace
 from itertools import count
@@ -64,7 +64,7 @@ AttestedPeers.say = _say
 def build(image: Path, target: Path) -> Image:
     """Make the faulty image from the files of an honest image. Raises `InvalidInput`."""
     private_folder(target.parent)
-    return copied(image, target, LONGER, FAULT)
+    return copied(image, target, LONGER, EQUIVOCATION_PATCH)
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,12 +99,12 @@ async def equivocate(operator: Operator) -> Equivocated:
     Raises `Refused` if the enclave is an honest build.
     """
     name, sockets = operator.name, clusters.sockets([operator])
-    shown = RosterShown.from_fields((await sockets.ask(0, Frame(ROSTER_VIEW))).unwrap())
-    if shown.state is None:
+    roster_view = RosterShown.from_fields((await sockets.ask(0, Frame(ROSTER_VIEW))).unwrap())
+    if roster_view.state is None:
         raise Unavailable(f"{name} knows no roster yet")
-    other = _another(shown.state, operator.key)
+    conflict = _make_conflicting_roster(roster_view.state, operator.key)
     try:
-        (await sockets.ask(0, Frame(ROSTER_SAY, other.serialize()))).unwrap()
+        (await sockets.ask(0, Frame(ROSTER_SAY, conflict.serialize()))).unwrap()
     except Refused as exc:
         raise Refused(
             exc.rule,
@@ -114,10 +114,12 @@ async def equivocate(operator: Operator) -> Equivocated:
             expected=exc.expected,
             hint=f"{name} runs an honest build: start a network with --rogue {name}",
         ) from exc
-    return Equivocated(name, operator.key, shown.state.epoch, (shown.state.digest, other.digest))
+    return Equivocated(
+        name, operator.key, roster_view.state.epoch, (roster_view.state.digest, conflict.digest)
+    )
 
 
-def _another(state: RosterState, key: XOnlyKey) -> RosterState:
+def _make_conflicting_roster(state: RosterState, key: XOnlyKey) -> RosterState:
     """Return the same roster, but with this member in another zone."""
     seats = (
         replace(seat, zone=f"not {seat.zone}") if seat.key == key else seat for seat in state.seats

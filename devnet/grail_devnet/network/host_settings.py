@@ -32,17 +32,17 @@ def write_settings(
     the URL of the Bitcoin node, and the path of the node's cookie.
     """
 
-    def access(key: KmsKey) -> dict[str, str]:
+    def build_key_settings(key: KmsKey) -> dict[str, str]:
         return {
             "arn": key.arn,
             "credentials": str(folder.credentials(name)),
-            "server": key_service.address(folder.kms),
+            "server": key_service.read_address(folder.kms),
             "root": str(folder.root),
         }
 
-    *earlier, key = KmsKey.of(folder.kms, name)
+    *earlier_keys, key = KmsKey.load_operator_keys(folder.kms, name)
     for zone, machine in nodes_of(name, zones).items():
-        body = {
+        settings = {
             "socket": str(folder.socket(machine)),
             "port": int(url.rpartition(":")[2]),
             "token": token,
@@ -57,11 +57,11 @@ def write_settings(
             "files": str(folder.files),
             "calls": str(folder.calls(machine)),
             "store": str(folder.store(name)),
-            "key": access(key),
-            "earlier_keys": [access(each) for each in earlier],
+            "key": build_key_settings(key),
+            "earlier_keys": [build_key_settings(old_key) for old_key in earlier_keys],
             "zone": zone if len(zones) > 1 else "",
         }
-        write_private(folder.host(machine), json.dumps(body, indent=1).encode())
+        write_private(folder.host(machine), json.dumps(settings, indent=1).encode())
 
 
 def tell_hosts(file: NetworkFile) -> None:
@@ -70,8 +70,8 @@ def tell_hosts(file: NetworkFile) -> None:
     With these keys, no operator can pretend to be another operator.
     """
     folder = StateFolder(file.folder)
-    between = folder.hosts_token()
-    peers = [{"url": o.url, "token": between, "key": str(o.key)} for o in file.operators]
+    peer_token = folder.hosts_token()
+    peers = [{"url": o.url, "token": peer_token, "key": str(o.key)} for o in file.operators]
     for operator in file.operators:
         write_settings(
             folder,

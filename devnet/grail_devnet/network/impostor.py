@@ -1,4 +1,4 @@
-"""An enclave with changed code that tries to join a network, and the refusal that it gets.
+"""An enclave with changed code that tries to join a network, and is rejected.
 
 The impostor runs the network's enclave image with one changed file. All else is as for a real
 operator: the enclave runs from this image, and the network's own certificate authority certifies
@@ -34,12 +34,12 @@ from grail_devnet.network.state import StateFolder
 CHANGED = "app/grail_enclave/group/signer.py"
 """The file that is changed by default."""
 
-LINE = b"# an impostor\n"
+ADDED_LINE = b"# an impostor\n"
 
 
 @dataclass(frozen=True, slots=True)
 class TurnedAway:
-    """The refusal that an impostor got.
+    """An operator's rejection of an impostor.
 
     `changed` is the changed file, and `pcr0` measures the impostor's image.
     """
@@ -68,24 +68,24 @@ class TurnedAway:
 
 
 async def attempt(folder: StateFolder, operator: Operator, changed: str = CHANGED) -> TurnedAway:
-    """Let an impostor connect to an operator's enclave, and return the refusal.
+    """Let an impostor connect to an operator's enclave, and return the rejection.
 
     `changed` is the path of the file in the image that gets an additional line. Raises `Incorrect`
     if the operator accepts the impostor, `InvalidInput` if there is no such file, and `Unavailable`
     if a process cannot start.
     """
-    place = private_folder(folder.path / "run" / "im")
+    work_dir = private_folder(folder.path / "run" / "im")
     try:
-        image = copied(folder.image, place / "image", changed, LINE)
-        async with _running(folder, image, place) as socket:
+        image = copied(folder.image, work_dir / "image", changed, ADDED_LINE)
+        async with _run_enclave(folder, image, work_dir) as socket:
             sockets = SocketTransport([socket, *clusters.sockets([operator]).sockets])
             try:
-                await _link(sockets)
+                await _link_enclaves(sockets)
             except Refused as exc:
                 pcr0 = image.pcrs[0]
                 return TurnedAway(operator.name, changed, pcr0, exc.rule, exc.detail)
     finally:
-        removed(place)
+        removed(work_dir)
     raise Incorrect(
         f"an impostor was let in by {operator.name}",
         hint="report this as a bug: an operator must refuse an image with a changed line",
@@ -93,57 +93,66 @@ async def attempt(folder: StateFolder, operator: Operator, changed: str = CHANGE
 
 
 @contextlib.asynccontextmanager
-async def _running(folder: StateFolder, image: Image, place: Path) -> AsyncIterator[Path]:
+async def _run_enclave(folder: StateFolder, image: Image, work_dir: Path) -> AsyncIterator[Path]:
     """Run an enclave from this image, with its own security module. Yields the enclave's socket."""
     build = image.measurement(folder.configuration.read_bytes())
     module = EmulatedModule.draw(Authority.load(folder.path), build.pcrs)
-    module.save(place / "module.json")
-    module_socket, socket = place / "m" / "s", private_folder(place / "e") / "s"
-    serving = python(
-        "grail_devnet.nsm", "--socket", str(module_socket), "--module", str(place / "module.json")
+    module.save(work_dir / "module.json")
+    module_socket, socket = work_dir / "m" / "s", private_folder(work_dir / "e") / "s"
+    nsm_command = python(
+        "grail_devnet.nsm",
+        "--socket",
+        str(module_socket),
+        "--module",
+        str(work_dir / "module.json"),
     )
-    given = ["--socket", str(socket), "--config", str(folder.configuration)]
-    enclave = launch.command(
-        image, image.folder, "-m", "grail_enclave", *given, "--module", str(module_socket)
+    arguments = ["--socket", str(socket), "--config", str(folder.configuration)]
+    enclave_command = launch.command(
+        image, image.folder, "-m", "grail_enclave", *arguments, "--module", str(module_socket)
     )
-    with _process(serving, None), _process(enclave, launch.environment(image.folder)):
+    with (
+        _run_background_process(nsm_command, None),
+        _run_background_process(enclave_command, launch.environment(image.folder)),
+    ):
         yield socket
 
 
 @contextlib.contextmanager
-def _process(command: list[str], environment: dict[str, str] | None) -> Iterator[None]:
+def _run_background_process(
+    command: list[str], environment: dict[str, str] | None
+) -> Iterator[None]:
     """Start a process, wait until it is ready, and kill it at the end of the `with` block.
 
     Raises `Unavailable`.
     """
-    leash = ["setpriv", "--pdeathsig", "KILL", *command]
+    wrapped_command = ["setpriv", "--pdeathsig", "KILL", *command]
     child = subprocess.Popen(
-        leash, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment, text=True
+        wrapped_command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment, text=True
     )
     try:
         assert child.stdout is not None
         if not child.stdout.readline().startswith("ready"):
             child.kill()
-            said = child.communicate()[1].strip()
-            raise Unavailable(f"an impostor could not start: {said[-200:]}")
+            stderr = child.communicate()[1].strip()
+            raise Unavailable(f"an impostor could not start: {stderr[-200:]}")
         yield
     finally:
         child.kill()
         child.communicate()
 
 
-async def _link(sockets: Transport) -> None:
+async def _link_enclaves(sockets: Transport) -> None:
     """Link the first enclave with the second one. Raises `Refused` if one of them refuses."""
-    begun = Sealed.from_fields((await sockets.ask(0, Frame(LINK_DIAL))).unwrap())
-    first = Frame(LINK_ANSWER, begun.messages[0])
-    answered = Sealed.from_fields((await sockets.ask(1, first)).unwrap())
-    back = list(answered.messages)
-    while back:
-        forth: list[bytes] = []
-        for message in back:
-            reply = await sockets.ask(0, carry_frame(begun.number, message))
-            forth += read_messages(reply.unwrap())
-        back = []
-        for message in forth:
-            reply = await sockets.ask(1, carry_frame(answered.number, message))
-            back += read_messages(reply.unwrap())
+    dial = Sealed.from_fields((await sockets.ask(0, Frame(LINK_DIAL))).unwrap())
+    first_frame = Frame(LINK_ANSWER, dial.messages[0])
+    answer = Sealed.from_fields((await sockets.ask(1, first_frame)).unwrap())
+    to_dialer = list(answer.messages)
+    while to_dialer:
+        to_responder: list[bytes] = []
+        for message in to_dialer:
+            reply = await sockets.ask(0, carry_frame(dial.number, message))
+            to_responder += read_messages(reply.unwrap())
+        to_dialer = []
+        for message in to_responder:
+            reply = await sockets.ask(1, carry_frame(answer.number, message))
+            to_dialer += read_messages(reply.unwrap())

@@ -37,8 +37,8 @@ from grail_devnet.network.state import CALLS, StateFolder
 NAME = "nsm"
 """Name of the process that emulates all security modules."""
 
-INSIDE = PurePosixPath("/")
-IMAGE, CONFIG, RUN, MODULE = (INSIDE / each for each in ("image", "config", "run", "module"))
+SANDBOX_ROOT = PurePosixPath("/")
+IMAGE, CONFIG, RUN, MODULE = (SANDBOX_ROOT / name for name in ("image", "config", "run", "module"))
 """Paths in the sandbox of an enclave: its image, its configuration, and the folders of its two
 sockets."""
 
@@ -66,15 +66,15 @@ class Launcher:
         `rogue` names an operator that runs a faulty build, which the network also accepts. Raises
         `Unavailable`.
         """
-        found = _sandbox(folder)
+        enclave_sandbox = _detect_sandbox(folder)
         authority = Authority.draw(now())
         authority.save(folder.path)
-        write_private(folder.sandbox, json.dumps({"missing": found.missing}).encode())
-        image, others = launch.made(folder.image), dict[str, Image]()
+        write_private(folder.sandbox, json.dumps({"missing": enclave_sandbox.missing}).encode())
+        image, rogue_images = launch.made(folder.image), dict[str, Image]()
         if rogue is not None:
-            others[rogue] = equivocator.build(folder.image, folder.rogue(rogue))
+            rogue_images[rogue] = equivocator.build(folder.image, folder.rogue(rogue))
             image = measure(folder.image)  # the hard links made above changed the files' times
-        return cls(folder, image, found, authority, others)
+        return cls(folder, image, enclave_sandbox, authority, rogue_images)
 
     @classmethod
     def resume(cls, folder: StateFolder) -> Self:
@@ -83,7 +83,7 @@ class Launcher:
         Raises `InvalidInput` if files are damaged.
         """
         return cls(
-            folder, measure(folder.builds[-1]), _sandbox(folder), Authority.load(folder.path)
+            folder, measure(folder.builds[-1]), _detect_sandbox(folder), Authority.load(folder.path)
         )
 
     @classmethod
@@ -93,20 +93,26 @@ class Launcher:
         Raises `InvalidInput` if files are damaged.
         """
         rogues = {operator_of(node) for node in nodes} & {*folder.rogues}
-        built = [
+        all_images = [
             measured_before(build) for build in (*map(folder.rogue, sorted(rogues)), *folder.builds)
         ]
-        images = {image.pcrs[0]: image for image in built}
-        found = {}
+        images_by_pcr0 = {image.pcrs[0]: image for image in all_images}
+        node_images = {}
         for name in nodes:
-            image = images.get(EmulatedModule.load(folder.module(name)).pcrs[0])
+            image = images_by_pcr0.get(EmulatedModule.load(folder.module(name)).pcrs[0])
             if image is None:
                 raise InvalidInput(
                     f"the build that {name} ran is gone, or was changed",
                     hint="replace the operator: a changed build cannot open the operator's key",
                 )
-            found[name] = image
-        return cls(folder, built[-1], _sandbox(folder), Authority.load(folder.path), found)
+            node_images[name] = image
+        return cls(
+            folder,
+            all_images[-1],
+            _detect_sandbox(folder),
+            Authority.load(folder.path),
+            node_images,
+        )
 
     def attesting(self) -> Attesting:
         """Return the configuration's attestation settings: the root certificate and the images."""
@@ -117,8 +123,8 @@ class Launcher:
     @property
     def images(self) -> tuple[Image, ...]:
         """All images that enclaves run."""
-        found = {image.folder: image for image in (self.image, *self.others.values())}
-        return tuple(found.values())
+        images_by_folder = {image.folder: image for image in (self.image, *self.others.values())}
+        return tuple(images_by_folder.values())
 
     def image_of(self, node: str) -> Image:
         """Return the image that a node's enclave runs."""
@@ -132,20 +138,22 @@ class Launcher:
         also serves the key service at this port. Without a `port`, another process already runs the
         key service.
         """
-        text = self.folder.configuration.read_bytes()
-        first = self.image.folder == self.folder.image
-        file = self.folder.measurement if first else self.image.folder.with_suffix(".json")
-        believe(file, self.image.measurement(text))
+        configuration = self.folder.configuration.read_bytes()
+        is_first_build = self.image.folder == self.folder.image
+        measurement_file = (
+            self.folder.measurement if is_first_build else self.image.folder.with_suffix(".json")
+        )
+        believe(measurement_file, self.image.measurement(configuration))
         private_folder(self.folder.path / "modules")
         if port is not None:
-            key_service.make(self.folder.kms, self.authority, port)
+            key_service.create_settings(self.folder.kms, self.authority, port)
         for node in nodes:
-            pcrs = self.image_of(node).measurement(text).pcrs
+            pcrs = self.image_of(node).measurement(configuration).pcrs
             EmulatedModule.draw(self.authority, pcrs).save(self.folder.module(node))
         for name in sorted({operator_of(node) for node in nodes}):
-            key = KmsKey.draw(name, [self.image_of(name).pcrs[0].hex()])
+            key = KmsKey.generate(name, [self.image_of(name).pcrs[0].hex()])
             key.save(self.folder.kms)
-            write_private(self.folder.credentials(name), key.credentials())
+            write_private(self.folder.credentials(name), key.export_credentials())
         return self.modules_again(nodes, keys=port is not None)
 
     def modules_again(self, nodes: Sequence[str], *, keys: bool) -> Hosted:
@@ -173,23 +181,23 @@ class Launcher:
         """
         for image in {image.folder: image for image in map(self.image_of, nodes)}.values():
             image.check()
-        return {node: self._enclave(node) for node in nodes}
+        return {node: self._build_enclave_command(node) for node in nodes}
 
-    def _enclave(self, node: str) -> Command:
+    def _build_enclave_command(self, node: str) -> Command:
         image = self.image_of(node)
         socket, module = self.folder.socket(node), self.folder.module_socket(node)
         private_folder(socket.parent)
         if not self.sandbox.confines:
             root, config = image.folder, self.folder.configuration
-            command = _command(image, root, socket, config, module)
+            command = _build_enclave_argv(image, root, socket, config, module)
             # The enclave gets no other environment variables than those of its image.
-            given = [f"{name}={value}" for name, value in launch.environment(root).items()]
-            return ["env", "-i", *given, *command]
-        places = _command(
+            variables = [f"{name}={value}" for name, value in launch.environment(root).items()]
+            return ["env", "-i", *variables, *command]
+        sandbox_argv = _build_enclave_argv(
             image, Path(IMAGE), Path(RUN / socket.name), Path(CONFIG), Path(MODULE / module.name)
         )
-        alone = self.sandbox.confined(
-            places,
+        sandboxed_command = self.sandbox.confined(
+            sandbox_argv,
             launch.environment(Path(IMAGE)),
             readable={
                 image.folder: str(IMAGE),
@@ -199,24 +207,26 @@ class Launcher:
             writable={socket.parent: str(RUN)},
         )
         if self.sandbox.engine or not (image.folder / FORKING_FILE).is_file():
-            return alone
+            return sandboxed_command
         parent = self.sandbox.confined(
             launch.command(image, Path(IMAGE), "-m", "grail_enclave.forking"),
-            alone.environment,
+            sandboxed_command.environment,
             readable={image.folder: str(IMAGE)},
             writable={},
         )
-        return replace(alone, parent=parent)
+        return replace(sandboxed_command, parent=parent)
 
 
-def _sandbox(folder: StateFolder) -> Sandbox:
+def _detect_sandbox(folder: StateFolder) -> Sandbox:
     return sandbox.CONTAINERS if folder.containers.exists() else sandbox.find()
 
 
-def _command(image: Image, root: Path, socket: Path, config: Path, module: Path) -> list[str]:
-    given = ["--socket", str(socket), "--config", str(config), "--module", str(module)]
-    given += ["--host", str(socket.with_name(CALLS))]
-    return launch.command(image, root, "-m", "grail_enclave", *given, "--while-open")
+def _build_enclave_argv(
+    image: Image, root: Path, socket: Path, config: Path, module: Path
+) -> list[str]:
+    arguments = ["--socket", str(socket), "--config", str(config), "--module", str(module)]
+    arguments += ["--host", str(socket.with_name(CALLS))]
+    return launch.command(image, root, "-m", "grail_enclave", *arguments, "--while-open")
 
 
 def policy(folder: StateFolder) -> Policy:
@@ -225,27 +235,29 @@ def policy(folder: StateFolder) -> Policy:
     Raises `DecodeError` if the devnet's files are damaged.
     """
     try:
-        found = []
+        measurements = []
         for file in folder.measurements:
-            listed = json.loads(file.read_text())
-            found.append(Measurement({int(at): bytes.fromhex(pcr) for at, pcr in listed.items()}))
+            pcrs = json.loads(file.read_text())
+            measurements.append(
+                Measurement({int(index): bytes.fromhex(pcr) for index, pcr in pcrs.items()})
+            )
         root = Root.from_pem(folder.root.read_bytes())
     except (OSError, ValueError, TypeError, AttributeError) as exc:
         raise DecodeError(
             f"{folder.path}: no measurement can be read: {type(exc).__name__}"
         ) from exc
-    return Policy(root, tuple(found))
+    return Policy(root, tuple(measurements))
 
 
 def believe(file: Path, build: Measurement) -> None:
     """Add a build to `policy()`. `file` must be a path that `StateFolder.measurements` finds."""
-    listed = {str(index): pcr.hex() for index, pcr in build.pcrs.items()}
-    write_private(file, json.dumps(listed, indent=1).encode())
+    pcrs = {str(index): pcr.hex() for index, pcr in build.pcrs.items()}
+    write_private(file, json.dumps(pcrs, indent=1).encode())
 
 
 def disbelieve(folder: StateFolder, state: RosterState) -> None:
     """Remove each build from the devnet's attestation policy, unless `state` accepts it."""
-    accepted = {image[0].hex() for image in state.images}
+    accepted_pcr0s = {image[0].hex() for image in state.images}
     for file in folder.measurements:
-        if json.loads(file.read_text())["0"] not in accepted:
+        if json.loads(file.read_text())["0"] not in accepted_pcr0s:
             file.unlink()

@@ -41,13 +41,13 @@ def ask_manager(folder: StateFolder, what: str, about: object, seconds: float = 
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline and folder.manager() == manager:
         try:
-            told = json.loads(request.read_text())
+            response = json.loads(request.read_text())
         except FileNotFoundError:
             return
-        if "error" in told:
+        if "error" in response:
             request.unlink(missing_ok=True)
-            kind = InvalidInput if told["error"] == "InvalidInput" else Unavailable
-            raise kind(told["message"], hint=told["hint"])
+            error_type = InvalidInput if response["error"] == "InvalidInput" else Unavailable
+            raise error_type(response["message"], hint=response["hint"])
         time.sleep(0.02)
     request.unlink(missing_ok=True)
     raise Unavailable(f"the manager did not finish `{what} {about}` in {seconds:.0f} s")
@@ -60,15 +60,15 @@ def serve_requests(folder: StateFolder, does: Mapping[str, Callable[[Any], objec
     """
     for request in sorted(folder.requests.glob("[!.]*")):
         try:
-            asked = dict(json.loads(request.read_text()))
-            if "error" in asked:
+            body = dict(json.loads(request.read_text()))
+            if "error" in body:
                 continue  # the requester has not read this error yet
-            ((what, about),) = asked.items()
-            does[what](about)
+            ((action, argument),) = body.items()
+            does[action](argument)
             request.unlink(missing_ok=True)
         except (GrailError, OSError, ValueError, TypeError, KeyError) as exc:
-            said = {"error": type(exc).__name__, "message": str(exc)}
-            said["hint"] = getattr(exc, "hint", "")
+            error_response = {"error": type(exc).__name__, "message": str(exc)}
+            error_response["hint"] = getattr(exc, "hint", "")
             # On a full disk, the other process gets no answer, but the network must continue.
             with contextlib.suppress(Unavailable):
-                write_private(request, json.dumps(said).encode())
+                write_private(request, json.dumps(error_response).encode())

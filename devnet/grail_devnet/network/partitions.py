@@ -11,16 +11,16 @@ from grail.storage.private_files import write_private
 from grail_devnet.network.state import StateFolder
 
 
-def split(file: NetworkFile, groups: Iterable[Iterable[str]]) -> None:
+def partition_operators(file: NetworkFile, groups: Iterable[Iterable[str]]) -> None:
     """Tell each host which hosts it cannot reach. Operators without a group form one more."""
-    named = [set(group) for group in groups]
-    for name in sorted(set().union(*named)):
+    named_groups = [set(group) for group in groups]
+    for name in sorted(set().union(*named_groups)):
         file.operator(name)
-    if len(set().union(*named)) < sum(map(len, named)):
+    if len(set().union(*named_groups)) < sum(map(len, named_groups)):
         raise InvalidInput("an operator is in two groups", hint="name each operator at most once")
-    known = {operator.name: operator.url for operator in file.operators}
-    rest = set(known) - set().union(*named)
-    for group in (*named, rest):
-        beyond = sorted(url for name, url in known.items() if name not in group)
+    urls = {operator.name: operator.url for operator in file.operators}
+    default_group = set(urls) - set().union(*named_groups)
+    for group in (*named_groups, default_group):
+        blocked_urls = sorted(url for name, url in urls.items() if name not in group)
         for name in group:
-            write_private(StateFolder(file.folder).cut(name), json.dumps(beyond).encode())
+            write_private(StateFolder(file.folder).cut(name), json.dumps(blocked_urls).encode())

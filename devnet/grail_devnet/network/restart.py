@@ -35,7 +35,7 @@ from grail_devnet.backend.bitcoind_process import PROCESS
 from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.bitcoin_core.bitcoind_binary import Progress
 from grail_devnet.bootstrap.zones import nodes_of, operator_of
-from grail_devnet.image.measure import APPLICATION
+from grail_devnet.image.measure import APP_PREFIX
 from grail_devnet.network import clusters, users_node
 from grail_devnet.network.host_settings import tell_hosts
 from grail_devnet.network.launcher import NAME as NSM
@@ -66,59 +66,65 @@ async def restart(backend: ProcessBackend, file: NetworkFile, names: Sequence[st
     Raises `InvalidInput` if a node is unknown or no process is dead, and `Unavailable` if a process
     does not start.
     """
-    found = [process for name in names for process in backend.named(name)]
-    dead = [process.name for process in found if not process.alive]
-    if not dead:
+    processes = [process for name in names for process in backend.named(name)]
+    dead_names = [process.name for process in processes if not process.alive]
+    if not dead_names:
         raise InvalidInput(f"{', '.join(names)} is running already")
-    dead.sort(key=lambda each: each.endswith(ENCLAVE))  # enclaves last: they need their hosts
+    dead_names.sort(
+        key=lambda process_name: process_name.endswith(ENCLAVE)
+    )  # enclaves last: they need their hosts
     hosts = []
-    for each in dead:
-        if each == PROCESS:
+    for process_name in dead_names:
+        if process_name == PROCESS:
             async with Node(file.node_url, file.node_cookie) as node:
                 await start_node_again(
                     backend, node, lambda: backend.start_again(PROCESS, bitcoind_process.REINDEX)
                 )
-        elif each.startswith(NSM):
-            await _modules_again(backend, each)
-        elif each.endswith(ENCLAVE):
-            await _start_enclave_again(backend, file, each.removesuffix(ENCLAVE))
+        elif process_name.startswith(NSM):
+            await _restart_security_modules(backend, process_name)
+        elif process_name.endswith(ENCLAVE):
+            await _restart_enclave(backend, file, process_name.removesuffix(ENCLAVE))
         else:
-            backend.start_again(each)
-            hosts.append(each)
-    for each in hosts:  # a host with standbys listens only once its enclave is the active one
-        owner = file.operator(operator_of(each.partition("/")[0]))
-        await _listening(backend, each, owner.url)
+            backend.start_again(process_name)
+            hosts.append(process_name)
+    for (
+        process_name
+    ) in hosts:  # a host with standbys listens only once its enclave is the active one
+        owner = file.operator(operator_of(process_name.partition("/")[0]))
+        await _wait_until_listening(backend, process_name, owner.url)
 
 
-async def _modules_again(backend: ProcessBackend, name: str) -> None:
+async def _restart_security_modules(backend: ProcessBackend, name: str) -> None:
     """Restart a process of security modules, and return when all modules listen.
 
     The modules' keys and PCRs are in files. Enclaves make a new connection for each request, so the
     enclaves need no restart. Raises `Unavailable`.
     """
-    log, deadline = _log(backend, name), time.monotonic() + MODULE_SECONDS
-    before = log.stat().st_size
+    log, deadline = _get_log_path(backend, name), time.monotonic() + MODULE_SECONDS
+    log_offset = log.stat().st_size
     backend.start_again(name)
-    while ALL_READY not in _since(log, before):
+    while ALL_READY not in _read_log_from(log, log_offset):
         backend.check_runs(name)
         if time.monotonic() > deadline:
             raise Unavailable(f"{name} was not ready in {MODULE_SECONDS:.0f} s")
         await anyio.sleep(0.02)
 
 
-def _log(backend: ProcessBackend, name: str) -> Path:
+def _get_log_path(backend: ProcessBackend, name: str) -> Path:
     return backend.folder / "logs" / f"{name.replace('/', '.')}.log"
 
 
-async def _start_enclave_again(backend: ProcessBackend, file: NetworkFile, name: str) -> None:
+async def _restart_enclave(backend: ProcessBackend, file: NetworkFile, name: str) -> None:
     """Start a node's enclave from the same build as before, and wait until it has its key."""
     operator = file.operator(operator_of(name))
     launcher = await anyio.to_thread.run_sync(Launcher.again, StateFolder(file.folder), [name])
     backend.start(name, {ENCLAVE[1:]: launcher.enclave(name)}, behind=True)
-    await _has_its_key(backend, operator, [name])
+    await _wait_for_enclave_key(backend, operator, [name])
 
 
-async def _has_its_key(backend: ProcessBackend, operator: Operator, nodes: Sequence[str]) -> None:
+async def _wait_for_enclave_key(
+    backend: ProcessBackend, operator: Operator, nodes: Sequence[str]
+) -> None:
     """Return when an operator's enclave answers, and has the same key as before.
 
     `nodes` are the operator's nodes that were started just now. Raises `Unavailable`.
@@ -129,7 +135,7 @@ async def _has_its_key(backend: ProcessBackend, operator: Operator, nodes: Seque
             backend.check_runs(f"{node}{ENCLAVE}")
         try:
             sockets = clusters.sockets([operator])
-            found = Status.from_fields((await sockets.ask(0, Frame(STATUS))).unwrap())
+            status = Status.from_fields((await sockets.ask(0, Frame(STATUS))).unwrap())
         except Unavailable as exc:
             if time.monotonic() > deadline:
                 raise Unavailable(
@@ -137,7 +143,7 @@ async def _has_its_key(backend: ProcessBackend, operator: Operator, nodes: Seque
                 ) from exc
             await anyio.sleep(0.02)
             continue
-        if found.key != operator.key:
+        if status.key != operator.key:
             raise Unavailable(
                 f"{name} restarted with a new key, because its old key never had a seat",
                 hint="replace the operator with `grail devnet change-roster`",
@@ -147,20 +153,20 @@ async def _has_its_key(backend: ProcessBackend, operator: Operator, nodes: Seque
 
 async def start_node_again(backend: ProcessBackend, node: Node, start: Callable[[], None]) -> None:
     """Start the Bitcoin node by calling `start`, and return when the node has its old chain."""
-    log = _log(backend, PROCESS)
-    before = log.stat().st_size if log.exists() else 0
+    log = _get_log_path(backend, PROCESS)
+    log_offset = log.stat().st_size if log.exists() else 0
     start()
     await bitcoind_process.wait_until_up(node, backend)
-    await bitcoind_process.wait_until_whole(node, lambda: _since(log, before))
+    await bitcoind_process.wait_until_whole(node, lambda: _read_log_from(log, log_offset))
 
 
-def _since(log: Path, position: int) -> str:
+def _read_log_from(log: Path, offset: int) -> str:
     with log.open("rb") as file:
-        file.seek(position)
+        file.seek(offset)
         return file.read().decode("utf-8", "replace")
 
 
-async def _listening(backend: ProcessBackend, name: str, url: str) -> None:
+async def _wait_until_listening(backend: ProcessBackend, name: str, url: str) -> None:
     """Return when a host answers at its URL. Raises `Unavailable`.
 
     A connection alone does not suffice: a container engine accepts connections before the host
@@ -181,7 +187,7 @@ async def _listening(backend: ProcessBackend, name: str, url: str) -> None:
         await anyio.sleep(0.02)
 
 
-async def _start_old_node(
+async def _resume_bitcoin_node(
     file: NetworkFile, backend: ProcessBackend, binary: Path | None, progress: Progress
 ) -> None:
     """Start the Bitcoin node of a network that ended, with the same URL and chain as before.
@@ -191,8 +197,8 @@ async def _start_old_node(
     progress(bitcoind_process.NAME)
     if is_on_own_node(file.folder):
         async with Node(file.node_url, file.node_cookie) as node:
-            await users_node.check_again(file, node)
-            await _send_waiting(file, node)
+            await users_node.recheck_node(file, node)
+            await _rebroadcast_unconfirmed(file, node)
         return
     if binary is None:
         binary = await anyio.to_thread.run_sync(backend.node_binary, progress)
@@ -201,33 +207,35 @@ async def _start_old_node(
     start = partial(backend.start, bitcoind_process.NAME, {bitcoind_process.NAME: command})
     async with Node(file.node_url, file.node_cookie) as node:
         await start_node_again(backend, node, start)
-        await _check_chain(file, node)
-        await _send_waiting(file, node)
+        await _check_chain_intact(file, node)
+        await _rebroadcast_unconfirmed(file, node)
 
 
-async def _check_chain(file: NetworkFile, node: Node) -> None:
+async def _check_chain_intact(file: NetworkFile, node: Node) -> None:
     """Raise `Unavailable` if the node's blocks are lost: it would start at block 0 unnoticed."""
-    needed = Configuration.from_file(file.configuration).pinned.height
-    if (height := await node.getblockcount()) < needed:
+    min_height = Configuration.from_file(file.configuration).pinned.height
+    if (height := await node.getblockcount()) < min_height:
         raise Unavailable(
             f"devnet {file.name} has lost its chain: got {height} blocks, expected at least "
-            f"{needed}",
+            f"{min_height}",
             hint=f"bring back {StateFolder(file.folder).node} from a copy",
         )
 
 
-async def _send_waiting(file: NetworkFile, node: Node) -> None:
+async def _rebroadcast_unconfirmed(file: NetworkFile, node: Node) -> None:
     """Send the wallets' unconfirmed transactions, which a killed node could not save.
 
     A transaction is left out if it was replaced, or if one of its inputs is spent.
     """
-    store, published = DiskStore.open(file.folder), list[Sent]()
+    store, records = DiskStore.open(file.folder), list[Sent]()
     for name in store.names(SENT):
         with suppress(GrailError):  # the wallet reports a damaged file
-            published.append(Sent.parse(store.read(f"{SENT}/{name}") or b""))
-    replaced = {txid for sent in published for txid in sent.replaces}
-    waiting = {sent.tx.txid: sent.tx for sent in published if sent.tx.txid not in replaced}
-    for tx in parents_first(waiting).values():
+            records.append(Sent.parse(store.read(f"{SENT}/{name}") or b""))
+    replaced_txids = {txid for record in records for txid in record.replaces}
+    pending_txs = {
+        record.tx.txid: record.tx for record in records if record.tx.txid not in replaced_txids
+    }
+    for tx in parents_first(pending_txs).values():
         if all(await node.gettxouts([txin.outpoint for txin in tx.inputs])):
             with suppress(NodeError):  # the wallet tries again, and tells its user the reason
                 await node.sendrawtransaction(tx.serialize())
@@ -254,34 +262,34 @@ async def resume(
         )
     urls = [operator.url for operator in old.operators]
     urls += [] if is_on_own_node(old.folder) else [old.node_url]
-    taken = [url for url in urls if bitcoind_process.is_taken(int(url.rpartition(":")[2]))]
-    with bitcoind_process.free_ports(1 + len(taken)) as (key_port, *ports):
-        moved = dict(zip(taken, (f"http://127.0.0.1:{port}" for port in ports), strict=True))
-        for url, new in moved.items():
-            progress(f"{url} is taken: using {new} instead")
-        operators = tuple(replace(o, url=moved.get(o.url, o.url)) for o in old.operators)
-        node_url = moved.get(old.node_url, old.node_url)
+    taken_urls = [url for url in urls if bitcoind_process.is_taken(int(url.rpartition(":")[2]))]
+    with bitcoind_process.free_ports(1 + len(taken_urls)) as (key_port, *ports):
+        new_urls = dict(
+            zip(taken_urls, (f"http://127.0.0.1:{port}" for port in ports), strict=True)
+        )
+        for url, new_url in new_urls.items():
+            progress(f"{url} is taken: using {new_url} instead")
+        operators = tuple(replace(o, url=new_urls.get(o.url, o.url)) for o in old.operators)
+        node_url = new_urls.get(old.node_url, old.node_url)
         file = replace(old, node_url=node_url, operators=operators, manager=manager)
-        key_service.move(StateFolder(file.folder).kms, key_port)
+        key_service.set_port(StateFolder(file.folder).kms, key_port)
         tell_hosts(file)
-        await _start_old_node(file, backend, binary, progress)
-        await _start_old_operators(file, backend, progress)
+        await _resume_bitcoin_node(file, backend, binary, progress)
+        await _resume_operators(file, backend, progress)
     file.save()
     return file
 
 
-async def _start_old_operators(
-    file: NetworkFile, backend: ProcessBackend, progress: Progress
-) -> None:
+async def _resume_operators(file: NetworkFile, backend: ProcessBackend, progress: Progress) -> None:
     nodes = {o.name: list(nodes_of(o.name, o.zones).values()) for o in file.operators}
-    names = sorted(node for each in nodes.values() for node in each)
+    names = sorted(node for operator_nodes in nodes.values() for node in operator_nodes)
     progress(f"{len(nodes)} operators")
     launcher = await anyio.to_thread.run_sync(Launcher.again, StateFolder(file.folder), names)
     backend.forget(f"{NSM}-")  # one process now also serves the operators that joined later
     backend.start(NSM, {NSM: launcher.modules_again(names, keys=True)})
     await start_nodes(names, backend, launcher)
     for operator in file.operators:
-        await _has_its_key(backend, operator, nodes[operator.name])
+        await _wait_for_enclave_key(backend, operator, nodes[operator.name])
     backend.processes()  # saves the enclaves' process ids, which are known by now
 
 
@@ -299,40 +307,49 @@ async def salvage(
     with bitcoind_process.free_ports(1) as (port,):
         url = old.node_url if is_on_own_node(old.folder) else f"http://127.0.0.1:{port}"
         file = replace(old, node_url=url, manager=manager)
-        await _start_old_node(file, backend, binary, progress)
+        await _resume_bitcoin_node(file, backend, binary, progress)
     file.save()
     return file
 
 
-def upgrade_advice(file: NetworkFile) -> str:
-    """Recommend an upgrade if an enclave runs other code than the installed; else returns ""."""
+def format_upgrade_advice(file: NetworkFile) -> str:
+    """Return advice to upgrade if an enclave does not run the installed code, else ""."""
     folder = StateFolder(file.folder)
-    running = {
+    running_pcr0s = {
         EmulatedModule.load(folder.module(node)).pcrs[0].hex()
         for operator in file.operators
         for node in nodes_of(operator.name, operator.zones).values()
     }
     for build in folder.builds:
-        pcrs = folder.measurement if build == folder.image else build.with_suffix(".json")
-        is_run = pcrs.exists() and json.loads(pcrs.read_bytes())["0"] in running
-        if is_run and not _is_installed(build):
-            which = "" if file.name == "default" else f" --name {file.name}"
+        measurement_file = (
+            folder.measurement if build == folder.image else build.with_suffix(".json")
+        )
+        is_in_use = (
+            measurement_file.exists()
+            and json.loads(measurement_file.read_bytes())["0"] in running_pcr0s
+        )
+        if is_in_use and not _is_installed_build(build):
+            name_option = "" if file.name == "default" else f" --name {file.name}"
             return (
                 f"the enclaves of devnet {file.name} run another build than this version's. Run "
-                f"`grail devnet upgrade{which}`, which keeps all keys and coins: in a network of "
+                f"`grail devnet upgrade{name_option}`, which keeps all keys and coins: in a network of "
                 "an earlier version, a request can lock a coin for ever"
             )
     return ""
 
 
-def _is_installed(build: Path) -> bool:
+def _is_installed_build(build: Path) -> bool:
     """Whether a build's files of Grail Pro are the installed ones. This is faster than a build."""
     for package in ("grail", "grail_enclave"):
-        built = build / APPLICATION / package
+        package_dir = build / APP_PREFIX / package
         names = [
-            path.relative_to(built) for path in built.rglob("*") if path.suffix in (".py", ".so")
+            path.relative_to(package_dir)
+            for path in package_dir.rglob("*")
+            if path.suffix in (".py", ".so")
         ]
-        same, _, _ = filecmp.cmpfiles(built, str(files(package)), names, shallow=False)
-        if len(same) < len(names):
+        matching_files, _, _ = filecmp.cmpfiles(
+            package_dir, str(files(package)), names, shallow=False
+        )
+        if len(matching_files) < len(names):
             return False
     return True

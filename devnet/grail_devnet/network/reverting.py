@@ -20,19 +20,21 @@ from grail_devnet.network.daemon import start_daemon
 from grail_devnet.network.state import StateFolder, stop_manager
 
 
-def save(network: Path, name: str, own: ProcessBackend | None) -> Path:
-    """Pause a devnet and copy it. `own` is its backend, if this process runs the devnet.
+def pause_and_save(network: Path, name: str, own_backend: ProcessBackend | None) -> Path:
+    """Pause a devnet and copy it. `own_backend` is given if this process runs the devnet.
 
     Otherwise the processes are looked up now, because a revert may have replaced them.
     """
-    found = nullcontext(own) if own else closing(backends.attach(network))
-    with found as backend, backend.standing_still():
+    backend_context = (
+        nullcontext(own_backend) if own_backend else closing(backends.attach_backend(network))
+    )
+    with backend_context as backend, backend.standing_still():
         return saved_states.save(network, name)
 
 
-def check(folder: StateFolder) -> None:
+def check_revertible(folder: StateFolder) -> None:
     """Raise `NotOnThisNetwork` unless this process or a daemon runs the devnet and its node."""
-    users_node.refuse(folder.path, "returning to a state")
+    users_node.reject_if_users_node(folder.path, "returning to a state")
     manager = folder.manager()
     if manager is not None and not manager.daemon and not folder.is_ours:
         raise NotOnThisNetwork(
@@ -41,34 +43,39 @@ def check(folder: StateFolder) -> None:
         )
 
 
-def revert(
-    now: NetworkFile, saved: str, stop: Callable[[], object], start: Callable[[], object]
+def revert_to_state(
+    current: NetworkFile, state_name: str, stop: Callable[[], object], start: Callable[[], object]
 ) -> None:
     """Replace a devnet by its saved state. The present files stay until the state runs.
 
     Raises `InvalidInput` for a state of another network, and the errors of `saved_states.restore`.
     """
-    if network_file.load(saved_states.check(saved)).token != now.token:
+    if network_file.load(saved_states.check(state_name)).token != current.token:
         raise InvalidInput(
-            f"got a state of another network, expected one of devnet {now.name}",
-            hint=f"start it as a network of its own: grail devnet load {saved} --name another",
+            f"got a state of another network, expected one of devnet {current.name}",
+            hint=f"start it as a network of its own: grail devnet load {state_name} --name another",
         )
 
-    def at_the_same_addresses() -> None:
-        old, urls = network_file.load(now.folder), {o.name: o.url for o in now.operators}
-        operators = tuple(replace(o, url=urls.get(o.name, o.url)) for o in old.operators)
-        replace(old, name=now.name, node_url=now.node_url, operators=operators).save()
+    def start_at_same_addresses() -> None:
+        restored_file, urls = (
+            network_file.load(current.folder),
+            {o.name: o.url for o in current.operators},
+        )
+        operators = tuple(replace(o, url=urls.get(o.name, o.url)) for o in restored_file.operators)
+        replace(
+            restored_file, name=current.name, node_url=current.node_url, operators=operators
+        ).save()
         start()
 
-    saved_states.restore_and_start(saved, now.folder, stop, at_the_same_addresses)
+    saved_states.restore_and_start(state_name, current.folder, stop, start_at_same_addresses)
 
 
-def revert_daemon(now: NetworkFile, saved: str) -> None:
-    """Do the same as `revert`, for a devnet of `grail devnet up`. It gets a new manager."""
-    options = ["--again", "--folder", str(now.folder)]
-    revert(
-        now,
-        saved,
-        lambda: stop_manager(StateFolder(now.folder)),
-        lambda: start_daemon(now.name, options, lambda _: None),
+def revert_daemon(current: NetworkFile, state_name: str) -> None:
+    """Like `revert_to_state`, for a devnet of `grail devnet up`. It gets a new manager."""
+    options = ["--again", "--folder", str(current.folder)]
+    revert_to_state(
+        current,
+        state_name,
+        lambda: stop_manager(StateFolder(current.folder)),
+        lambda: start_daemon(current.name, options, lambda _: None),
     )

@@ -79,11 +79,11 @@ with all others."""
 PAYER = "roster-change.json"
 """The file in the state folder with the account that pays for roster changes."""
 
-HANDED_OVER = "entries-handed-over.txt"
+HANDED_OVER_FILE = "entries-handed-over.txt"
 """The file in the state folder that lists the operators that left, once the members have their
 entries of the keystore."""
 
-PAUSE = 0.2
+POLL_SECONDS = 0.2
 
 Read = TypeVar("Read")
 
@@ -91,41 +91,43 @@ COIN = 250_000
 """Sats of the coin that pays the fee of a roster change. This is far above any fee."""
 
 
-def _enclave(operator: Operator) -> TransportClient:
+def _make_enclave_client(operator: Operator) -> TransportClient:
     return TransportClient(clusters.sockets([operator]), 0)
 
 
-def _statement(operator: Operator) -> Statement:
+def _make_seat_statement(operator: Operator) -> Statement:
     return Statement(genesis.seat(operator.name, operator.key, operator.zones))
 
 
-async def _view(operator: Operator) -> RosterShown:
-    return RosterShown.from_fields(await ask(_enclave(operator), ROSTER_VIEW))
+async def _fetch_roster_view(operator: Operator) -> RosterShown:
+    return RosterShown.from_fields(await ask(_make_enclave_client(operator), ROSTER_VIEW))
 
 
-def _sockets(up: Mapping[str, Path | None], hosts: Sequence[Host]) -> nullcontext[Transport]:
+def _connect_by_sockets(
+    sockets_by_url: Mapping[str, Path | None], hosts: Sequence[Host]
+) -> nullcontext[Transport]:
     """Reach the enclaves of these hosts by their sockets, so that partitions do not matter."""
-    return nullcontext(SocketTransport([up.get(host.url) for host in hosts]))
+    return nullcontext(SocketTransport([sockets_by_url.get(host.url) for host in hosts]))
 
 
-def _newest(
-    views: Mapping[XOnlyKey, RosterShown], ground: SigningDomain
+def _tally_roster_views(
+    views: Mapping[XOnlyKey, RosterShown], domain: SigningDomain
 ) -> tuple[RosterState, frozenset[XOnlyKey]]:
-    """Return the roster that most enclaves report, and the members proven to have lied.
+    """Return the roster that most enclaves report, and the proven equivocators.
 
     Such a member signed two contradictory messages. No enclave links with it, so callers do not
     wait for it. Raises `Unavailable`.
     """
-    states = Counter(each.state for each in views.values() if each.state)
+    states = Counter(view.state for view in views.values() if view.state)
     if not states:
         raise Unavailable("no operator shows a roster")
-    ((newest, _),) = states.most_common(1)
-    guilty: set[XOnlyKey] = set()
-    for each in views.values():
+    ((majority_state, _),) = states.most_common(1)
+    equivocators: set[XOnlyKey] = set()
+    for view in views.values():
         with suppress(SignatureInvalid):
-            each.check(ground)
-            guilty |= each.guilty
-    return newest, frozenset(guilty)
+            view.check(domain)
+            equivocators |= view.guilty
+    return majority_state, frozenset(equivocators)
 
 
 @dataclass
@@ -138,17 +140,19 @@ class RosterChange:
     node: Node
     configuration: Configuration
     progress: Progress
-    _late: set[XOnlyKey] = field(default_factory=set)
+    _late_keys: set[XOnlyKey] = field(default_factory=set)
     """Operators that did not answer in time. Later steps do not wait for them again."""
 
     async def check(self, remove: Collection[str], add: int, quorum: int | None) -> None:
         """Raise `InvalidInput` if this change is impossible, before new operators are started."""
         state = await self.newest()
-        leaving = [self.file.operator(name) for name in sorted(set(remove))]
-        if gone := [operator.name for operator in leaving if operator.key not in state.keys]:
-            raise InvalidInput(f"{gone[0]} is no longer in the roster", hint="end it with `retire`")
-        check_provable(len(state.keys) + add - len(leaving), quorum or state.quorum)
-        next_roster.check_numbers(state, self.configuration, add, len(leaving), quorum or None)
+        leavers = [self.file.operator(name) for name in sorted(set(remove))]
+        if non_members := [operator.name for operator in leavers if operator.key not in state.keys]:
+            raise InvalidInput(
+                f"{non_members[0]} is no longer in the roster", hint="end it with `retire`"
+            )
+        check_provable(len(state.keys) + add - len(leavers), quorum or state.quorum)
+        next_roster.check_numbers(state, self.configuration, add, len(leavers), quorum or None)
 
     async def check_left(self, names: Collection[str]) -> None:
         """Make sure that the network no longer needs these operators.
@@ -157,115 +161,136 @@ class RosterChange:
         if one of them is in the newest roster, and `Unavailable` if entries could be lost.
         """
         state = await self.newest()
-        leaving = [operator for operator in self.file.operators if operator.name in names]
-        if both := sorted(o.name for o in leaving if o.key in state.keys):
+        leavers = [operator for operator in self.file.operators if operator.name in names]
+        if member_names := sorted(o.name for o in leavers if o.key in state.keys):
             raise InvalidInput(
-                f"{both[0]} is in the roster", hint="remove it by a roster change first"
+                f"{member_names[0]} is in the roster", hint="remove it by a roster change first"
             )
-        needed = [o for o in leaving if str(o.key) not in self._handed_over()]
-        down = sorted(o.name for o in needed if not self._alive(o))
-        if len(down) >= self.configuration.quorum:  # a quorum may be all who stored an entry
+        backup_holders = [o for o in leavers if str(o.key) not in self._read_handed_over_keys()]
+        offline_names = sorted(o.name for o in backup_holders if not self._is_enclave_running(o))
+        if (
+            len(offline_names) >= self.configuration.quorum
+        ):  # a quorum may be all who stored an entry
             raise Unavailable(
-                f"{', '.join(down)} are down, and may be the last to hold users' backups",
-                hint=f"start each, so that its backups are copied: grail devnet restart {down[0]}",
+                f"{', '.join(offline_names)} are down, and may be the last to hold users' backups",
+                hint=f"start each, so that its backups are copied: grail devnet restart {offline_names[0]}",
             )
-        if {o.key for o in needed} & await self._just_left():
-            await self._settle(state)
+        if {o.key for o in backup_holders} & await self._find_pending_leavers():
+            await self._finish_keystore_handover(state)
 
-    async def _just_left(self) -> set[XOnlyKey]:
+    async def _find_pending_leavers(self) -> set[XOnlyKey]:
         """Return the keys that the last change removed, unless their entries were copied."""
-        found = await self._done(self._up(), lambda operator: _enclave(operator).status())
-        seats = max((each.seats for each in found.values()), key=len, default=())
-        left = set(seats[-2].keys) - set(seats[-1].keys) if len(seats) > 1 else set()
-        return {key for key in left if str(key) not in self._handed_over()}
+        statuses = await self._gather_from_operators(
+            self._list_live_operators(), lambda operator: _make_enclave_client(operator).status()
+        )
+        seats = max((status.seats for status in statuses.values()), key=len, default=())
+        removed_keys = set(seats[-2].keys) - set(seats[-1].keys) if len(seats) > 1 else set()
+        return {key for key in removed_keys if str(key) not in self._read_handed_over_keys()}
 
-    async def _settle(self, state: RosterState) -> None:
+    async def _finish_keystore_handover(self, state: RosterState) -> None:
         """Have the members copy the keystore's entries that their hosts have not copied yet.
 
         Raises `Unavailable` unless a quorum then has all entries and apps of the previous roster.
         """
-        copied = await self._apps_copied(state)
-        up = self._up()
-        sockets = dict(zip((o.url for o in up), clusters.sockets(up).sockets, strict=True))
-        peers = Peers([Host(o.url, "", o.key) for o in up], partial(_sockets, sockets))
-        said = await self._done(
-            [o for o in up if o.key in state.keys],
-            lambda o: handover.settle(_enclave(o), peers, _statement(o), copied.get(o.key, 0)),
+        app_epochs = await self._wait_for_app_copies(state)
+        live_operators = self._list_live_operators()
+        sockets = dict(
+            zip(
+                (o.url for o in live_operators),
+                clusters.sockets(live_operators).sockets,
+                strict=True,
+            )
         )
-        if lacking := handover.missing(state, said.values()):
-            raise Unavailable(str(lacking), hint=f"{lacking.hint}; see: grail devnet status")
-        keys = "\n".join(sorted(self._handed_over() | set(map(str, await self._just_left()))))
-        write_private(self.folder.path / HANDED_OVER, keys.encode())
+        peers = Peers(
+            [Host(o.url, "", o.key) for o in live_operators], partial(_connect_by_sockets, sockets)
+        )
+        statements = await self._gather_from_operators(
+            [o for o in live_operators if o.key in state.keys],
+            lambda o: handover.settle(
+                _make_enclave_client(o), peers, _make_seat_statement(o), app_epochs.get(o.key, 0)
+            ),
+        )
+        if shortfall := handover.missing(state, statements.values()):
+            raise Unavailable(str(shortfall), hint=f"{shortfall.hint}; see: grail devnet status")
+        keys = "\n".join(
+            sorted(
+                self._read_handed_over_keys() | set(map(str, await self._find_pending_leavers()))
+            )
+        )
+        write_private(self.folder.path / HANDED_OVER_FILE, keys.encode())
 
-    async def _apps_copied(self, state: RosterState) -> dict[XOnlyKey, int]:
+    async def _wait_for_app_copies(self, state: RosterState) -> dict[XOnlyKey, int]:
         """Wait while the members' hosts copy apps. Returns the epoch that each has reached."""
-        members = self._up(state.keys)
+        members = self._list_live_operators(state.keys)
         async with HttpTransport(
             [Host(o.url, self.file.token) for o in members], timeout=5
         ) as hosts:
 
-            async def stock(operator: Operator) -> apps.Stock:
-                at = members.index(operator)
-                return apps.Stock.parse(await hosts.post(at, apps.STOCK, apps.ask_stock()))
+            async def fetch_app_inventory(operator: Operator) -> apps.Stock:
+                index = members.index(operator)
+                return apps.Stock.parse(await hosts.post(index, apps.STOCK, apps.ask_stock()))
 
             deadline = time.monotonic() + FOLLOW_SECONDS
             while True:
-                stocks = await self._done(members, stock)
-                epochs = {key: each.epoch for key, each in stocks.items()}
-                done = sum(epoch >= state.epoch for epoch in epochs.values())
-                if done >= min(state.quorum, len(members)) or time.monotonic() > deadline:
+                stocks = await self._gather_from_operators(members, fetch_app_inventory)
+                epochs = {key: inventory.epoch for key, inventory in stocks.items()}
+                synced_count = sum(epoch >= state.epoch for epoch in epochs.values())
+                if synced_count >= min(state.quorum, len(members)) or time.monotonic() > deadline:
                     return epochs
-                await anyio.sleep(PAUSE)
+                await anyio.sleep(POLL_SECONDS)
 
-    def _handed_over(self) -> set[str]:
+    def _read_handed_over_keys(self) -> set[str]:
         """Return the keys, in hex, of the operators that left and whose entries were copied."""
-        return set((read_private(self.folder.path / HANDED_OVER) or b"").decode().split())
+        return set((read_private(self.folder.path / HANDED_OVER_FILE) or b"").decode().split())
 
     async def join(self, count: int) -> NetworkFile:
         """Start new operators. When this returns, they have read the rosters from the chain."""
         with bitcoind_process.free_ports(count) as ports:
-            found = await self._begun(ports)
-        self.file = self._with((*self.file.operators, *found))
-        await self._on_record(found, (await self.newest()).epoch)
+            newcomers = await self._start_new_operators(ports)
+        self.file = self._save_operator_list((*self.file.operators, *newcomers))
+        await self._wait_for_epoch(newcomers, (await self.newest()).epoch)
         return self.file
 
-    async def _begun(self, ports: Sequence[int]) -> list[Operator]:
+    async def _start_new_operators(self, ports: Sequence[int]) -> list[Operator]:
         """Start an operator at each of these ports, and return when their enclaves answer."""
-        taken = sorted(self.file.operators, key=lambda operator: operator.name)
-        numbers = [int(operator.name.rpartition("-")[2]) for operator in taken]
-        first, count = max(numbers), len(ports)
+        operators = sorted(self.file.operators, key=lambda operator: operator.name)
+        numbers = [int(operator.name.rpartition("-")[2]) for operator in operators]
+        first_index, count = max(numbers), len(ports)
         # Skip the names of removed operators: a newcomer could not open the records that they left.
-        while self.folder.credentials(genesis.operator_name(first)).exists():
-            first += 1
-        urls = {number: o.url for number, o in zip(numbers, taken, strict=True)}
-        urls |= {first + 1 + at: f"http://127.0.0.1:{port}" for at, port in enumerate(ports)}
+        while self.folder.credentials(genesis.operator_name(first_index)).exists():
+            first_index += 1
+        urls = {number: o.url for number, o in zip(numbers, operators, strict=True)}
+        urls |= {
+            first_index + 1 + offset: f"http://127.0.0.1:{port}"
+            for offset, port in enumerate(ports)
+        }
         # Removed operators leave gaps in the numbers. Each gap gets a URL where nobody listens.
         hosts = [
             Host(urls.get(number, NOBODY.url), self.file.token)
-            for number in range(1, first + count + 1)
+            for number in range(1, first_index + count + 1)
         ]
-        replicas = max(len(operator.zones) for operator in taken)
-        zones = len(clusters.zones_in(taken))
-        plan = Plan(first + count, replicas=replicas, zones=zones)
-        started = Started(plan, self.folder, self.backend, self.progress)
-        started.token = self.file.token
-        which = range(first, first + count)
+        replicas = max(len(operator.zones) for operator in operators)
+        zones = len(clusters.zones_in(operators))
+        plan = Plan(first_index + count, replicas=replicas, zones=zones)
+        startup = Started(plan, self.folder, self.backend, self.progress)
+        startup.token = self.file.token
+        indices = range(first_index, first_index + count)
         launcher = Launcher.resume(self.folder)
-        nodes = [node for node in plan.nodes if operator_of(node) in plan.names[first:]]
-        self.backend.start(f"{NSM}-{first + 1}", {NSM: launcher.modules(nodes)})
-        await started.start_operators(self.node, hosts, which, launcher)
-        found = []
+        nodes = [node for node in plan.nodes if operator_of(node) in plan.names[first_index:]]
+        self.backend.start(f"{NSM}-{first_index + 1}", {NSM: launcher.modules(nodes)})
+        await startup.start_operators(self.node, hosts, indices, launcher)
+        newcomers = []
         async with HttpTransport(hosts, timeout=READY_SECONDS) as transport:
             deadline = time.monotonic() + READY_SECONDS
-            for index in which:
-                status = await started.wait_for(transport, index, deadline)
+            for index in indices:
+                status = await startup.wait_for(transport, index, deadline)
                 name = genesis.operator_name(index)
                 url = hosts[index].url
                 socket = self.folder.socket(plan.nodes[index])
-                found.append(Operator(name, status.key, url, socket, plan.zones_of(index)))
+                newcomers.append(Operator(name, status.key, url, socket, plan.zones_of(index)))
                 self.progress(f"{name} has started")
-        await started.start_standbys(which, launcher)
-        return found
+        await startup.start_standbys(indices, launcher)
+        return newcomers
 
     async def runs(self, build: str) -> tuple[Image, tuple[str, ...]]:
         """Return an accepted build, and the names of the operators that run this build.
@@ -273,18 +298,20 @@ class RosterChange:
         `build` is the first digits of the build's PCR0 in hex. Raises `InvalidInput` unless exactly
         one accepted build begins with these digits.
         """
-        views = await self._views()
-        last, _ = _newest(views, self._ground)
-        found = [image for image in last.images if image[0].hex().startswith(build.lower())]
-        if len(found) != 1:
+        views = await self._fetch_roster_views()
+        state, _ = _tally_roster_views(views, self._signing_domain)
+        matches = [image for image in state.images if image[0].hex().startswith(build.lower())]
+        if len(matches) != 1:
             raise InvalidInput(
-                f"{len(found)} accepted builds begin with {build[:24]!r}",
-                hint=", ".join(image[0].hex()[:12] for image in last.images),
+                f"{len(matches)} accepted builds begin with {build[:24]!r}",
+                hint=", ".join(image[0].hex()[:12] for image in state.images),
             )
         # This uses the attestation documents that the other members have verified.
-        members = together(views, {}, last).members
-        running = {member.seat.key for member in members if member.image == found[0][0]}
-        return found[0], tuple(sorted(o.name for o in self.file.operators if o.key in running))
+        members = together(views, {}, state).members
+        member_keys = {member.seat.key for member in members if member.image == matches[0][0]}
+        return matches[0], tuple(
+            sorted(o.name for o in self.file.operators if o.key in member_keys)
+        )
 
     async def leave(self, operator: Operator, *, leaving: bool) -> None:
         """Have an operator ask to leave the roster, or withdraw that request.
@@ -294,10 +321,10 @@ class RosterChange:
         """
         if operator.key not in (await self.newest()).keys:
             raise InvalidInput(f"{operator.name} is no longer in the newest roster")
-        await next_roster.leave(_enclave(operator), leaving=leaving)
+        await next_roster.leave(_make_enclave_client(operator), leaving=leaving)
         deadline = time.monotonic() + FOLLOW_SECONDS
         while True:
-            members = together(await self._views(), {}).members
+            members = together(await self._fetch_roster_views(), {}).members
             if any(m.seat.key == operator.key and m.leaving == leaving for m in members):
                 return
             if time.monotonic() > deadline:
@@ -306,95 +333,104 @@ class RosterChange:
                     f"in {FOLLOW_SECONDS:.0f} s",
                     hint="see which operators are cut off: grail roster",
                 )
-            await anyio.sleep(PAUSE)
+            await anyio.sleep(POLL_SECONDS)
 
-    async def _done(
-        self, operators: Sequence[Operator], work: Callable[[Operator], Awaitable[Read]]
+    async def _gather_from_operators(
+        self, operators: Sequence[Operator], task: Callable[[Operator], Awaitable[Read]]
     ) -> dict[XOnlyKey, Read]:
-        """Do work for all these operators at once. Returns the results by key, without failures."""
+        """Run `task` for these operators concurrently. Returns the successful results by key."""
         results: dict[XOnlyKey, Read] = {}
 
-        async def one(operator: Operator) -> None:
+        async def run_task(operator: Operator) -> None:
             with suppress(GrailError):
-                results[operator.key] = await work(operator)
+                results[operator.key] = await task(operator)
 
         async with anyio.create_task_group() as group:
             for operator in operators:
-                group.start_soon(one, operator)
+                group.start_soon(run_task, operator)
         return results
 
-    async def _until(
+    async def _poll_until_ready(
         self,
         operators: Sequence[Operator],
         rosters: Sequence[Roster | RosterState | KeyTerms],
-        done: Callable[[Operator], Awaitable[bool]],
-        what: str,
+        is_ready: Callable[[Operator], Awaitable[bool]],
+        description: str,
     ) -> list[Operator]:
-        """Ask these operators until `done` is true for all of them.
+        """Poll these operators until `is_ready` is true for all of them.
 
         After `LATE_SECONDS`, a quorum of each of the `rosters` suffices. Returns the operators for
-        which `done` is true. Raises `Unavailable`.
+        which `is_ready` is true. Raises `Unavailable`.
         """
-        begun = time.monotonic()
+        start_time = time.monotonic()
         while True:
-            answers = await self._done(operators, done)
+            answers = await self._gather_from_operators(operators, is_ready)
             ready = [operator for operator in operators if answers.get(operator.key)]
-            waited, keys = time.monotonic() - begun, {operator.key for operator in ready}
-            enough = rosters and all(len(keys & {*each.keys}) >= each.quorum for each in rosters)
-            missing = {operator.key for operator in operators} - keys
-            if not missing or (enough and (missing <= self._late or waited > LATE_SECONDS)):
-                self._late |= missing
+            elapsed, ready_keys = (
+                time.monotonic() - start_time,
+                {operator.key for operator in ready},
+            )
+            has_quorums = rosters and all(
+                len(ready_keys & {*roster.keys}) >= roster.quorum for roster in rosters
+            )
+            missing = {operator.key for operator in operators} - ready_keys
+            if not missing or (
+                has_quorums and (missing <= self._late_keys or elapsed > LATE_SECONDS)
+            ):
+                self._late_keys |= missing
                 return ready
-            if waited > FOLLOW_SECONDS:
-                late = sorted(o.name for o in operators if o.key in missing)
+            if elapsed > FOLLOW_SECONDS:
+                late_names = sorted(o.name for o in operators if o.key in missing)
                 raise Unavailable(
-                    f"{len(ready)} of {len(operators)} operators were {what} in {waited:.0f} s",
-                    hint=f"look for the cause in the logs: grail devnet logs {late[0]}",
+                    f"{len(ready)} of {len(operators)} operators were {description} in {elapsed:.0f} s",
+                    hint=f"look for the cause in the logs: grail devnet logs {late_names[0]}",
                 )
-            await anyio.sleep(PAUSE)
+            await anyio.sleep(POLL_SECONDS)
 
     async def newest(self) -> RosterState:
         """Return the newest roster that enclaves report. Raises `Unavailable`."""
-        return (await self._known())[0]
+        return (await self._wait_for_roster())[0]
 
-    async def _views(self) -> dict[XOnlyKey, RosterShown]:
-        return await self._done(self._up(), _view)
+    async def _fetch_roster_views(self) -> dict[XOnlyKey, RosterShown]:
+        return await self._gather_from_operators(self._list_live_operators(), _fetch_roster_view)
 
-    async def _known(self) -> tuple[RosterState, frozenset[XOnlyKey]]:
-        """Like `_newest()`, but wait for enclaves that have just started. Raises `Unavailable`."""
+    async def _wait_for_roster(self) -> tuple[RosterState, frozenset[XOnlyKey]]:
+        """Retry `_tally_roster_views()` while enclaves start. Raises `Unavailable`."""
         deadline = time.monotonic() + FOLLOW_SECONDS
         while True:
             try:
-                return _newest(await self._views(), self._ground)
+                return _tally_roster_views(await self._fetch_roster_views(), self._signing_domain)
             except Unavailable:
-                if not self._up() or time.monotonic() > deadline:
+                if not self._list_live_operators() or time.monotonic() > deadline:
                     raise
-            await anyio.sleep(PAUSE)
+            await anyio.sleep(POLL_SECONDS)
 
     @property
-    def _ground(self) -> SigningDomain:
+    def _signing_domain(self) -> SigningDomain:
         return SigningDomain(self.configuration.network.id, self.configuration.digest)
 
     async def in_step(self, roster: Roster) -> None:
-        """Return when the members know the roster, and receive each other's heartbeats."""
-        _, guilty = await self._known()
-        members = self._up(set(roster.keys) - guilty)
+        """Wait until the members are in sync: they know the roster, and exchange heartbeats."""
+        _, equivocators = await self._wait_for_roster()
+        members = self._list_live_operators(set(roster.keys) - equivocators)
 
-        async def known(operator: Operator) -> bool:
-            shown = await _view(operator)
-            state = shown.state
-            heard = genesis.all_alive(shown, min(len(members), roster.quorum))
-            return state is not None and state.roster == roster and heard
+        async def is_in_sync(operator: Operator) -> bool:
+            view = await _fetch_roster_view(operator)
+            state = view.state
+            has_heartbeats = genesis.all_alive(view, min(len(members), roster.quorum))
+            return state is not None and state.roster == roster and has_heartbeats
 
-        what = f"in step with the roster of epoch {roster.epoch}"
-        await self._until(members, [roster], known, what)
+        description = f"in step with the roster of epoch {roster.epoch}"
+        await self._poll_until_ready(members, [roster], is_in_sync, description)
 
     def without(self, names: Collection[str]) -> NetworkFile:
         """Remove these operators from the network's file and from the hosts' settings."""
-        self.file = self._with([o for o in self.file.operators if o.name not in names])
+        self.file = self._save_operator_list(
+            [o for o in self.file.operators if o.name not in names]
+        )
         return self.file
 
-    def _with(self, operators: Sequence[Operator]) -> NetworkFile:
+    def _save_operator_list(self, operators: Sequence[Operator]) -> NetworkFile:
         """Save the network's file with these operators, and update the settings of all hosts."""
         file = replace(self.file, operators=tuple(sorted(operators, key=lambda o: o.key)))
         file.save()
@@ -409,38 +445,47 @@ class RosterChange:
         images: Collection[Image] | None,
     ) -> Roster:
         """Make the next roster. New members sign it, and the old operators agree to it."""
-        last, guilty = await self._known()
+        old_state, equivocators = await self._wait_for_roster()
         state = next_roster.propose(
-            last,
+            old_state,
             self.configuration,
-            add=[_statement(operator).seat for operator in joined],
-            remove=set(last.keys) - {member.key for member in members},
-            quorum=quorum or last.quorum,
+            add=[_make_seat_statement(operator).seat for operator in joined],
+            remove=set(old_state.keys) - {member.key for member in members},
+            quorum=quorum or old_state.quorum,
             images=images,
         )
-        old, refusals = self._up(set(last.keys) - guilty), list[str]()
-        said = {operator.key: _statement(operator) for operator in (*joined, *old)}
+        old_members, rejections = (
+            self._list_live_operators(set(old_state.keys) - equivocators),
+            list[str](),
+        )
+        statements = {
+            operator.key: _make_seat_statement(operator) for operator in (*joined, *old_members)
+        }
 
-        async def agreed(operator: Operator) -> bool:
-            own, others = said[operator.key], list(said.values())
+        async def request_agreement(operator: Operator) -> bool:
+            statement, others = statements[operator.key], list(statements.values())
             try:
-                own = await next_roster.agree(_enclave(operator), last, state, own, others)
+                statement = await next_roster.agree(
+                    _make_enclave_client(operator), old_state, state, statement, others
+                )
             except Refused as exc:
-                refusals.append(f"{operator.name}: {exc}")
+                rejections.append(f"{operator.name}: {exc}")
                 return True  # a quorum may agree without it
-            said[operator.key] = own
-            return own.agreed == state.digest and not own.unlinked
+            statements[operator.key] = statement
+            return statement.agreed == state.digest and not statement.unlinked
 
-        await self._until(joined, [], agreed, "ready to join")
-        if joined and not refusals:
+        await self._poll_until_ready(joined, [], request_agreement, "ready to join")
+        if joined and not rejections:
             self.progress("linking with the new operators")
-        if not refusals:
-            await self._until(old, [last], agreed, "linked with the newcomers")
-        if lacking := next_roster.missing(last, state, said.values()):
-            raise Unavailable(min(refusals, default=str(lacking)))
+        if not rejections:
+            await self._poll_until_ready(
+                old_members, [old_state], request_agreement, "linked with the newcomers"
+            )
+        if shortfall := next_roster.missing(old_state, state, statements.values()):
+            raise Unavailable(min(rejections, default=str(shortfall)))
         return state.roster
 
-    def _payer(self, session: Session) -> Account:
+    def _load_or_create_payer(self, session: Session) -> Account:
         """Return the account that pays the fee of the roster change.
 
         The faucet cannot pay. Its coins are in blocks before the first header that enclaves know,
@@ -449,11 +494,11 @@ class RosterChange:
         path, chain = self.folder.path / PAYER, session.network.chain
         return Account.load(path, chain) if path.exists() else Account.create(path, chain)
 
-    async def _fund(self, payer: Account, coins: int) -> None:
+    async def _fund_payer(self, payer: Account, coin_count: int) -> None:
         """Pay the account a confirmed coin for each transaction that it will send."""
-        await self._faucet().pay([(payer.address, COIN)] * coins)
+        await self._open_faucet().pay([(payer.address, COIN)] * coin_count)
 
-    def _faucet(self) -> Faucet:
+    def _open_faucet(self) -> Faucet:
         network = self.configuration.network
         return Faucet.open(self.node, self.folder.path, network.grail_outpoint, network.chain)
 
@@ -464,36 +509,45 @@ class RosterChange:
         """
         session = await Session.open(self.file, await anyio.to_thread.run_sync(shipped))
         try:
-            if not (faucet := self._faucet()).mines:  # the last change may still lack blocks
-                await faucet.confirm(session.nft_ports()[-1][0].txid, session.network.k)
-            await self._has_key(session.scopes()[-1])
+            if not (
+                faucet := self._open_faucet()
+            ).can_mine:  # the last change may still lack blocks
+                await faucet.confirm_tx(session.nft_ports()[-1][0].txid, session.network.k)
+            await self._wait_for_key_shares(session.scopes()[-1])
         finally:
             await session.close()
-        if self._up(await self._just_left()):  # the last change was interrupted
-            await self._settle(await self.newest())
+        if self._list_live_operators(
+            await self._find_pending_leavers()
+        ):  # the last change was interrupted
+            await self._finish_keystore_handover(await self.newest())
 
-    async def _has_key(self, scope: Scope) -> None:
+    async def _wait_for_key_shares(self, scope: Scope) -> None:
         """Return when the members of this scope's roster have their shares of the key."""
-        _, guilty = await self._known()
-        members, terms = self._up(set(scope.keys) - guilty), KeyTerms(scope.keys, scope.quorum)
+        _, equivocators = await self._wait_for_roster()
+        members, terms = (
+            self._list_live_operators(set(scope.keys) - equivocators),
+            KeyTerms(scope.keys, scope.quorum),
+        )
 
-        async def begun(operator: Operator) -> bool:
-            enclave = _enclave(operator)
+        async def has_active_share(operator: Operator) -> bool:
+            enclave = _make_enclave_client(operator)
             seats = (await enclave.status()).seats
             return await enclave.has_share(terms) and bool(seats and seats[-1].begun)
 
-        await self._until(members, [terms], begun, "given their share of the key")
+        await self._poll_until_ready(
+            members, [terms], has_active_share, "given their share of the key"
+        )
 
-    def _up(self, keys: Collection[XOnlyKey] | None = None) -> list[Operator]:
-        chosen = (o for o in self.file.operators if keys is None or o.key in keys)
-        return list(filter(self._alive, chosen))
+    def _list_live_operators(self, keys: Collection[XOnlyKey] | None = None) -> list[Operator]:
+        candidates = (o for o in self.file.operators if keys is None or o.key in keys)
+        return list(filter(self._is_enclave_running, candidates))
 
-    def _alive(self, operator: Operator) -> bool:
+    def _is_enclave_running(self, operator: Operator) -> bool:
         name = f"{clusters.working(operator)[1]}/enclave"
-        found = (each for each in self.backend.processes() if each.name == name)
-        return any(each.alive and not each.paused for each in found)
+        processes = (process for process in self.backend.processes() if process.name == name)
+        return any(process.alive and not process.paused for process in processes)
 
-    async def _on_record(
+    async def _wait_for_epoch(
         self, operators: Sequence[Operator], epoch: int, rosters: Sequence[Roster] = ()
     ) -> None:
         """Return when these operators have found the roster of this epoch on the chain.
@@ -501,12 +555,12 @@ class RosterChange:
         Raises `Unavailable`.
         """
 
-        async def known(operator: Operator) -> bool:
-            shown = (await _enclave(operator).status()).epoch
-            return shown is not None and shown >= epoch
+        async def has_reached_epoch(operator: Operator) -> bool:
+            enclave_epoch = (await _make_enclave_client(operator).status()).epoch
+            return enclave_epoch is not None and enclave_epoch >= epoch
 
-        what = f"shown the roster of epoch {epoch}"
-        await self._until(operators, rosters, known, what)
+        description = f"shown the roster of epoch {epoch}"
+        await self._poll_until_ready(operators, rosters, has_reached_epoch, description)
 
     async def run(
         self,
@@ -522,48 +576,48 @@ class RosterChange:
         """
         session = await Session.open(self.file, await anyio.to_thread.run_sync(shipped))
         try:
-            return await self._change(session, remove, quorum, before, images)
+            return await self._execute_change(session, remove, quorum, before, images)
         finally:
             await session.close()
 
-    async def _change(
+    async def _execute_change(
         self,
         session: Session,
         remove: Collection[str],
         quorum: int | None,
-        names: Collection[str],
+        old_names: Collection[str],
         images: Collection[Image] | None,
     ) -> RosterChanged:
-        ruling, payer = session.context().roster, self._payer(session)
+        old_roster, payer = session.context().roster, self._load_or_create_payer(session)
         session.ledger.watch_scripts([payer.script])
-        joined = [o for o in self.file.operators if o.name not in names]
-        stay = [
-            o for o in self.file.operators if o.key in ruling.keys and o.name not in set(remove)
+        newcomers = [o for o in self.file.operators if o.name not in old_names]
+        remaining_members = [
+            o for o in self.file.operators if o.key in old_roster.keys and o.name not in set(remove)
         ]
-        members = [*stay, *joined]
-        before = await books(session)
-        roster = await self.agree(members, joined, quorum, images)
+        members = [*remaining_members, *newcomers]
+        reserves_before = await books(session)
+        roster = await self.agree(members, newcomers, quorum, images)
         self.progress(f"roster of epoch {roster.epoch}")
-        await self._fund(payer, 1)
+        await self._fund_payer(payer, 1)
         spell = await publish_roster(session, payer, roster)
-        await self._faucet().confirm(spell.txid, session.network.k)
+        await self._open_faucet().confirm_tx(spell.txid, session.network.k)
         await session.refresh()
         self.progress(f"the spell is {session.network.k} blocks deep")
-        both = self._up({*ruling.keys, *roster.keys})
-        await self._on_record(both, roster.epoch, [ruling, roster])
+        participants = self._list_live_operators({*old_roster.keys, *roster.keys})
+        await self._wait_for_epoch(participants, roster.epoch, [old_roster, roster])
         self.progress("handing the key over to the next roster")
-        await self._has_key(session.scopes()[-1])
+        await self._wait_for_key_shares(session.scopes()[-1])
         self.progress("waiting for heartbeats")
         await self.in_step(roster)
-        if roster.keys != ruling.keys:
-            await self._settle(await self.newest())
-        after = await books(session)
+        if roster.keys != old_roster.keys:
+            await self._finish_keystore_handover(await self.newest())
+        reserves_after = await books(session)
         return RosterChanged(
             roster.epoch,
             spell,
             (),
-            tuple(o.name for o in joined),
+            tuple(o.name for o in newcomers),
             tuple(sorted(o.name for o in self.file.operators if o not in members)),
-            before,
-            after,
+            reserves_before,
+            reserves_after,
         )

@@ -25,15 +25,15 @@ from typing import Final
 from grail.errors import DecodeError, Unavailable
 from grail.storage import network_file
 from grail.storage.private_files import private_folder, state_root, unwritable, write_private
-from grail_devnet.backend.processes import FILE as PROCESSES
+from grail_devnet.backend.processes import PROCESSES_FILE as PROCESSES
 from grail_devnet.image.launch import removed
-from grail_devnet.network.state import FUNDED, MANAGER, Claim, StateFolder
+from grail_devnet.network.state import FUNDED_DIR, MANAGER_FILE, Claim, StateFolder
 
 MANIFEST: Final = "manifest.json"
 """The file of a state that has a fingerprint of each other file. Not every state has one: earlier
 versions wrote none, and neither does `set_aside`."""
 
-LEFT: Final = {"run", "requests", "stopped", PROCESSES, MANAGER, MANIFEST}
+LEFT: Final = {"run", "requests", "stopped", PROCESSES, MANAGER_FILE, MANIFEST}
 """Files that are not copied, because only running processes or only a saved state need them."""
 
 
@@ -43,16 +43,16 @@ def folder_of(name: str) -> Path:
     return private_folder(private_folder(state_root()) / "saved") / name
 
 
-def temporary_name() -> str:
+def allocate_snapshot_name() -> str:
     """Return a new name for a snapshot, and delete the snapshots that killed programs left."""
     for state in folder_of("snapshot").parent.iterdir():
-        found = re.fullmatch(r"snapshot-(\d+)-[0-9a-f]{12}", state.name)
-        if found and network_file.start_time(int(found[1])) is None:
-            remove(state)
+        match = re.fullmatch(r"snapshot-(\d+)-[0-9a-f]{12}", state.name)
+        if match and network_file.start_time(int(match[1])) is None:
+            delete_state(state)
     return f"snapshot-{os.getpid()}-{secrets.token_hex(6)}"
 
 
-def remove(state: Path) -> None:
+def delete_state(state: Path) -> None:
     """Delete the folder of a saved state, if it is still there."""
     with suppress(OSError):
         removed(state)
@@ -65,11 +65,11 @@ def save(network: Path, name: str) -> Path:
     written, and `DecodeError` if the network's folder is damaged. An earlier state then stays.
     """
     target = folder_of(name)
-    with _copy(network, target) as copy:
-        _check_is_network(copy, f"the network in {network}", "nothing was saved")
+    with _stage_folder_copy(network, target) as copy:
+        _check_network_file(copy, f"the network in {network}", "nothing was saved")
         try:
             files = sorted(path for path in copy.rglob("*") if path.is_file())
-            manifest = {str(path.relative_to(copy)): _fingerprint(path) for path in files}
+            manifest = {str(path.relative_to(copy)): _hash_file(path) for path in files}
             if target.exists():  # after a power cut, one of the two states must be whole
                 for path in files:
                     with path.open("rb") as file:
@@ -77,7 +77,7 @@ def save(network: Path, name: str) -> Path:
         except OSError as exc:
             raise unwritable(target, exc) from exc
         write_private(copy / MANIFEST, json.dumps(manifest, indent=1).encode())
-        _replace(target, copy)
+        _replace_folder(target, copy)
     return target
 
 
@@ -88,9 +88,9 @@ def restore(name: str, network: Path, end: Callable[[], object] = lambda: None) 
     and is called when the copy is complete. Raises the same errors as `check`, and `Unavailable` if
     the copy cannot be written. Nothing changes then.
     """
-    with _copy(check(name), network) as copy:
+    with _stage_folder_copy(check(name), network) as copy:
         end()
-        _replace(network, copy)
+        _replace_folder(network, copy)
 
 
 def restore_and_start(
@@ -106,23 +106,21 @@ def restore_and_start(
     """
     source = check(name)
     StateFolder(network).check_known()
-    with _copy(source, network) as copy:
+    with _stage_folder_copy(source, network) as copy:
         stop()
-        earlier = _move_to_saved(network)
+        backup = _move_to_saved_states(network)
         try:
             copy.rename(network)
             start()
         except BaseException:
             if network.exists():
                 Claim.take(network).release()
-            shutil.move(earlier, network)
+            shutil.move(backup, network)
             raise
     if (source / MANIFEST).exists():
-        removed(earlier)
+        removed(backup)
         return ""
-    return (
-        f"state {name} has no manifest to check, so the network that it replaced {_kept(earlier)}"
-    )
+    return f"state {name} has no manifest to check, so the network that it replaced {_format_backup_notice(backup)}"
 
 
 def check(name: str) -> Path:
@@ -133,13 +131,13 @@ def check(name: str) -> Path:
     """
     source = folder_of(name)
     if not source.exists():
-        known = ", ".join(sorted(path.name for path in source.parent.glob("[!.]*"))) or "none"
-        raise Unavailable(f"no state {name!r} is saved", hint=f"there are: {known}")
-    _check_is_network(source, f"state {name!r}", f"copy {source} again, or load another state")
-    if (source / MANIFEST).exists() and (damaged := _damaged_files(source)):
-        more = f" (and {len(damaged) - 1:,} more)" if len(damaged) > 1 else ""
+        saved_names = ", ".join(sorted(path.name for path in source.parent.glob("[!.]*"))) or "none"
+        raise Unavailable(f"no state {name!r} is saved", hint=f"there are: {saved_names}")
+    _check_network_file(source, f"state {name!r}", f"copy {source} again, or load another state")
+    if (source / MANIFEST).exists() and (damaged_files := _find_damaged_files(source)):
+        suffix = f" (and {len(damaged_files) - 1:,} more)" if len(damaged_files) > 1 else ""
         raise DecodeError(
-            f"state {name!r} is damaged: {damaged[0]}{more} is missing or has changed",
+            f"state {name!r} is damaged: {damaged_files[0]}{suffix} is missing or has changed",
             hint=f"copy it again; to load it as it is, delete {source / MANIFEST}",
         )
     return source
@@ -155,52 +153,54 @@ def set_aside(network: Path) -> str:
     """
     folder = StateFolder(network)
     folder.check_not_stopped()
-    has_users = any(network.glob("wallets/*.json")) or any(network.glob(f"{FUNDED}/*"))
+    has_users = any(network.glob("wallets/*.json")) or any(network.glob(f"{FUNDED_DIR}/*"))
     if folder.manager() is not None or not has_users:
         return ""
     folder.check_known()
     claim = Claim.take(network, keep=True)
     try:
-        kept = _move_to_saved(network)
+        state_path = _move_to_saved_states(network)
     finally:
         claim.release()
-    return f"devnet {network.name} had ended without `down`. It {_kept(kept)}"
+    return f"devnet {network.name} had ended without `down`. It {_format_backup_notice(state_path)}"
 
 
-def _move_to_saved(network: Path) -> Path:
+def _move_to_saved_states(network: Path) -> Path:
     """Move a network's folder to the saved states, under a new name. Returns the new path."""
-    called = network.name if network_file.NAME.fullmatch(network.name) else "devnet"
-    moment = time.time()
+    base_name = network.name if network_file.NAME.fullmatch(network.name) else "devnet"
+    timestamp = time.time()
     while (
-        kept := folder_of(f"{called[:18]}-{time.strftime('%y%m%d-%H%M%S', time.localtime(moment))}")
+        target := folder_of(
+            f"{base_name[:18]}-{time.strftime('%y%m%d-%H%M%S', time.localtime(timestamp))}"
+        )
     ).exists():
-        moment += 1
+        timestamp += 1
     try:
-        shutil.move(network, kept)
+        shutil.move(network, target)
     except OSError as exc:
-        raise unwritable(kept, exc) from exc
-    return kept
+        raise unwritable(target, exc) from exc
+    return target
 
 
-def _kept(state: Path) -> str:
+def _format_backup_notice(state: Path) -> str:
     return (
         f"is kept, with its wallets, in {state}\n"
         f"to continue it: grail devnet load {state.name} --name old (or delete that folder)"
     )
 
 
-def _check_is_network(folder: Path, what: str, hint: str) -> None:
+def _check_network_file(folder: Path, description: str, hint: str) -> None:
     """Raise `DecodeError` unless clients can read the folder's network file, and `TooNew`."""
     StateFolder(folder).check_known()
     try:
         network_file.load(folder)
     except (DecodeError, Unavailable) as exc:
         raise DecodeError(
-            f"{what} is damaged: {network_file.FILE} is missing or cannot be read", hint=hint
+            f"{description} is damaged: {network_file.FILE} is missing or cannot be read", hint=hint
         ) from exc
 
 
-def _damaged_files(state: Path) -> list[str]:
+def _find_damaged_files(state: Path) -> list[str]:
     """The files of a state that differ from its manifest."""
     try:
         manifest = dict(json.loads((state / MANIFEST).read_bytes()))
@@ -209,23 +209,23 @@ def _damaged_files(state: Path) -> list[str]:
     damaged = set(manifest)
     for name, fingerprint in manifest.items():
         with suppress(OSError, ValueError, TypeError):
-            if _fingerprint(state / name) == fingerprint:
+            if _hash_file(state / name) == fingerprint:
                 damaged.remove(name)
     return sorted(map(str, damaged))
 
 
-def _fingerprint(path: Path) -> str:
+def _hash_file(path: Path) -> str:
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 @contextmanager
-def _copy(source: Path, target: Path) -> Iterator[Path]:
+def _stage_folder_copy(source: Path, target: Path) -> Iterator[Path]:
     """Yield a complete copy of a folder, beside `target`. It is removed unless it was renamed."""
-    copy = _beside(target)
+    copy = _make_temp_path(target)
     try:
         try:
-            _copy_all(source, copy)
+            _copy_tree(source, copy)
         except OSError as exc:
             raise unwritable(target, exc) from exc
         yield copy
@@ -234,38 +234,38 @@ def _copy(source: Path, target: Path) -> Iterator[Path]:
             removed(copy)
 
 
-def _replace(target: Path, copy: Path) -> None:
+def _replace_folder(target: Path, replacement: Path) -> None:
     """Give a folder the name `target`. An earlier folder of this name is deleted only then."""
-    earlier = _beside(target)
+    backup = _make_temp_path(target)
     if target.exists():
-        target.rename(earlier)
+        target.rename(backup)
     try:
-        copy.rename(target)
+        replacement.rename(target)
     finally:
-        if not target.exists() and earlier.exists():
-            earlier.rename(target)
-    if earlier.exists():
-        removed(earlier)
+        if not target.exists() and backup.exists():
+            backup.rename(target)
+    if backup.exists():
+        removed(backup)
 
 
-def _beside(target: Path) -> Path:
+def _make_temp_path(target: Path) -> Path:
     return target.with_name(f".{target.name}.{secrets.token_hex(4)}")
 
 
-def _copy_all(source: Path, target: Path) -> None:
+def _copy_tree(source: Path, target: Path) -> None:
     target.mkdir(mode=0o700)
     for entry in os.scandir(source):
         if entry.name in LEFT and source.joinpath(network_file.FILE).exists():
             continue
         with suppress(FileNotFoundError):  # a temporary file was renamed meanwhile
             if entry.is_dir(follow_symlinks=False):
-                _copy_all(Path(entry.path), target / entry.name)
+                _copy_tree(Path(entry.path), target / entry.name)
             elif entry.is_file(follow_symlinks=False):
-                _copy_file(entry, target / entry.name)
+                _copy_or_link_file(entry, target / entry.name)
     target.chmod(source.stat().st_mode & 0o777)
 
 
-def _copy_file(entry: os.DirEntry[str], target: Path) -> None:
+def _copy_or_link_file(entry: os.DirEntry[str], target: Path) -> None:
     """Copy a file. Read-only files are hard-linked instead: the enclave's files take 60 MB."""
     if not entry.stat(follow_symlinks=False).st_mode & 0o222:
         with suppress(OSError):

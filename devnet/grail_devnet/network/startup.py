@@ -97,11 +97,11 @@ class Plan:
     @property
     def nodes(self) -> list[str]:
         """The names of the operators' nodes: all first nodes, then all second nodes, and so on."""
-        found = [
+        nodes_per_operator = [
             list(nodes_of(name, self.zones_of(index)).values())
             for index, name in enumerate(self.names)
         ]
-        return [nodes[at] for at in range(self.replicas) for nodes in found]
+        return [nodes[replica] for replica in range(self.replicas) for nodes in nodes_per_operator]
 
 
 @dataclass
@@ -128,41 +128,41 @@ class Started:
         """Start the network. When this returns, clients can connect."""
         with bitcoind_process.free_ports(2 + self.plan.operators) as ports:
             node_port, self.key_port, *host_ports = ports
-            return await self._run(name, manager, node_port, host_ports)
+            return await self._start_network(name, manager, node_port, host_ports)
 
-    async def _run(
+    async def _start_network(
         self, name: str, manager: tuple[int, int], node_port: int, host_ports: list[int]
     ) -> NetworkFile:
         if self.plan.node_port is not None:
             node_port = self.plan.node_port
             bitcoind_process.check_port(node_port)
-        place = f"http://127.0.0.1:{node_port}", bitcoind_process.cookie(self.folder.node)
+        url_and_cookie = f"http://127.0.0.1:{node_port}", bitcoind_process.cookie(self.folder.node)
         if self.plan.node is not None:
-            place = self.plan.node.keep(self.folder.path)
+            url_and_cookie = self.plan.node.save_to_folder(self.folder.path)
         for key in self.plan.keys.ceremony.keys if self.plan.keys else ():
             HashedFiles(self.folder.files).put(key.read())
-        async with Node(*place) as node:
+        async with Node(*url_and_cookie) as node:
             self.progress("bitcoind")
-            binary = await self._start_node(node, node_port)
-            app, faucet, launcher = await self._node_app_and_image(node, binary)
+            binary = await self._start_bitcoin_node(node, node_port)
+            app, faucet, launcher = await self._prepare_app_faucet_and_image(node, binary)
             configuration = await genesis.configure(
                 faucet, app, self.plan.operators, self.plan.quorum, launcher.attesting()
             )
             write_private(self.folder.configuration, configuration.to_json().encode())
             write_private(self.folder.bundle, app.bundle.serialize())
             self.progress(f"{self.plan.operators} operators")
-            statuses = await self._operators(node, host_ports, launcher)
+            statuses = await self._start_all_operators(node, host_ports, launcher)
             self.progress("first roster")
-            first = self.plan.nodes[: self.plan.operators]
-            sockets = SocketTransport([self.folder.socket(node) for node in first])
+            first_nodes = self.plan.nodes[: self.plan.operators]
+            sockets = SocketTransport([self.folder.socket(node) for node in first_nodes])
             keys = [status.key for status in statuses]
-            spread = self.plan.replicas, self.plan.zones
-            roster = await genesis.agree_on_roster(sockets, configuration, keys, *spread)
+            placement = self.plan.replicas, self.plan.zones
+            roster = await genesis.agree_on_roster(sockets, configuration, keys, *placement)
             if self.plan.deploy:
                 self.progress("zkBTC")
                 await genesis.deploy(faucet, sockets, configuration, app, roster)
             await genesis.until_alive(sockets, len(keys))
-            file = self._network_file(name, manager, node, host_ports, statuses)
+            file = self._build_network_file(name, manager, node, host_ports, statuses)
             tell_hosts(file)
             if self.plan.replicas > 1:
                 self.progress("enclaves in other zones")
@@ -170,10 +170,12 @@ class Started:
             file.save()
         return file
 
-    async def _start_node(self, node: Node, port: int) -> Path | None:
+    async def _start_bitcoin_node(self, node: Node, port: int) -> Path | None:
         """Start bitcoind, and return its path. The user's node is only examined."""
         if self.plan.node is not None:
-            self.chain = await self.plan.node.check(node, has_keys=self.plan.keys is not None)
+            self.chain = await self.plan.node.check_usable(
+                node, has_keys=self.plan.keys is not None
+            )
             return None
         binary = self.plan.bitcoind
         if binary is None:
@@ -184,34 +186,36 @@ class Started:
         )
         return binary
 
-    async def _node_app_and_image(
+    async def _prepare_app_faucet_and_image(
         self, node: Node, binary: Path | None
     ) -> tuple[CompiledApp, Faucet, Launcher]:
         """Mine coins, compile zkBTC and make the enclaves' image at the same time."""
         self.backend.prepare_hosts()
-        preparing = asyncio.create_task(
+        image_task = asyncio.create_task(
             anyio.to_thread.run_sync(Launcher.prepare, self.folder, self.plan.rogue)
         )
-        compiling = asyncio.create_task(anyio.to_thread.run_sync(zkbtc, self.folder, self.bundles))
+        compile_task = asyncio.create_task(
+            anyio.to_thread.run_sync(zkbtc, self.folder, self.bundles)
+        )
         try:
-            faucet = await self._coins(node, binary)
+            faucet = await self._create_funded_faucet(node, binary)
             self.progress("circuits")
-            app = await compiling
+            app = await compile_task
             self.progress("the enclaves' image")
-            launcher = await preparing
+            launcher = await image_task
         except BaseException:
-            compiling.cancel()
+            compile_task.cancel()
             # Wait for the thread that writes the image, because its folder is deleted next.
             with anyio.CancelScope(shield=True), contextlib.suppress(GrailError):
-                await preparing
+                await image_task
             raise
         for rogue in launcher.others:
             self.progress(f"{rogue} runs a second build with a fault, which this network accepts")
-        for lack in launcher.sandbox.missing:
-            self.progress(f"enclaves are not isolated from this machine: {lack}")
+        for missing_part in launcher.sandbox.missing:
+            self.progress(f"enclaves are not isolated from this machine: {missing_part}")
         return app, faucet, launcher
 
-    async def _coins(self, node: Node, binary: Path | None) -> Faucet:
+    async def _create_funded_faucet(self, node: Node, binary: Path | None) -> Faucet:
         if binary is not None:
             await bitcoind_process.wait_until_up(node, self.backend)
             await bitcoind_process.check_fit(node, binary)
@@ -219,30 +223,32 @@ class Started:
         if self.plan.node is not None and self.plan.node.wallet is not None:
             self.progress("waiting for your node's miner: the start takes 7 blocks")
             wallet = self.plan.node.wallet
-            return users_node.paying_faucet(node, self.folder.path, wallet, self.chain)
-        return await users_node.new_faucet(node, self.folder.path, self.progress)
+            return users_node.create_wallet_faucet(node, self.folder.path, wallet, self.chain)
+        return await users_node.create_mining_faucet(node, self.folder.path, self.progress)
 
-    async def _operators(self, node: Node, ports: list[int], launcher: Launcher) -> list[Status]:
+    async def _start_all_operators(
+        self, node: Node, ports: list[int], launcher: Launcher
+    ) -> list[Status]:
         """Start all operators, and return their status when all of them answer."""
         hosts = [Host(f"http://127.0.0.1:{port}", self.token) for port in ports]
-        found: list[Status] = []
+        statuses: list[Status] = []
         async with HttpTransport(hosts, timeout=READY_SECONDS) as transport:
             deadline = time.monotonic() + READY_SECONDS
             modules = launcher.modules(self.plan.nodes, self.key_port)
             self.backend.start(NSM, {NSM: modules})
             await self.start_operators(node, hosts, range(len(hosts)), launcher)
             for index in range(len(hosts)):
-                found.append(await self.wait_for(transport, index, deadline))
-                self.progress(f"{len(found)} of {len(hosts)} operators")
+                statuses.append(await self.wait_for(transport, index, deadline))
+                self.progress(f"{len(statuses)} of {len(hosts)} operators")
         self.backend.processes()  # saves the enclaves' process ids, which are known by now
-        return found
+        return statuses
 
     async def start_operators(
         self, node: Node, hosts: list[Host], which: range, launcher: Launcher
     ) -> None:
         """Start the first node of each of these operators."""
         peers = [{"url": host.url, "token": self.folder.hosts_token()} for host in hosts]
-        first = []
+        first_nodes = []
         for index in which:
             name, zones = operator_name(index), self.plan.zones_of(index)
             write_settings(
@@ -254,8 +260,8 @@ class Started:
                 node=(node.url, node.cookie),
                 peers=peers,
             )
-            first.append(next(iter(nodes_of(name, zones).values())))
-        await start_nodes(first, self.backend, launcher)
+            first_nodes.append(next(iter(nodes_of(name, zones).values())))
+        await start_nodes(first_nodes, self.backend, launcher)
 
     async def start_standbys(self, which: range, launcher: Launcher) -> None:
         """Start these operators' nodes in other zones. They stand by until they are needed."""
@@ -269,7 +275,7 @@ class Started:
     async def wait_for(self, transport: Transport, index: int, deadline: float) -> Status:
         """Return the status of an operator's enclave, once it answers. Raises `Unavailable`."""
         name = operator_name(index)
-        last = "no answer yet"
+        last_error = "no answer yet"
         while time.monotonic() < deadline:
             for process in ("enclave", "host"):
                 node = next(iter(nodes_of(name, self.plan.zones_of(index)).values()))
@@ -278,11 +284,11 @@ class Started:
                 reply = await transport.ask(index, Frame(STATUS))
                 return Status.from_fields(reply.unwrap())
             except Unavailable as exc:
-                last = str(exc)
+                last_error = str(exc)
             await anyio.sleep(0.1)  # each attempt takes processor time from the operators
-        raise Unavailable(f"{name} was not ready within {READY_SECONDS:.0f} s: {last}")
+        raise Unavailable(f"{name} was not ready within {READY_SECONDS:.0f} s: {last_error}")
 
-    def _network_file(
+    def _build_network_file(
         self,
         name: str,
         manager: tuple[int, int],
@@ -325,11 +331,11 @@ async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: L
         for node in nodes:
             backend.start(node, {"host": Hosted(("--config", str(launcher.folder.host(node))))})
         deadline = time.monotonic() + READY_SECONDS
-        left = [launcher.folder.module_socket(node) for node in nodes]
-        while left := [path for path in left if not path.is_socket()]:
+        missing_sockets = [launcher.folder.module_socket(node) for node in nodes]
+        while missing_sockets := [path for path in missing_sockets if not path.is_socket()]:
             backend.check_runs(f"{NSM}/{NSM}")
             if time.monotonic() > deadline:
-                raise Unavailable(f"{len(left)} security modules do not listen")
+                raise Unavailable(f"{len(missing_sockets)} security modules do not listen")
             await anyio.sleep(0.01)
 
 

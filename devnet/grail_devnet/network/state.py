@@ -49,9 +49,9 @@ from grail_devnet.backend import backends
 from grail_devnet.backend.processes import CONTAINERS_FILE, KILL_SECONDS, Process
 from grail_devnet.image.launch import removed
 
-MANAGER = "manager.json"
+MANAGER_FILE = "manager.json"
 
-FUNDED = "funded"
+FUNDED_DIR = "funded"
 """A folder in the network's folder. It has an empty file for each student who got play money."""
 
 CALLS = "h"
@@ -157,8 +157,8 @@ class StateFolder:
     @property
     def builds(self) -> list[Path]:
         """The folders of all builds of the enclave, the oldest first."""
-        later = sorted(self.path.glob("image-*/"), key=lambda each: int(each.name[6:]))
-        return [self.image, *later]
+        later_builds = sorted(self.path.glob("image-*/"), key=lambda path: int(path.name[6:]))
+        return [self.image, *later_builds]
 
     @property
     def measurements(self) -> list[Path]:
@@ -205,11 +205,11 @@ class StateFolder:
         Raises `Unavailable`.
         """
         file = private_folder(self.path / "hosts") / "between.token"
-        known = read_private(file, secret=True)
-        if known is None:
-            known = secrets.token_urlsafe(32).encode()
-            write_private(file, known)
-        return known.decode()
+        token = read_private(file, secret=True)
+        if token is None:
+            token = secrets.token_urlsafe(32).encode()
+            write_private(file, token)
+        return token.decode()
 
     def journal(self, operator: str) -> Path:
         """Return the folder with the transactions that an operator's host has to finish."""
@@ -231,11 +231,11 @@ class StateFolder:
     def check_not_stopped(self) -> None:
         """Raise `InvalidInput` if a stopped network is here. No other network may replace it."""
         if self.stopped.exists():
-            which = "" if self.path.name == "default" else f" --name {self.path.name}"
+            name_option = "" if self.path.name == "default" else f" --name {self.path.name}"
             raise InvalidInput(
                 f"a stopped devnet lies in {self.path}",
-                hint=f"continue it with `grail devnet start{which}`, or delete it and its wallets "
-                f"with `grail devnet down{which}`",
+                hint=f"continue it with `grail devnet start{name_option}`, or delete it and its wallets "
+                f"with `grail devnet down{name_option}`",
             )
 
     @property
@@ -246,13 +246,13 @@ class StateFolder:
     def manager(self) -> Manager | None:
         """Return the process that owns the network, or None if that process has ended."""
         try:
-            body = json.loads((self.path / MANAGER).read_text())
-            known = Manager(int(body["pid"]), int(body["start_time"]), body["daemon"] is True)
+            body = json.loads((self.path / MANAGER_FILE).read_text())
+            manager = Manager(int(body["pid"]), int(body["start_time"]), body["daemon"] is True)
             if body.get("place") not in (None, place_of(self.path)):
                 return None  # this folder is a copy; that process owns the original folder
         except (OSError, ValueError, KeyError, TypeError):
             return None
-        return known if start_time(known.pid) == known.started else None
+        return manager if start_time(manager.pid) == manager.started else None
 
     @property
     def is_ours(self) -> bool:
@@ -287,28 +287,28 @@ class StateFolder:
             self.configuration: configuration.FORMAT,
             **dict.fromkeys(accounts, account.FORMAT),
         }
-        for path, known in formats.items():
+        for path, supported_format in formats.items():
             try:
-                found = json.loads(path.read_bytes())["format"]
+                file_format = json.loads(path.read_bytes())["format"]
             except (OSError, ValueError, KeyError, TypeError, RecursionError):
                 continue  # the file is missing or damaged, so no version could read it
-            TooNew.check(f"{path.relative_to(self.path.parent)}", found, known)
+            TooNew.check(f"{path.relative_to(self.path.parent)}", file_format, supported_format)
 
     def end_left(self) -> None:
         """End processes that a dead manager left.
 
         Raises `Unavailable` with the names of processes that could not be ended.
         """
-        left = backends.attach(self.path)
+        backend = backends.attach_backend(self.path)
         try:
-            left.stop()
+            backend.stop()
         finally:
-            left.close()
+            backend.close()
 
 
 @dataclass
 class Claim:
-    """The right to run a devnet in a folder. The kernel frees this lock if the process dies.
+    """An exclusive lock on a devnet's folder. The kernel frees it if the process dies.
 
     - `stale`: the folder had files of an earlier network.
     - `kept`: `release()` does not remove the folder.
@@ -328,10 +328,10 @@ class Claim:
         Raises `InvalidInput` if a devnet runs in the folder, or if other users can access the
         folder.
         """
-        _check_length(path)
+        _check_socket_path_length(path)
         folder = StateFolder(path.absolute())
         deadline = time.monotonic() + DYING_SECONDS
-        while (lock := _locked(folder.path)) is None:
+        while (lock := _try_lock_folder(folder.path)) is None:
             # the lock belongs to a manager that was just killed, or that is just starting
             if folder.manager() is not None or time.monotonic() > deadline:
                 raise InvalidInput(
@@ -349,7 +349,7 @@ class Claim:
             pid = os.getpid()
             manager = {"pid": pid, "start_time": start_time(pid), "daemon": daemon}
             manager["place"] = place_of(folder.path)
-            write_private(folder.path / MANAGER, json.dumps(manager).encode())
+            write_private(folder.path / MANAGER_FILE, json.dumps(manager).encode())
             for name in ("run", "hosts", "logs", "wallets", "requests"):
                 private_folder(folder.path / name)
         except BaseException:
@@ -365,7 +365,7 @@ class Claim:
             if self.kept:
                 if self.stopped:
                     self.folder.stopped.touch(mode=0o600)
-                (self.folder.path / MANAGER).unlink(missing_ok=True)
+                (self.folder.path / MANAGER_FILE).unlink(missing_ok=True)
             else:
                 self.folder.clear()
                 self.folder.path.rmdir()
@@ -383,10 +383,10 @@ class Claim:
 
 def stop_manager(folder: StateFolder) -> None:
     """Have a daemon manager stop its network, and keep the files. Raises `Unavailable`."""
-    if (known := folder.manager()) is not None:
-        manager = Process("manager", known.pid, known.started, "")
+    if (owner := folder.manager()) is not None:
+        manager = Process("manager", owner.pid, owner.started, "")
         manager.signal(signal.SIGUSR1)
-        if not _gone(manager, STOP_SECONDS):
+        if not _wait_for_exit(manager, STOP_SECONDS):
             raise Unavailable(f"the manager (process {manager.pid}) did not end")
 
 
@@ -398,26 +398,26 @@ def end_network(folder: StateFolder) -> None:
     could not be ended, and `TooNew` if a newer version made the network.
     """
     folder.check_known()
-    known = folder.manager()
-    if known is not None and not known.daemon:
-        left = backends.attach(folder.path)
-        left.stop()
-        left.close()
+    owner = folder.manager()
+    if owner is not None and not owner.daemon:
+        backend = backends.attach_backend(folder.path)
+        backend.stop()
+        backend.close()
         (folder.path / network_file.FILE).unlink(missing_ok=True)
         return
-    if known is not None:
-        manager = Process("manager", known.pid, known.started, "")
+    if owner is not None:
+        manager = Process("manager", owner.pid, owner.started, "")
         manager.signal(signal.SIGTERM)
-        if not _gone(manager, DOWN_SECONDS):
+        if not _wait_for_exit(manager, DOWN_SECONDS):
             manager.signal(signal.SIGKILL)  # the kernel then kills its children
-            if not _gone(manager, KILL_SECONDS):
+            if not _wait_for_exit(manager, KILL_SECONDS):
                 raise Unavailable(f"the manager (process {manager.pid}) could not be ended")
     if folder.path.exists():
         Claim.take(folder.path).release()
 
 
-def _gone(process: Process, seconds: float) -> bool:
-    deadline = time.monotonic() + seconds
+def _wait_for_exit(process: Process, timeout: float) -> bool:
+    deadline = time.monotonic() + timeout
     while process.alive:
         if time.monotonic() > deadline:
             return False
@@ -436,26 +436,26 @@ def clear_unnamed(networks: Path) -> None:
         with contextlib.suppress(GrailError, OSError):
             folder = StateFolder(path)
             folder.check_not_stopped()
-            dead = any(path.iterdir()) and folder.manager() is None
-            if dead and UNNAMED.fullmatch(path.name):
+            is_dead = any(path.iterdir()) and folder.manager() is None
+            if is_dead and UNNAMED.fullmatch(path.name):
                 Claim.take(path).release()
 
 
-def _locked(path: Path) -> int | None:
+def _try_lock_folder(path: Path) -> int | None:
     """Make and lock a folder.
 
     Returns None if another process has locked the folder, or has just removed it.
     """
-    handle = os.open(private_folder(path), os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
+    fd = os.open(private_folder(path), os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
     with contextlib.suppress(BlockingIOError, FileNotFoundError):
-        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        if os.fstat(handle).st_ino == path.stat().st_ino:
-            return handle
-    os.close(handle)
+        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        if os.fstat(fd).st_ino == path.stat().st_ino:
+            return fd
+    os.close(fd)
     return None
 
 
-def _check_length(path: Path) -> None:
+def _check_socket_path_length(path: Path) -> None:
     longest = f"{StateFolder(path.absolute()).module_socket('operator-00.a')}~"
     if len(os.fsencode(longest)) > MAX_SOCKET_PATH:
         raise InvalidInput(

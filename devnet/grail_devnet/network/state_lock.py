@@ -21,12 +21,12 @@ from grail.storage.private_files import unwritable
 WAIT_SECONDS = 600.0
 """How long a program waits for the lock."""
 
-_HELD: set[tuple[int, int, Path]] = set()
+_HELD_LOCKS: set[tuple[int, int, Path]] = set()
 """The process, the thread and the file of each lock that is held."""
 
 
 @contextmanager
-def locked(network: Path) -> Iterator[None]:
+def hold_state_lock(network: Path) -> Iterator[None]:
     """Hold the lock of the devnet in this folder during the `with` block. A thread may nest it.
 
     Waits for another holder, and says so on stderr. Raises `Unavailable` after `WAIT_SECONDS`.
@@ -37,51 +37,51 @@ def locked(network: Path) -> Iterator[None]:
     if folder.is_dir() and not os.access(folder.parent, os.W_OK):  # nothing can replace this folder
         path = folder / ".lock"
     holder = os.getpid(), threading.get_ident(), path
-    if holder in _HELD:
+    if holder in _HELD_LOCKS:
         yield
         return
-    handle = _wait_for(path, network.name)
+    fd = _wait_for_lock(path, network.name)
     try:
-        _HELD.add(holder)
+        _HELD_LOCKS.add(holder)
         yield
     finally:
-        _HELD.discard(holder)
+        _HELD_LOCKS.discard(holder)
         with suppress(OSError):
             path.unlink()
-        fcntl.flock(handle, fcntl.LOCK_UN)  # a forked child may have the file open too
-        os.close(handle)
+        fcntl.flock(fd, fcntl.LOCK_UN)  # a forked child may have the file open too
+        os.close(fd)
 
 
-def _wait_for(path: Path, name: str) -> int:
-    if (handle := _take(path)) is not None:
-        return handle
-    busy = f"another program is saving or reverting devnet {name}"
-    sys.stderr.write(f"waiting: {busy}\n")
+def _wait_for_lock(path: Path, devnet_name: str) -> int:
+    if (fd := _try_lock_file(path)) is not None:
+        return fd
+    busy_message = f"another program is saving or reverting devnet {devnet_name}"
+    sys.stderr.write(f"waiting: {busy_message}\n")
     deadline = time.monotonic() + WAIT_SECONDS
-    while (handle := _take(path)) is None:
+    while (fd := _try_lock_file(path)) is None:
         if time.monotonic() >= deadline:
             raise Unavailable(
-                f"{busy}, and has not finished in {WAIT_SECONDS:.0f} seconds",
+                f"{busy_message}, and has not finished in {WAIT_SECONDS:.0f} seconds",
                 hint="resume or end that program, and try again",
             )
         time.sleep(0.05)
-    return handle
+    return fd
 
 
-def _take(path: Path) -> int | None:
+def _try_lock_file(path: Path) -> int | None:
     """Open and lock the file. Returns None if another holder has it."""
     while True:
         try:
-            handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+            fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         except OSError as exc:
             raise unwritable(path, exc) from exc
         try:
-            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as exc:
-            os.close(handle)
+            os.close(fd)
             if isinstance(exc, BlockingIOError):
                 return None
             raise unwritable(path, exc) from exc
-        if os.fstat(handle).st_nlink:
-            return handle
-        os.close(handle)  # the last holder has deleted this file meanwhile
+        if os.fstat(fd).st_nlink:
+            return fd
+        os.close(fd)  # the last holder has deleted this file meanwhile

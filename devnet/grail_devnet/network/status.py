@@ -51,7 +51,9 @@ class ProcessStatus:
         return self.state not in ("running", "paused", YOURS)
 
     def __str__(self) -> str:
-        return self.state if self.state == YOURS else f"{self.state} {_megabytes(self.memory)}"
+        return (
+            self.state if self.state == YOURS else f"{self.state} {_format_megabytes(self.memory)}"
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,20 +137,23 @@ class Status(Table):
         return asdict(self)
 
     def _title(self) -> str:
-        size = f"{self.processes} processes, {_megabytes(self.memory)}"
+        size = f"{self.processes} processes, {_format_megabytes(self.memory)}"
         lines = [
             f"devnet {self.name}: {len(self.operators)} operators, quorum {self.quorum}, {size}",
             self.isolation,
             *(
-                f"{each} runs a build with a fault, which this network accepts"
-                for each in self.rogues
+                f"{rogue} runs a build with a fault, which this network accepts"
+                for rogue in self.rogues
             ),
             *(
                 f"security modules ended, so enclaves cannot make new links; run: "
-                f"grail devnet restart {each}"
-                for each in self.modules_down
+                f"grail devnet restart {module}"
+                for module in self.modules_down
             ),
-            *(f"enclaves are not isolated from this machine: {why}" for why in self.unconfined),
+            *(
+                f"enclaves are not isolated from this machine: {reason}"
+                for reason in self.unconfined
+            ),
         ]
         return "\n".join(lines)
 
@@ -158,26 +163,44 @@ class Status(Table):
     def _rows(self) -> Sequence[Sequence[Cell]]:
         node = self.node
         return [
-            ("bitcoind", None, node.height, None, "", str(node.process), "", _place(node.url)),
-            *(row for operator in self.operators for row in _rows_of(operator)),
+            (
+                "bitcoind",
+                None,
+                node.height,
+                None,
+                "",
+                str(node.process),
+                "",
+                _strip_url_scheme(node.url),
+            ),
+            *(row for operator in self.operators for row in _build_operator_rows(operator)),
         ]
 
 
-def _rows_of(o: OperatorStatus) -> list[Sequence[Cell]]:
-    works = (o.name, o.rank, o.height, o.epoch, o.zone, str(o.enclave), str(o.host), _place(o.url))
-    spare = (
-        ("", None, None, None, each.zone, str(each.enclave), str(each.host), "stands by")
-        for each in o.standbys
+def _build_operator_rows(operator: OperatorStatus) -> list[Sequence[Cell]]:
+    active_row = (
+        operator.name,
+        operator.rank,
+        operator.height,
+        operator.epoch,
+        operator.zone,
+        str(operator.enclave),
+        str(operator.host),
+        _strip_url_scheme(operator.url),
     )
-    return [works, *spare]
+    standby_rows = (
+        ("", None, None, None, standby.zone, str(standby.enclave), str(standby.host), "stands by")
+        for standby in operator.standbys
+    )
+    return [active_row, *standby_rows]
 
 
-def _place(url: str) -> str:
+def _strip_url_scheme(url: str) -> str:
     """Return the host and port of a URL. The whole URL would be too wide for a terminal."""
     return url.removeprefix("http://")
 
 
-def _megabytes(size: int) -> str:
+def _format_megabytes(size: int) -> str:
     return f"{size / 1e6:.0f} MB"
 
 
@@ -193,17 +216,17 @@ async def gather(
 
     `quorum` is that of the first roster. It is shown only if no enclave reports a roster.
     """
-    seen = {process.name: ProcessStatus.of(process) for process in processes}
+    process_statuses = {process.name: ProcessStatus.of(process) for process in processes}
 
-    def found(name: str) -> ProcessStatus:
-        return seen.get(name, ProcessStatus(name, 0, "unknown", 0, ""))
+    def get_process_status(name: str) -> ProcessStatus:
+        return process_statuses.get(name, ProcessStatus(name, 0, "unknown", 0, ""))
 
     answers: dict[str, frames.Status | GrailError] = {}
     hosts = [Host(operator.url, file.token) for operator in file.operators]
 
     async with HttpTransport(hosts, timeout=ASK_SECONDS) as transport:
 
-        async def ask(index: int, name: str) -> None:
+        async def request_status(index: int, name: str) -> None:
             try:
                 reply = await transport.ask(index, Frame(frames.STATUS))
                 answers[name] = frames.Status.from_fields(reply.unwrap())
@@ -212,40 +235,44 @@ async def gather(
 
         async with anyio.create_task_group() as group:
             for index, operator in enumerate(file.operators):
-                group.start_soon(ask, index, operator.name)
+                group.start_soon(request_status, index, operator.name)
 
     operators, folder = [], StateFolder(file.folder)
     for operator in sorted(file.operators, key=lambda operator: operator.name):
         answer = answers[operator.name]
-        known = answer if isinstance(answer, frames.Status) else None
-        zone, works = clusters.working(operator)
+        status = answer if isinstance(answer, frames.Status) else None
+        zone, active_node = clusters.working(operator)
         nodes = nodes_of(operator.name, operator.zones)
         operators.append(
             OperatorStatus(
                 name=operator.name,
                 rank=file.operators.index(operator)
-                if known is None or known.index is None
-                else known.index,
+                if status is None or status.index is None
+                else status.index,
                 key=str(operator.key),
                 url=operator.url,
                 socket=str(operator.socket),
-                height=known.best.height if known else None,
-                epoch=known.epoch if known else None,
-                error="" if known else str(answer),
-                enclave=found(f"{works}/enclave"),
-                host=found(f"{works}/host"),
+                height=status.best.height if status else None,
+                epoch=status.epoch if status else None,
+                error="" if status else str(answer),
+                enclave=get_process_status(f"{active_node}/enclave"),
+                host=get_process_status(f"{active_node}/host"),
                 zone=zone,
                 standbys=tuple(
-                    Standby(place, found(f"{node}/enclave"), found(f"{node}/host"))
-                    for place, node in nodes.items()
-                    if node != works
+                    Standby(
+                        standby_zone,
+                        get_process_status(f"{node}/enclave"),
+                        get_process_status(f"{node}/host"),
+                    )
+                    for standby_zone, node in nodes.items()
+                    if node != active_node
                 ),
             )
         )
     rosters = [
-        (each.epoch, each.quorum)
-        for each in answers.values()
-        if isinstance(each, frames.Status) and each.epoch is not None
+        (result.epoch, result.quorum)
+        for result in answers.values()
+        if isinstance(result, frames.Status) and result.epoch is not None
     ]
     return Status(
         name=file.name,
@@ -255,19 +282,21 @@ async def gather(
         isolation=ISOLATION,
         unconfined=sandbox.lacks(folder.sandbox),
         rogues=folder.rogues,
-        node=await _node(file, node, found(f"{bitcoind_process.NAME}/bitcoind")),
+        node=await _fetch_node_status(
+            file, node, get_process_status(f"{bitcoind_process.NAME}/bitcoind")
+        ),
         operators=tuple(operators),
-        processes=sum(process.state != "dead" for process in seen.values()),
-        memory=sum(process.memory for process in seen.values()),
+        processes=sum(process.state != "dead" for process in process_statuses.values()),
+        memory=sum(process.memory for process in process_statuses.values()),
         modules_down=tuple(
             name.partition("/")[0]
-            for name, process in seen.items()
+            for name, process in process_statuses.items()
             if name.startswith(NSM) and process.state == "dead"
         ),
     )
 
 
-async def _node(file: NetworkFile, node: Node, process: ProcessStatus) -> NodeStatus:
+async def _fetch_node_status(file: NetworkFile, node: Node, process: ProcessStatus) -> NodeStatus:
     if is_on_own_node(file.folder):
         process = replace(process, state=YOURS)
     try:

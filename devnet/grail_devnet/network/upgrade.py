@@ -48,14 +48,14 @@ def installed(folder: StateFolder, configuration: Configuration) -> Image:
             f"{len(RULES)}",
             hint="continue the network with its old enclaves: grail devnet start",
         )
-    made = launch.made(folder.build(len(folder.builds) + 1))
-    for known in map(measured_before, folder.builds[:-1]):
-        if known.pcrs == made.pcrs:
-            launch.removed(made.folder)
-            return known
-    build = made.measurement(folder.configuration.read_bytes())
-    believe(made.folder.with_suffix(".json"), build)
-    return made
+    new_image = launch.made(folder.build(len(folder.builds) + 1))
+    for existing_image in map(measured_before, folder.builds[:-1]):
+        if existing_image.pcrs == new_image.pcrs:
+            launch.removed(new_image.folder)
+            return existing_image
+    measurement = new_image.measurement(folder.configuration.read_bytes())
+    believe(new_image.folder.with_suffix(".json"), measurement)
+    return new_image
 
 
 @dataclass(frozen=True)
@@ -74,12 +74,12 @@ class Upgrade:
         """Return the operators that have not finished their move."""
         return [
             operator
-            for operator in sorted(self.file.operators, key=lambda each: each.name)
-            if self._runs(operator) != self.image.pcrs[0]
-            or len(KmsKey.of(self._folder.kms, operator.name)) > 1
+            for operator in sorted(self.file.operators, key=lambda member: member.name)
+            if self._read_running_pcr0(operator) != self.image.pcrs[0]
+            or len(KmsKey.load_operator_keys(self._folder.kms, operator.name)) > 1
         ]
 
-    def _runs(self, operator: Operator) -> bytes:
+    def _read_running_pcr0(self, operator: Operator) -> bytes:
         """Return PCR0 of the build that an operator runs."""
         node = clusters.working(operator)[1]
         return EmulatedModule.load(self._folder.module(node)).pcrs[0]
@@ -90,19 +90,21 @@ class Upgrade:
         Raises `Unavailable`.
         """
         # A failure of one operator must not interrupt the moves of the others.
-        for failure in await asyncio.gather(*map(self._move, operators), return_exceptions=True):
+        for failure in await asyncio.gather(
+            *map(self._upgrade_operator, operators), return_exceptions=True
+        ):
             if failure is not None:
                 raise failure
 
-    async def _move(self, operator: Operator) -> None:
-        old, new = self._runs(operator), self.image.pcrs[0]
+    async def _upgrade_operator(self, operator: Operator) -> None:
+        old_pcr0, new_pcr0 = self._read_running_pcr0(operator), self.image.pcrs[0]
         nodes = list(nodes_of(operator.name, operator.zones).values())
-        if old != new:
-            self._draw_key(operator, old, new)
+        if old_pcr0 != new_pcr0:
+            self._generate_next_kms_key(operator, old_pcr0, new_pcr0)
             try:
-                await self._again(nodes, clusters.working(operator)[1])
+                await self._restart_enclaves(nodes, clusters.working(operator)[1])
             except Unavailable as exc:
-                await self._go_back(operator, nodes)
+                await self._roll_back_operator(operator, nodes)
                 raise Unavailable(
                     f"{operator.name} could not seal its records under a new key, and runs its old "
                     f"build as before: {exc}",
@@ -114,13 +116,13 @@ class Upgrade:
             for node in nodes:
                 module = EmulatedModule.draw(authority, build.pcrs)
                 module.save(self._folder.module(node))
-        self._draw_key(operator, new)
-        await self._again(nodes, *nodes)
-        for key in KmsKey.of(self._folder.kms, operator.name)[:-1]:
+        self._generate_next_kms_key(operator, new_pcr0)
+        await self._restart_enclaves(nodes, *nodes)
+        for key in KmsKey.load_operator_keys(self._folder.kms, operator.name)[:-1]:
             (self._folder.kms / f"{key.id}.key").unlink()
         tell_hosts(self.file)
 
-    async def _go_back(self, operator: Operator, nodes: list[str]) -> None:
+    async def _roll_back_operator(self, operator: Operator, nodes: list[str]) -> None:
         """Delete the keys after the one that seals an operator's records, and start it again.
 
         The enclaves of earlier versions cannot seal more than 256 MiB again. While the host offers
@@ -130,19 +132,19 @@ class Upgrade:
         with closing(open_store(str(self._folder.store(operator.name)))) as store:
             store.open()  # from now on, no write of the ended enclave can arrive
             arn = SealedKey.parse(store.get(KEY) or b"").arn
-        keys = KmsKey.of(self._folder.kms, operator.name)
-        for key in keys[[each.arn for each in keys].index(arn) + 1 :]:
+        keys = KmsKey.load_operator_keys(self._folder.kms, operator.name)
+        for key in keys[[candidate.arn for candidate in keys].index(arn) + 1 :]:
             (self._folder.kms / f"{key.id}.key").unlink()
         tell_hosts(self.file)
-        await self._again(nodes, *nodes)
+        await self._restart_enclaves(nodes, *nodes)
 
-    def _draw_key(self, operator: Operator, *builds: bytes) -> None:
+    def _generate_next_kms_key(self, operator: Operator, *pcr0s: bytes) -> None:
         """Generate an operator's next key in the key service, for builds with these PCR0s."""
-        newest = KmsKey.of(self._folder.kms, operator.name)[-1]
-        newest.next([build.hex() for build in builds]).save(self._folder.kms)
+        newest_key = KmsKey.load_operator_keys(self._folder.kms, operator.name)[-1]
+        newest_key.generate_successor([pcr0.hex() for pcr0 in pcr0s]).save(self._folder.kms)
         tell_hosts(self.file)
 
-    async def _again(self, nodes: list[str], *started: str) -> None:
-        """End the enclaves of `nodes`, then start the enclaves of the nodes in `started`."""
+    async def _restart_enclaves(self, nodes: list[str], *nodes_to_start: str) -> None:
+        """Stop the enclaves of `nodes`, then start those of `nodes_to_start`."""
         self.backend.stop(f"{node}/enclave" for node in nodes)
-        await restart(self.backend, self.file, [f"{node}/enclave" for node in started])
+        await restart(self.backend, self.file, [f"{node}/enclave" for node in nodes_to_start])

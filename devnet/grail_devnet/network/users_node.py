@@ -36,10 +36,10 @@ from grail_devnet.bootstrap.faucet import COINS, MATURITY, Faucet
 REWARD, HALVING = 5_000_000_000, 150
 """The reward of the first regtest blocks in sats, and the number of blocks until it halves."""
 
-LEAST, PLENTY = 1_000_000, 1_000_000_000
+MIN_SATS, LOW_FUNDS_SATS = 1_000_000, 1_000_000_000
 """Sats that the faucet needs to found a network, and sats below which the user gets a note."""
 
-ON_SIGNET = {
+SIGNET_HINTS = {
     "--keys": "keys from the public seed count on regtest only: hold a ceremony with `grail keys`, "
     "and add --keys FOLDER",
     "--wallet": "a devnet cannot mine there: add --wallet FILE, and `up` names an address to pay",
@@ -58,20 +58,22 @@ class UsersNode:
     cookie: Path | str | None = field(repr=False)
     wallet: Path | str | None
 
-    def checked(self, folder: Path, block_time: float | None, **others: object) -> Self | None:
-        """Return None without a `url`. `others` are the options for a node of the devnet's own.
+    def validate_options(
+        self, folder: Path, block_time: float | None, **node_options: object
+    ) -> Self | None:
+        """Return None without a `url`. `node_options` are for a node that the devnet starts.
 
         Raises `InvalidInput` if the options do not go together.
         """
-        for what, file in {"cookie": self.cookie, "wallet": self.wallet}.items():
+        for label, file in {"cookie": self.cookie, "wallet": self.wallet}.items():
             if file is not None and self.url is None:
-                raise InvalidInput(f"got a {what}, but no node", hint="add --node URL")
-            check_outside(folder, what, file)
+                raise InvalidInput(f"got a {label}, but no node", hint="add --node URL")
+            check_outside_folder(folder, label, file)
         if self.url is None:
             return None
-        if given := [name.replace("_", "-") for name, value in others.items() if value]:
+        if conflicts := [name.replace("_", "-") for name, value in node_options.items() if value]:
             raise InvalidInput(
-                f"{given[0]}: this option needs a node that the devnet starts",
+                f"{conflicts[0]}: this option needs a node that the devnet starts",
                 hint="leave out either this option or --node",
             )
         if block_time is not None and self.wallet is not None:
@@ -80,92 +82,101 @@ class UsersNode:
             )
         return self
 
-    def keep(self, folder: Path) -> tuple[str, Path]:
+    def save_to_folder(self, folder: Path) -> tuple[str, Path]:
         """Mark a devnet's folder. Returns the URL without a password, and the file of the login."""
         write_private(folder / MARKER, b"")
         if self.wallet is not None:
             write_private(folder / NO_MINING, b"")
         return move_login_to_file(self.url or "", self.cookie, folder / LOGIN)
 
-    async def check(self, node: Node, *, has_keys: bool) -> Chain:
+    async def check_usable(self, node: Node, *, has_keys: bool) -> Chain:
         """Return the node's chain, if a new devnet can use the node, and can get coins there.
 
         Raises `NodeUnfit`, `Unavailable`, and `InvalidInput` if the wallet cannot pay.
         """
-        chain = (await check_node_requirements(node, calls=_calls(mines=self.wallet is None))).chain
-        given = {"--keys": has_keys, "--wallet": self.wallet is not None}
-        if chain != REGTEST and (lacking := [option for option in given if not given[option]]):
+        chain = (
+            await check_node_requirements(
+                node, calls=_list_required_rpcs(can_mine=self.wallet is None)
+            )
+        ).chain
+        has_option = {"--keys": has_keys, "--wallet": self.wallet is not None}
+        if chain != REGTEST and (
+            missing := [option for option in has_option if not has_option[option]]
+        ):
             raise NodeUnfit(
-                f"node {node.url}: it is on a signet, where a devnet needs {' and '.join(lacking)}",
-                hint="; ".join(ON_SIGNET[option] for option in lacking),
+                f"node {node.url}: it is on a signet, where a devnet needs {' and '.join(missing)}",
+                hint="; ".join(SIGNET_HINTS[option] for option in missing),
             )
         if self.wallet is not None:
-            await _check_wallet(node, _account(self.wallet, chain))
-        elif (sats := rewards(height := await node.getblockcount())) < LEAST:
+            await _check_wallet_balance(node, _load_or_create_account(self.wallet, chain))
+        elif (sats := compute_faucet_rewards(height := await node.getblockcount())) < MIN_SATS:
             raise NodeUnfit(
                 f"node {node.url}: its chain has no subsidy left: the {COINS} blocks after block "
-                f"{height:,} would pay {amount(sats)}, and a devnet needs {LEAST:,}",
+                f"{height:,} would pay {amount(sats)}, and a devnet needs {MIN_SATS:,}",
                 hint="let a wallet pay with --wallet FILE, or start a node with an empty -datadir",
             )
         return chain
 
 
-def check_outside(folder: Path, what: str, file: Path | str | None) -> None:
+def check_outside_folder(folder: Path, label: str, file: Path | str | None) -> None:
     """Raise `InvalidInput` if a user's file is in the folder of a new devnet."""
     if file and Path(file).expanduser().resolve().is_relative_to(folder.resolve()):
         raise InvalidInput(
-            f"the {what} is in {folder}, which a new devnet empties",
+            f"the {label} is in {folder}, which a new devnet empties",
             hint="give the devnet another name or folder",
         )
 
 
-def _calls(*, mines: bool) -> tuple[str, ...]:
+def _list_required_rpcs(*, can_mine: bool) -> tuple[str, ...]:
     """The RPC calls that the faucet needs."""
-    return ("scantxoutset", *(("generatetoaddress", "generatetodescriptor") if mines else ()))
+    return ("scantxoutset", *(("generatetoaddress", "generatetodescriptor") if can_mine else ()))
 
 
-def _account(wallet: Path | str, chain: Chain) -> Account:
+def _load_or_create_account(wallet: Path | str, chain: Chain) -> Account:
     """Return the key in a wallet's file. If there is no such file, it is made."""
     path = Path(wallet).expanduser()
     return Account.load(path, chain) if path.exists() else Account.create(path, chain)
 
 
-async def _check_wallet(node: Node, account: Account) -> None:
+async def _check_wallet_balance(node: Node, account: Account) -> None:
     """Raise `InvalidInput` unless the wallet can pay for a devnet."""
-    sats = sum(coin.sats for coin in await Faucet(node, account).confirmed())
-    if sats < LEAST:
+    sats = sum(coin.sats for coin in await Faucet(node, account).scan_mature_coins())
+    if sats < MIN_SATS:
         raise InvalidInput(
-            f"wallet {account.name} has {amount(sats)} in blocks, and a devnet needs {LEAST:,}",
+            f"wallet {account.name} has {amount(sats)} in blocks, and a devnet needs {MIN_SATS:,}",
             hint=f"pay it, and try again after a block: bitcoin-cli -{account.chain.name} "
             f"sendtoaddress {account.address} {10 if account.chain == REGTEST else 0.05}",
         )
 
 
-def paying_faucet(node: Node, folder: Path, wallet: Path | str, chain: Chain) -> Faucet:
+def create_wallet_faucet(node: Node, folder: Path, wallet: Path | str, chain: Chain) -> Faucet:
     """Return a faucet with the wallet's key, which is copied into the devnet's folder."""
     body = json.loads(Path(wallet).expanduser().read_bytes()) | {"name": Path(FAUCET).stem}
     write_private(folder / FAUCET, json.dumps(body).encode())
     return Faucet(node, Account.load(folder / FAUCET, chain), folder)
 
 
-def rewards(height: int) -> int:
+def compute_faucet_rewards(height: int) -> int:
     """Return the sats that a new faucet can spend, if it starts to mine after this height."""
-    return sum(REWARD >> (at // HALVING) for at in range(height + 1, height + 1 + COINS))
+    return sum(
+        REWARD >> (block_height // HALVING)
+        for block_height in range(height + 1, height + 1 + COINS)
+    )
 
 
-async def new_faucet(node: Node, folder: Path, progress: Callable[[str], None]) -> Faucet:
+async def create_mining_faucet(node: Node, folder: Path, progress: Callable[[str], None]) -> Faucet:
     """Mine the coins of a new faucet."""
-    if (sats := rewards(await node.getblockcount())) < PLENTY:
+    if (sats := compute_faucet_rewards(await node.getblockcount())) < LOW_FUNDS_SATS:
         progress(f"the faucet gets only {amount(sats)}: rewards have halved on this chain")
     faucet = Faucet.create(node, folder)
     await faucet.mine(MATURITY + COINS)
     return faucet
 
 
-async def check_again(file: NetworkFile, node: Node) -> None:
+async def recheck_node(file: NetworkFile, node: Node) -> None:
     """Raise `NodeUnfit` or `Unavailable` unless the node is still fit, and has the same chain."""
     network = Configuration.from_file(file.configuration).network
-    calls = _calls(mines=not (file.folder / NO_MINING).exists())
+    calls = _list_required_rpcs(can_mine=not (file.folder / NO_MINING).exists())
     await check_node_requirements(node, NodeChain(network.chain), calls=calls)
     # The pinned header would not tell: all signets have the same first block.
     with contextlib.suppress(NodeError):
@@ -178,10 +189,10 @@ async def check_again(file: NetworkFile, node: Node) -> None:
     )
 
 
-def refuse(folder: Path, what: str) -> None:
-    """Raise `NotOnThisNetwork` if the devnet is on the user's node. `what` needs its files."""
+def reject_if_users_node(folder: Path, operation: str) -> None:
+    """Raise `NotOnThisNetwork` on the user's node, whose files `operation` would need."""
     if is_on_own_node(folder):
         raise NotOnThisNetwork(
-            f"{what} needs the node's files, and this devnet runs on your own node",
+            f"{operation} needs the node's files, and this devnet runs on your own node",
             hint="start a devnet without --node, or use grail.local()",
         )

@@ -23,61 +23,61 @@ from grail.errors import GrailError, InvalidInput, TooLarge
 from grail.protocol.attestation import nsm
 from grail.protocol.requests.frames import announced, lengthened
 from grail.storage.private_files import private_folder
-from grail_devnet.aws.kms_service import Server
+from grail_devnet.aws.kms_service import KmsServer
 from grail_devnet.aws.nsm_module import EmulatedModule
 
 ALL_READY = "all ready"
 
-SECONDS = 5.0
+TIMEOUT_SECONDS = 5.0
 """Timeout in seconds for each read, and for sending the answer."""
 
 
-def listen(path: Path) -> socket.socket:
+def open_unix_listener(path: Path) -> socket.socket:
     """Return a unix socket that listens in a private folder.
 
     `path` appears only when the socket accepts connections. Raises `InvalidInput`.
     """
     private_folder(path.parent)
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    beside = path.with_name(f"{path.name}~")
+    temp_path = path.with_name(f"{path.name}~")
     try:
-        beside.unlink(missing_ok=True)
-        listener.bind(str(beside))
+        temp_path.unlink(missing_ok=True)
+        listener.bind(str(temp_path))
         listener.listen()
-        beside.rename(path)
+        temp_path.rename(path)
     except OSError as exc:
         listener.close()
         raise InvalidInput(f"socket {path.name}: {exc.strerror}") from exc
     return listener
 
 
-def serve(listener: socket.socket, module: EmulatedModule, file: Path) -> None:
+def serve_module(listener: socket.socket, module: EmulatedModule, file: Path) -> None:
     """Answer connections one after the other, until the process ends.
 
     `file` contains the module's state. When another build of the enclave starts, the file changes,
     and this function loads the file again.
     """
-    begun = file.stat().st_mtime_ns
+    loaded_mtime = file.stat().st_mtime_ns
     while True:
         stream, _ = listener.accept()
-        if (now := file.stat().st_mtime_ns) != begun:
-            module, begun = EmulatedModule.load(file), now
+        if (mtime := file.stat().st_mtime_ns) != loaded_mtime:
+            module, loaded_mtime = EmulatedModule.load(file), mtime
         with stream:
-            stream.settimeout(SECONDS)
+            stream.settimeout(TIMEOUT_SECONDS)
             try:
-                _one(stream, module)
+                _handle_connection(stream, module)
             except (OSError, TooLarge):
                 continue  # the client hung up, was too slow, or sent too much
 
 
-def _one(stream: socket.socket, module: EmulatedModule) -> None:
+def _handle_connection(stream: socket.socket, module: EmulatedModule) -> None:
     size = struct.calcsize("3i")
     credentials = stream.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, size)
     if struct.unpack("3i", credentials)[1] != os.geteuid():
         return
-    with stream.makefile("rb") as sent:
-        length = announced(sent.read(4), nsm.MAX_REQUEST)
-        request = sent.read(length)
+    with stream.makefile("rb") as reader:
+        length = announced(reader.read(4), nsm.MAX_REQUEST)
+        request = reader.read(length)
     if len(request) == length:
         stream.sendall(lengthened(module.answer(request)))
 
@@ -100,14 +100,16 @@ def main(arguments: list[str] | None = None) -> int:
     if not options.socket and options.kms is None:
         parser.error("nothing to serve: name a --socket and its --module, or --kms")
     os.umask(0o077)
-    signal.signal(signal.SIGTERM, _stop)
+    signal.signal(signal.SIGTERM, _raise_interrupt)
     try:
         if options.kms is not None:
-            Server(options.kms).start()  # first, since enclaves start when the modules are ready
+            KmsServer(options.kms).start()  # first, since enclaves start when the modules are ready
         for path, file in zip(options.socket, options.module, strict=True):
-            module, listener = EmulatedModule.load(file), listen(path)
+            module, listener = EmulatedModule.load(file), open_unix_listener(path)
             # Each module has its own thread, so that no enclave can delay another enclave.
-            threading.Thread(target=serve, args=(listener, module, file), daemon=True).start()
+            threading.Thread(
+                target=serve_module, args=(listener, module, file), daemon=True
+            ).start()
             print(f"ready {module.module_id}", flush=True)  # noqa: T201
         print(ALL_READY, flush=True)  # noqa: T201
         while True:
@@ -123,7 +125,7 @@ def main(arguments: list[str] | None = None) -> int:
     return 0
 
 
-def _stop(_number: int, _frame: object) -> None:
+def _raise_interrupt(_signum: int, _frame: object) -> None:
     raise KeyboardInterrupt
 
 

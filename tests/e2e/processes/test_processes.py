@@ -16,7 +16,7 @@ from grail.errors import InvalidInput, Unavailable
 from grail.storage.network_file import start_time
 from grail.storage.private_files import private_folder
 from grail_devnet.backend.fork_server import Hosted
-from grail_devnet.backend.processes import FILE, Process, ProcessBackend, inert
+from grail_devnet.backend.processes import PROCESSES_FILE, Process, ProcessBackend, inert
 
 pytestmark = pytest.mark.devnet
 
@@ -117,7 +117,7 @@ def test_another_process_attaches_by_the_state_folder(backend, tmp_path) -> None
 @pytest.mark.parametrize("text", ["{", "[1]", '[{"name": "a"}]', '{"a": 1}'])
 def test_a_damaged_list_is_none(tmp_path, text) -> None:
     """So that `up`, `down` and `salvage` work without it."""
-    (tmp_path / FILE).write_text(text)
+    (tmp_path / PROCESSES_FILE).write_text(text)
     assert ProcessBackend.attach(tmp_path).processes() == []
 
 
@@ -129,7 +129,7 @@ def test_D12_a_recycled_pid_is_left_alone(tmp_path) -> None:
         assert started is not None
         log = str(private_folder(tmp_path / "logs") / "a.log")
         listed = [{"name": "a/a", "pid": stranger.pid, "started": started - 1, "log": log}]
-        (tmp_path / FILE).write_text(json.dumps(listed))
+        (tmp_path / PROCESSES_FILE).write_text(json.dumps(listed))
         backend = ProcessBackend.attach(tmp_path)
         backend.kill("a")
         backend.stop()
@@ -176,9 +176,11 @@ time.sleep(600)
 
 def test_an_owner_that_is_gone_before_the_leash_leaves_nothing() -> None:
     # The leash compares the shell's parent with the owner it was told: here another one.
-    from grail_devnet.backend.processes import LEASH
+    from grail_devnet.backend.processes import LAUNCH_SCRIPT
 
-    done = subprocess.run(["sh", "-c", LEASH, "1", "echo", "ran"], capture_output=True, check=False)
+    done = subprocess.run(
+        ["sh", "-c", LAUNCH_SCRIPT, "1", "echo", "ran"], capture_output=True, check=False
+    )
     assert os.getpid() != 1
     assert done.stdout == b""
     assert done.returncode != 0

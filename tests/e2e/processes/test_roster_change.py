@@ -8,7 +8,7 @@ from roster_story import Story, whole
 from grail.connection.connection import connect
 from grail.errors import InvalidInput, Unavailable
 from grail_devnet.devnet import Devnet
-from grail_devnet.network.roster_change import HANDED_OVER
+from grail_devnet.network.roster_change import HANDED_OVER_FILE
 from grail_devnet.security_key import SecurityKey
 
 pytestmark = pytest.mark.devnet
@@ -60,7 +60,7 @@ def test_R14_a_backup_outlives_all_operators_that_stored_it(tmp_path_factory) ->
             address = alice.address
         network.change_roster(remove=["operator-01"], add=1)
         network.kill("operator-01")
-        note = network.folder.path / HANDED_OVER
+        note = network.folder.path / HANDED_OVER_FILE
         hidden = note.rename(note.with_suffix(".hidden"))  # as after an interrupted change
         with pytest.raises(Unavailable):
             network.retire("operator-01")

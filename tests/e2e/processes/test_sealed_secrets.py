@@ -31,8 +31,8 @@ def sealed(net: Devnet, operator: str) -> tuple[bytes, dict[bytes, bytes]]:
         "CiphertextBlob": base64.b64encode(known.wrapped),
         "EncryptionContext": _context(network, known.operator),
     }
-    (key,) = KmsKey.of(net.folder.kms, operator)
-    data_key = base64.b64decode(key._decrypt(asked, None)["Plaintext"])
+    (key,) = KmsKey.load_operator_keys(net.folder.kms, operator)
+    data_key = base64.b64decode(key._decrypt_data_key(asked, None)["Plaintext"])
     return data_key, Sealing(network, known.operator, data_key).opened(rows.items())
 
 

@@ -32,7 +32,7 @@ def check_that_a_second_program_is_kept_out(net, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(state_lock, "WAIT_SECONDS", 0)
         patch.setattr(saved_states, "save", copy_with_a_rival)
-        saved_states.remove(devnet.save("first"))
+        saved_states.delete_state(devnet.save("first"))
     assert [type(each) for each in refused] == [Unavailable] * len(calls)
 
 

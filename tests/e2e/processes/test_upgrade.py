@@ -18,7 +18,7 @@ from grail_devnet.aws.kms_keys import KmsKey
 from grail_devnet.devnet import Devnet
 from grail_devnet.image.changed import copied
 from grail_devnet.network.impostor import CHANGED
-from grail_devnet.network.restart import upgrade_advice
+from grail_devnet.network.restart import format_upgrade_advice
 from grail_devnet.network.upgrade import Upgrade
 
 pytestmark = [pytest.mark.devnet, pytest.mark.usefixtures("state")]
@@ -50,12 +50,12 @@ def test_K12_a_stored_network_moves_to_the_build_of_a_newer_version(
         net.stop()
     monkeypatch.setenv("PYTHONPATH", newer(tmp_path))
     assert told("devnet", "start", "--name", "old")["operators"][0]["key"] == str(key)
-    assert not upgrade_advice(find("old"))  # this process still has the earlier version
+    assert not format_upgrade_advice(find("old"))  # this process still has the earlier version
     assert told("roster", "--network", "old")["images"] == [before]
     assert told("devnet", "upgrade", "--name", "old")["operators"][0]["key"] == str(key)
     (after,) = told("roster", "--network", "old")["images"]
     assert after != before
-    assert "grail devnet upgrade --name old" in upgrade_advice(find("old"))
+    assert "grail devnet upgrade --name old" in format_upgrade_advice(find("old"))
     done = grail("peg-out", "100000", "--wallet", "alice", "--network", "old", "--json")
     assert done.returncode == 0, done.stderr
     assert json.loads(done.stdout)["txid"]
@@ -67,9 +67,9 @@ def test_an_operator_that_cannot_seal_under_the_next_key_goes_on_as_before() -> 
     """Here its enclave refuses the key, because no quorum has accepted the key's second build."""
     with Devnet(operators=1, quorum=1, progress=str) as net:
         (operator,) = net.file.operators
-        keys = KmsKey.of(net.folder.kms, operator.name)
+        keys = KmsKey.load_operator_keys(net.folder.kms, operator.name)
         image = copied(net.folder.image, net.folder.build(2), CHANGED, b"# next\n")
         with pytest.raises(Unavailable):
             net._portal.call(Upgrade(net.file, net.backend, image).move, [operator])
-        assert KmsKey.of(net.folder.kms, operator.name) == keys
-        assert net._portal.call(net._roster_change().newest).keys == (operator.key,)
+        assert KmsKey.load_operator_keys(net.folder.kms, operator.name) == keys
+        assert net._portal.call(net._make_roster_change().newest).keys == (operator.key,)

@@ -27,4 +27,4 @@ def test_a_sent_transaction_is_in_the_mempool_of_a_node_that_only_queues_it(tmp_
             for count in (1, 2):  # the faucet mines a block after each payment
                 with pytest.warns(UserWarning, match="-privatebroadcast"):
                     node.portal.call(faucet.pay, [(payee.address, 10_000)])
-                assert len(node.portal.call(Faucet(node.inner, payee).confirmed)) == count
+                assert len(node.portal.call(Faucet(node.inner, payee).scan_mature_coins)) == count

@@ -14,8 +14,8 @@ from botocore.exceptions import ClientError
 
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.attestation.chain import Root
-from grail_devnet.aws.kms_keys import REGION, KmsKey, policy
-from grail_devnet.aws.kms_service import LOOPBACK, Server, make
+from grail_devnet.aws.kms_keys import REGION, KmsKey, build_key_policy
+from grail_devnet.aws.kms_service import LOOPBACK, KmsServer, create_settings
 from grail_devnet.aws.nsm_authority import Authority
 from grail_devnet.aws.nsm_module import EmulatedModule, now
 from grail_enclave.kms.key_service import KeyService, new_recipient
@@ -34,9 +34,9 @@ def authority():
 @pytest.fixture(scope="module")
 def service(authority, tmp_path_factory):
     folder = tmp_path_factory.mktemp("kms")
-    make(folder, authority, 0)  # the system chooses the port
+    create_settings(folder, authority, 0)  # the system chooses the port
     (folder / "root.pem").write_bytes(authority.root_pem)
-    server = Server(folder)
+    server = KmsServer(folder)
     server.start()
     yield server
     server.shutdown()
@@ -45,7 +45,7 @@ def service(authority, tmp_path_factory):
 
 @pytest.fixture
 def key(service):
-    made = KmsKey.draw("operator-01", [IMAGE.hex()])
+    made = KmsKey.generate("operator-01", [IMAGE.hex()])
     made.save(service.folder)
     return made
 
@@ -144,9 +144,9 @@ def test_the_host_cannot_stand_for_the_key_service(service, authority, key):
 
 def test_a_lax_key_is_one_that_its_owner_can_use(service, authority):
     """So the check of the policy is needed: AWS's client gets the key in clear here."""
-    lax = json.loads(policy("1" * 12, [IMAGE.hex()]))
+    lax = json.loads(build_key_policy("1" * 12, [IMAGE.hex()]))
     del lax["Statement"][0]["Condition"]
-    drawn = KmsKey.draw("operator-02", [])
+    drawn = KmsKey.generate("operator-02", [])
     made = KmsKey(**{**vars(drawn), "policy": json.dumps(lax)})
     made.save(service.folder)
     client = aws(service, made)

@@ -63,8 +63,8 @@ def test_a_new_networks_certificates_are_valid_for_any_verifier(years):
 def test_A11_an_emulated_leaf_still_expires_and_so_do_the_authorities_of_other_roots():
     authority = Authority.draw(now())
     module = EmulatedModule.draw(authority, MEASUREMENT.pcrs)
-    leaf = module._current_leaf(now())
-    module.clock, module._current_leaf = lambda: now() + timedelta(hours=4), lambda _: leaf
+    leaf = module._get_or_renew_leaf(now())
+    module.clock, module._get_or_renew_leaf = lambda: now() + timedelta(hours=4), lambda _: leaf
     other = Forger(chain({"zone": Level(last=Level.first)}))
     for raw, root in (
         (document(module), Root.from_pem(authority.root_pem)),
@@ -84,8 +84,8 @@ def stored(tmp_path_factory):
         with certificates_made(years):
             authority = Authority.draw(now())
             module = EmulatedModule.draw(authority, MEASUREMENT.pcrs)
-            kms_service.make(folder, authority, 0)
-        servers.append(server := kms_service.Server(folder))
+            kms_service.create_settings(folder, authority, 0)
+        servers.append(server := kms_service.KmsServer(folder))
         server.start()
         networks.append((authority.root_pem.decode(), server.server_port, document(module).hex()))
     yield json.dumps(networks)

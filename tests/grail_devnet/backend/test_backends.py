@@ -18,8 +18,8 @@ from grail_devnet.backend.processes import ProcessBackend
 
 
 def test_without_a_word_a_network_has_processes(tmp_path: Path) -> None:
-    assert type(backends.choose(tmp_path, containers=False)) is ProcessBackend
-    assert type(backends.attach(tmp_path)) is ProcessBackend
+    assert type(backends.choose_backend(tmp_path, containers=False)) is ProcessBackend
+    assert type(backends.attach_backend(tmp_path)) is ProcessBackend
 
 
 def test_without_an_engine_nothing_begins() -> None:
@@ -53,7 +53,7 @@ def test_without_the_sdk_the_extra_is_named(
 
     monkeypatch.setattr(containers.importlib, "import_module", missing)
     with pytest.raises(Unavailable, match="Docker SDK for Python is missing") as caught:
-        backends.choose(tmp_path, containers=True)
+        backends.choose_backend(tmp_path, containers=True)
     assert "grail-pro[containers]" in caught.value.hint
 
 

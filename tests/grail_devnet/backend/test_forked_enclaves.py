@@ -252,7 +252,7 @@ def test_an_error_before_the_start_lets_no_enclave_run(backend, commands, tmp_pa
 
 @needs_all
 def test_a_log_that_cannot_be_opened_lets_no_enclave_run(backend, commands, tmp_path):
-    backend._log("b/enclave").mkdir()
+    backend._get_log_path("b/enclave").mkdir()
     with pytest.raises(IsADirectoryError):
         start(backend, commands(*["open('/run/ran', 'w')"] * 2))
     assert backend._forking[0].wait(20) == 0  # it is not killed, since its child could be left
@@ -267,12 +267,12 @@ def test_enclaves_that_cannot_be_forked_start_by_themselves(backend, commands, m
     if fault == "capabilities":
         monkeypatch.setattr(forked_enclaves, "CAPABILITIES", ())
     if fault == "filter":  # only the second enclave fails, when the first one may already run
-        send = forked_enclaves._send
+        send = forked_enclaves._send_command
 
         def spoiled(channel, command, fds):
             send(channel, replace(command, filter=b"x") if command is given["b"] else command, fds)
 
-        monkeypatch.setattr(forked_enclaves, "_send", spoiled)
+        monkeypatch.setattr(forked_enclaves, "_send_command", spoiled)
     a, b = start(backend, given)
     for node in "ab":
         wait_for_up(backend, node)

@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 from grail_devnet.backend.bitcoind_process import command
-from grail_devnet.backend.processes import LEASH
+from grail_devnet.backend.processes import LAUNCH_SCRIPT
 
 
 def test_D4_D17_the_node_answers_its_owner_on_loopback(tmp_path: Path) -> None:
@@ -32,7 +32,7 @@ def test_D18_no_file_of_a_child_fills_the_disk(tmp_path: Path) -> None:
 
     def ends(block: int) -> int:
         done = subprocess.run(
-            ["/bin/sh", "-c", LEASH, str(os.getpid()), *write, f"seek={block}"],
+            ["/bin/sh", "-c", LAUNCH_SCRIPT, str(os.getpid()), *write, f"seek={block}"],
             capture_output=True,
             check=False,
         )

@@ -41,19 +41,19 @@ def test_what_a_command_asks_of_a_peer_goes_to_the_peers_container(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Also where the peer comes later, as an operator does who joins."""
-    monkeypatch.setattr(relay, "outer_name", lambda _port: "127.0.0.1")
-    monkeypatch.setattr(relay, "PAUSE", 0.01)
+    monkeypatch.setattr(relay, "get_container_alias", lambda _port: "127.0.0.1")
+    monkeypatch.setattr(relay, "POLL_SECONDS", 0.01)
     settings = tmp_path / "host.json"
 
     async def played() -> None:
         with free_ports(4) as (own, peer, inner, outer):
-            monkeypatch.setattr(relay, "OUTER", outer)
+            monkeypatch.setattr(relay, "EXTERNAL_PORT", outer)
             settings.write_text(f'{{"url": "http://127.0.0.1:{own}"}}')
             async with asyncio.timeout(30):
                 serving = await asyncio.start_server(echo, "127.0.0.1", inner)
-                joined = relay.to("127.0.0.1", inner)
+                joined = relay.make_forwarder("127.0.0.1", inner)
                 theirs = await asyncio.start_server(joined, "127.0.0.1", outer)
-                ours = asyncio.create_task(relay.reach(own, settings))
+                ours = asyncio.create_task(relay.forward_to_peers(own, settings))
                 settings.write_text(f'{{"urls": "http://127.0.0.1:{own} 127.0.0.1:{peer}"}}')
                 assert await until_asked(peer, b"you") == b"heard you\n"
                 with pytest.raises(ConnectionRefusedError):  # its own port is its command's
@@ -70,7 +70,7 @@ def test_a_peer_that_is_gone_ends_the_connection() -> None:
     async def played() -> bytes:
         with free_ports(2) as (port, nobody):
             async with asyncio.timeout(30):
-                joined = relay.to("127.0.0.1", nobody)
+                joined = relay.make_forwarder("127.0.0.1", nobody)
                 server = await asyncio.start_server(joined, "127.0.0.1", port)
                 answer = await ask(port, b"you")
                 server.close()
@@ -110,8 +110,8 @@ def test_a_seed_is_copied_once_and_whole(tmp_path: Path) -> None:
     (seed / "chain").write_text("block 0")
     (copy.parent / ".own.part").mkdir(parents=True)  # what a killed start has left
     (copy.parent / ".own.part" / "half").touch()
-    relay.seeded(seed, copy)
+    relay.copy_seed_once(seed, copy)
     assert [each.name for each in copy.iterdir()] == ["chain"]
     (copy / "chain").write_text("block 9")
-    relay.seeded(seed, copy)
+    relay.copy_seed_once(seed, copy)
     assert (copy / "chain").read_text() == "block 9"

@@ -12,25 +12,34 @@ import yaml
 
 from grail.errors import InvalidInput, Unavailable
 from grail.storage.private_files import check_private, private_folder, read_private, write_private
-from grail_devnet.export.compose import compose
-from grail_devnet.export.kubernetes import CALLERS, manifests
-from grail_devnet.export.plan import Container, Operator, Place, Plan, _relayed, exported
+from grail_devnet.export.compose import build_compose_file
+from grail_devnet.export.kubernetes import CALLERS, build_manifests
+from grail_devnet.export.plan import (
+    ContainerSpec,
+    ExportPlan,
+    ExportTarget,
+    OperatorContainers,
+    _build_relayed_container,
+    prepare_export,
+)
 from grail_devnet.network.state import StateFolder
 
 VERSION = "1.31"
 SCRAPED = [{"port": 9464, "protocol": "TCP"}]
 
 
-def part(name: str, port: int | None = None, image: str = "network") -> Container:
-    return Container(name, image, ("run", "$(HOME)", "$x"), ("true",), port=port, keeps=bool(port))
+def part(name: str, port: int | None = None, image: str = "network") -> ContainerSpec:
+    return ContainerSpec(
+        name, image, ("run", "$(HOME)", "$x"), ("true",), port=port, has_volume=bool(port)
+    )
 
 
-PLAN = Plan(
+PLAN = ExportPlan(
     "default",
     part("node", 18443),
     part("keys", 8100),
     tuple(
-        Operator(
+        OperatorContainers(
             name, part(name, port), part(f"{name}-enclave", image="enclave"), part(f"{name}-module")
         )
         for name, port in (("operator-01", 8101), ("operator-02", 8102), ("operator-03", 8103))
@@ -39,19 +48,20 @@ PLAN = Plan(
 )
 
 
-def pods(place: Place) -> dict[str, dict]:
+def pods(place: ExportTarget) -> dict[str, dict]:
     return {
         each["metadata"]["name"]: each["spec"]["template"]["spec"]
-        for each in manifests(PLAN, place)
+        for each in build_manifests(PLAN, place)
         if each["kind"] == "StatefulSet"
     }
 
 
 @pytest.mark.parametrize(
-    "place", [Place(), Place("example.org/team/", ("north", "south"), "grail/enclave.json")]
+    "place",
+    [ExportTarget(), ExportTarget("example.org/team/", ("north", "south"), "grail/enclave.json")],
 )
-def test_the_manifests_are_valid(place: Place) -> None:
-    written = yaml.safe_dump_all(manifests(PLAN, place))
+def test_the_manifests_are_valid(place: ExportTarget) -> None:
+    written = yaml.safe_dump_all(build_manifests(PLAN, place))
     found = list(yaml.safe_load_all(written))
     assert len(found) == 4 + 2 * 6
     for each in found:
@@ -62,13 +72,15 @@ def test_the_manifests_are_valid(place: Place) -> None:
 def test_images_are_pulled_only_from_a_named_registry(registry: str, policy: str) -> None:
     assert {
         container["imagePullPolicy"]
-        for pod in pods(Place(registry)).values()
+        for pod in pods(ExportTarget(registry)).values()
         for container in pod["containers"]
     } == {policy}
 
 
 def test_a_second_mount_is_asked_to_leave_the_files_private() -> None:
-    policies = {pod["securityContext"]["fsGroupChangePolicy"] for pod in pods(Place()).values()}
+    policies = {
+        pod["securityContext"]["fsGroupChangePolicy"] for pod in pods(ExportTarget()).values()
+    }
     assert policies == {"OnRootMismatch"}
 
 
@@ -83,7 +95,9 @@ def test_a_pod_starts_again_on_a_volume_whose_driver_ignores_the_policy(tmp_path
     volume.mkdir()
     outside.touch()
     outside.chmod(0o644)
-    lab = _relayed("lab", 8888, ["true"], place="/state/grail-pro/devnet/default").command
+    lab = _build_relayed_container(
+        "lab", 8888, ["true"], work_dir="/state/grail-pro/devnet/default"
+    ).command
     line = [f"{tmp_path}{each}" if each.startswith("/") else each for each in lab[1:]]
     del line[line.index("--port") : line.index("--port") + 2]  # it would listen on all addresses
     subprocess.run([sys.executable, *line], check=True)
@@ -106,7 +120,7 @@ def test_a_pod_starts_again_on_a_volume_whose_driver_ignores_the_policy(tmp_path
 
 
 def test_operators_are_spread_over_the_zones() -> None:
-    spread = pods(Place(zones=("north", "south")))
+    spread = pods(ExportTarget(zones=("north", "south")))
     zones = [
         terms["matchExpressions"][0]["values"]
         for name in ("operator-01", "operator-02", "operator-03")
@@ -120,7 +134,7 @@ def test_operators_are_spread_over_the_zones() -> None:
 def test_each_role_has_a_policy_that_names_its_callers() -> None:
     policies = {
         each["spec"]["podSelector"]["matchLabels"]["grail/role"]: each["spec"]
-        for each in manifests(PLAN, Place())
+        for each in build_manifests(PLAN, ExportTarget())
         if each["kind"] == "NetworkPolicy"
     }
     assert policies.keys() == CALLERS.keys()
@@ -145,7 +159,7 @@ def test_each_role_has_a_policy_that_names_its_callers() -> None:
 
 
 def test_in_compose_an_enclave_has_no_network_and_its_filter() -> None:
-    services = compose(PLAN)["services"]
+    services = build_compose_file(PLAN)["services"]
     enclave = services["operator-02-enclave"]
     assert enclave["network_mode"] == "none"
     assert "seccomp:enclave-seccomp.json" in enclave["security_opt"]
@@ -157,5 +171,5 @@ def test_in_compose_an_enclave_has_no_network_and_its_filter() -> None:
 
 def test_a_network_that_runs_is_not_copied(tmp_path: Path) -> None:
     with pytest.raises(Unavailable, match="is not stopped"):
-        exported(StateFolder(tmp_path), tmp_path / "out")
+        prepare_export(StateFolder(tmp_path), tmp_path / "out")
     assert not (tmp_path / "out").exists()

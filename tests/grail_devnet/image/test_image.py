@@ -386,7 +386,16 @@ def test_a_module_that_puts_another_in_its_place_can_be_imported(tmp_path: Path)
     }.items():
         (found / path).parent.mkdir(parents=True, exist_ok=True)
         (found / path).write_text(text)
-    build = [sys.executable, "-I", "-S", "-B", "-c", launch.BUILD, str(found), *launch._roots()]
+    build = [
+        sys.executable,
+        "-I",
+        "-S",
+        "-B",
+        "-c",
+        launch.BUILD,
+        str(found),
+        *launch._find_import_roots(),
+    ]
     own = {"XDG_CACHE_HOME": str(tmp_path / "cache")}
     subprocess.run([*build, str(folder)], env=own, check=True)
     assert not (tmp_path / "cache").exists(), "only a devnet's image takes bytecode from there"
@@ -416,7 +425,7 @@ def test_bytecode_comes_from_the_cache_and_a_damaged_cache_is_made_again(tmp_pat
             kept.write_bytes(kept.read_bytes().replace(b"answer", b"answex"))
         (tmp_path / name).mkdir()
         (tmp_path / name / "a.py").write_text("answer = 42\n")
-        build._compile_some(tmp_path / name, ["a.py"], cache, "0")
+        build._compile_batch(tmp_path / name, ["a.py"], cache, "0")
         made += [file.read_bytes() for file in (tmp_path / name / "__pycache__").iterdir()]
         assert made[0] in kept.read_bytes()
     assert made[0] == made[1] == made[2]
@@ -434,7 +443,7 @@ class Box:
         return "Of the method."
 """
     names = {}
-    exec(marshal.loads(build._compiled(source, "box.py")[16:]), names)
+    exec(marshal.loads(build._compile_to_pyc(source, "box.py")[16:]), names)
     box = names["Box"]
     assert (names["__doc__"], box.__doc__, box.text.__doc__) == ("", "", "")
     assert box().text(good=True) == "Of the method."

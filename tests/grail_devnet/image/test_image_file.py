@@ -17,22 +17,22 @@ from ramdisks import check_files, unpacked
 from grail.errors import DecodeError, Unavailable
 from grail.protocol.attestation.eif import CRC, FIRST, HEAD, registers, sections
 from grail_devnet.image import debian, nitro
-from grail_devnet.image.cpio import Node, archive, file
-from grail_devnet.image.eif_writer import image_file
-from grail_devnet.image.inside import Inside
+from grail_devnet.image.cpio import CpioNode, build_cpio_archive, make_file_node
+from grail_devnet.image.eif_writer import encode_eif
+from grail_devnet.image.inside import BuildSandbox
 from grail_devnet.image.measure import Image
 
 ROOT = Path(__file__).resolve().parents[3]
 
-BOOTS = archive(
+BOOTS = build_cpio_archive(
     {
-        "init": file(b"#!/python3\n", 0o555),
-        "dev/console": Node(stat.S_IFCHR | 0o600, device=(5, 1)),
-        "lib64": Node(stat.S_IFLNK | 0o777, b"lib"),
+        "init": make_file_node(b"#!/python3\n", 0o555),
+        "dev/console": CpioNode(stat.S_IFCHR | 0o600, device=(5, 1)),
+        "lib64": CpioNode(stat.S_IFLNK | 0o777, b"lib"),
     }
 )
-APPLICATION = archive({"app/a.py": file(b"print(1)\n")})
-SMALL = image_file(b"a kernel" * 100, "console=ttyS0 panic=30", (BOOTS, APPLICATION), "small")
+APPLICATION = build_cpio_archive({"app/a.py": make_file_node(b"print(1)\n")})
+SMALL = encode_eif(b"a kernel" * 100, "console=ttyS0 panic=30", (BOOTS, APPLICATION), "small")
 
 
 def test_U12_files_and_measurements_are_those_of_awss_own_crate() -> None:
@@ -40,7 +40,7 @@ def test_U12_files_and_measurements_are_those_of_awss_own_crate() -> None:
     assert hashlib.sha256(SMALL).hexdigest() == (
         "e95c2c46a286a1f100579be0d4e7f4190c5e62386e60e6a1bc92e2aff569da91"
     )
-    assert nitro.measurements(SMALL)["Measurements"] == {
+    assert nitro.compute_measurements(SMALL)["Measurements"] == {
         "HashAlgorithm": "Sha384 { ... }",
         "PCR0": "eaf6daf7579fde53049491fb1c3f253221dc23a9a4931cd5c757baeb163424cc"
         "8a3fad5a5e44e2c08a456af0914c3fc6",
@@ -96,7 +96,7 @@ def test_a_header_that_lies_is_refused(at: int, form: str, value: int) -> None:
 def test_an_image_file_without_its_parts_has_no_measurement() -> None:
     for ramdisks in ((), (BOOTS,)):
         with pytest.raises(DecodeError, match="two ramdisks"):
-            registers(sections(image_file(b"kernel", "", ramdisks, "")))
+            registers(sections(encode_eif(b"kernel", "", ramdisks, "")))
 
 
 NAMES = st.text("abc/", min_size=1, max_size=12).filter(
@@ -109,13 +109,13 @@ def test_a_ramdisk_has_its_files_and_the_folders_above_them(files: dict[str, byt
     above = {name.rpartition("/")[0] for name in files}
     if above & set(files):
         return  # a file that is a folder, too
-    nodes = {name: file(data) for name, data in files.items()}
-    raw = archive(nodes)
+    nodes = {name: make_file_node(data) for name, data in files.items()}
+    raw = build_cpio_archive(nodes)
     found = unpacked(raw)
     assert {name: found[name].data for name in files} == files
     assert all(stat.S_ISDIR(found[name].mode) for name in found.keys() - set(files))
     assert {name for name in above if name} <= set(found)
-    assert raw == archive(dict(reversed(nodes.items())))
+    assert raw == build_cpio_archive(dict(reversed(nodes.items())))
     order = list(found)
     assert all(order.index(n.rpartition("/")[0]) < order.index(n) for n in order if "/" in n)
 
@@ -127,7 +127,7 @@ def test_a_ramdisk_has_its_files_and_the_folders_above_them(files: dict[str, byt
 def ramdisks(image: Image) -> list[dict]:
     """Those of this machine's own enclave; the nightly tests look at the real file's."""
     init = (ROOT / "enclave/image/init").read_bytes()
-    return [unpacked(raw) for raw in nitro.packed(image.folder, init)]
+    return [unpacked(raw) for raw in nitro.build_ramdisks(image.folder, init)]
 
 
 def test_D15_U1_the_image_holds_the_enclave_and_nothing_of_the_devnets(ramdisks) -> None:
@@ -142,37 +142,37 @@ def test_D15_U1_the_image_holds_the_enclave_and_nothing_of_the_devnets(ramdisks)
 
 def test_U9_a_package_that_is_another_than_the_locked_one_is_refused(tmp_path: Path) -> None:
     text = f"# a comment\nlibx 1.0-1 {hashlib.sha256(b'right').hexdigest()} pool/libx_1.0-1_amd64.deb\n"
-    (package,) = debian.locked(text)
+    (package,) = debian.parse_lock_file(text)
     place = tmp_path / "libx_1.0-1_amd64.deb"
     place.write_bytes(b"right")
-    assert debian.fetched(package, tmp_path) == place
+    assert debian.fetch_package(package, tmp_path) == place
     place.write_bytes(b"wrong")
     with pytest.raises(Unavailable, match="SHA-256"):
-        debian.fetched(package, tmp_path)
+        debian.fetch_package(package, tmp_path)
     assert not place.exists()
 
 
 def test_what_the_build_lacks_is_named_with_what_to_do(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (package,) = debian.locked(f"libx 1.0-1 {'00' * 32} pool/libx_1.0-1_amd64.deb")
+    (package,) = debian.parse_lock_file(f"libx 1.0-1 {'00' * 32} pool/libx_1.0-1_amd64.deb")
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(Unavailable, match="apt-get: No such file") as caught:
-        debian.fetched(package, tmp_path / "packages")
+        debian.fetch_package(package, tmp_path / "packages")
     assert f"snapshot.debian.org/package/libx into {tmp_path / 'packages'}" in caught.value.hint
     apt = tmp_path / "apt-get"
     apt.write_text("#!/bin/sh\necho 'E: Version 1.0-1 was not found' >&2\nexit 100\n")
     apt.chmod(0o700)
     with pytest.raises(Unavailable, match="was not found"):
-        debian.fetched(package, tmp_path / "packages")
+        debian.fetch_package(package, tmp_path / "packages")
     with pytest.raises(Unavailable, match="bubblewrap is missing") as caught:
-        Inside(tmp_path).run(["true"], "a step", environment={}, readable={}, writable={})
+        BuildSandbox(tmp_path).run(["true"], "a step", environment={}, readable={}, writable={})
     assert caught.value.hint == "apt-get install bubblewrap"
 
 
 def test_the_lock_files_name_each_package_with_its_hash() -> None:
     for name in ("packages.lock", "kernel.lock"):
-        found = debian.locked((ROOT / "enclave/image" / name).read_text())
+        found = debian.parse_lock_file((ROOT / "enclave/image" / name).read_text())
         assert len({package.name for package in found}) == len(found) >= 1
     with pytest.raises(DecodeError, match="lock file"):
-        debian.locked("libx\n")
+        debian.parse_lock_file("libx\n")

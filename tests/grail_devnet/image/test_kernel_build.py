@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parents[3]
 
 def test_the_kernel_has_what_nitros_machine_needs() -> None:
     """AWS's own kernel for enclaves has these, and Debian's ready one lacks two of them."""
-    asked = kernel.options((ROOT / "enclave/image/kernel.config").read_text())
+    asked = kernel.parse_kernel_config((ROOT / "enclave/image/kernel.config").read_text())
     for name in ("VIRTIO_MMIO_CMDLINE_DEVICES", "X86_MPPARSE", "VIRTIO_VSOCKETS", "NSM", "ACPI"):
         assert asked[name] == "y"
     assert asked["RANDOMIZE_BASE"] == "n"
@@ -34,11 +34,11 @@ class Linux:
         digest = hashlib.sha256(b"source").hexdigest()
         (self.recipe / "kernel.lock").write_text(f"linux 1 {digest} pool/linux_1_all.deb\n")
         self.ask("CONFIG_NET=y\n# CONFIG_PCI is not set\n")
-        self.sources = {path: old for path, old, _new in kernel.CHANGES}
+        self.sources = {path: old for path, old, _new in kernel.PATCHES}
         self.refused = ""
         self.steps: list[str] = []
-        monkeypatch.setattr(debian, "extract", lambda _file, _folder: None)
-        monkeypatch.setattr(kernel.Inside, "run", self.run)
+        monkeypatch.setattr(debian, "extract_package", lambda _file, _folder: None)
+        monkeypatch.setattr(kernel.BuildSandbox, "run", self.run)
 
     def ask(self, config: str) -> None:
         (self.recipe / "kernel.config").write_text(config)
@@ -59,7 +59,7 @@ class Linux:
             image.write_bytes(b"".join((folder / path).read_bytes() for path in self.sources))
 
     def built(self) -> Path:
-        return kernel.built(Path("tools-1"), self.recipe, self.cache, lambda _text: None)
+        return kernel.build_kernel(Path("tools-1"), self.recipe, self.cache, lambda _text: None)
 
 
 @pytest.fixture
@@ -70,8 +70,12 @@ def linux(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Linux:
 def test_the_kernel_is_built_once_for_each_configuration(linux: Linux) -> None:
     first = linux.built()
     assert linux.steps == ["sh", "alldefconfig", "bzImage"]
-    assert (first / "bzImage").read_bytes() == b"".join(new for *_place, new in kernel.CHANGES)
-    assert kernel.options((first / "config").read_text()) == {"NET": "y", "PCI": "n", "64BIT": "y"}
+    assert (first / "bzImage").read_bytes() == b"".join(new for *_place, new in kernel.PATCHES)
+    assert kernel.parse_kernel_config((first / "config").read_text()) == {
+        "NET": "y",
+        "PCI": "n",
+        "64BIT": "y",
+    }
     assert sorted(each.name for each in first.iterdir()) == ["bzImage", "config"]
     assert linux.built() == first
     assert len(linux.steps) == 3

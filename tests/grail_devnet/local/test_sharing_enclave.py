@@ -33,7 +33,7 @@ def test_headers_are_checked_once_and_a_wrong_one_is_taken_by_nobody(
     with grail.local(proofs=False) as net:
         enclaves = [each.line.enclave for each in net.network.operators]
         before = enclaves[0]._headers.copy()
-        net.network._mine(b"\x51", 30, chain := net.network.line.save())
+        net.network._mine_and_advance_clock(b"\x51", 30, chain := net.network.line.save())
         raws = [block.header for block in chain.chain.blocks[before.tip.height + 1 :]]
         monkeypatch.setattr(HeaderChain, "extend_raw", extend)
         wrong = [*raws[:-1], raws[-1][:72] + bytes(4) + raws[-1][76:]]  # another target

@@ -15,7 +15,7 @@ from grail.storage.network_file import NetworkFile
 from grail_devnet.aws.nsm_authority import Authority
 from grail_devnet.aws.nsm_module import EmulatedModule, now
 from grail_devnet.backend.processes import ProcessBackend, python
-from grail_devnet.network.restart import _send_waiting, restart, resume
+from grail_devnet.network.restart import _rebroadcast_unconfirmed, restart, resume
 from grail_devnet.network.status import gather
 from grail_enclave.system.nsm import Module
 
@@ -77,5 +77,5 @@ def test_a_network_that_no_wallet_has_used_starts_again(tmp_path: Path) -> None:
     """Such a network has no folder of sent transactions yet."""
     tmp_path.chmod(0o700)
     node = AsyncMock(Node)
-    anyio.run(_send_waiting, SimpleNamespace(folder=tmp_path), node)
+    anyio.run(_rebroadcast_unconfirmed, SimpleNamespace(folder=tmp_path), node)
     node.sendrawtransaction.assert_not_called()

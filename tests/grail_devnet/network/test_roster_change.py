@@ -20,7 +20,7 @@ from grail.protocol.roster.shown import RosterShown, Sight
 from grail.storage.network_file import Operator
 from grail.types import XOnlyKey
 from grail_devnet.network import clusters, roster_change
-from grail_devnet.network.roster_change import RosterChange, _newest
+from grail_devnet.network.roster_change import RosterChange, _tally_roster_views
 
 
 def change(
@@ -36,7 +36,7 @@ def change(
         return made
 
     monkeypatch.setattr(clusters, "SocketTransport", transport)
-    monkeypatch.setattr(RosterChange, "_alive", lambda *_: True)
+    monkeypatch.setattr(RosterChange, "_is_enclave_running", lambda *_: True)
     file = SimpleNamespace(operators=tuple(operators))
     return RosterChange(file, None, None, None, world.configuration, lambda _: None)
 
@@ -54,10 +54,10 @@ def test_R14_one_that_is_cut_off_is_waited_for_once(
     operators = [each for each in made.file.operators if each.key in roster.keys]
 
     async def answers(operator: Operator) -> bool:
-        return bool(await roster_change._enclave(operator).status())
+        return bool(await roster_change._make_enclave_client(operator).status())
 
     async def ready(made: RosterChange) -> set[XOnlyKey]:
-        found = await made._until(operators, [roster], answers, "there")
+        found = await made._poll_until_ready(operators, [roster], answers, "there")
         return {operator.key for operator in found}
 
     assert anyio.run(ready, made) == set(roster.keys) - set(dead)
@@ -87,7 +87,7 @@ def test_A16_whoever_runs_a_dropped_build_is_known_by_its_document(
     async def shown(_: RosterChange) -> dict[XOnlyKey, RosterShown]:
         return views
 
-    monkeypatch.setattr(RosterChange, "_views", shown)
+    monkeypatch.setattr(RosterChange, "_fetch_roster_views", shown)
     assert anyio.run(made.runs, old[0].hex()[:12]) == (old, (str(members[0]),))
 
 
@@ -100,4 +100,4 @@ def test_R6_R7_what_one_enclave_shows_alone_changes_nothing() -> None:
     honest = RosterShown(3, state, bytes(32), (), ())
     liar = RosterShown(3, replace(state, epoch=99), bytes(32), (forged,), ())
     views = {members[0]: liar} | dict.fromkeys(members[1:], honest)
-    assert _newest(views, GROUND) == (state, frozenset())
+    assert _tally_roster_views(views, GROUND) == (state, frozenset())

@@ -12,7 +12,7 @@ import pytest
 from grail.errors import DecodeError, InvalidInput, Unavailable
 from grail.storage.network_file import ENDED, FILE, NetworkFile
 from grail_devnet.network import saved_states
-from grail_devnet.network.state import FUNDED, Claim
+from grail_devnet.network.state import FUNDED_DIR, Claim
 
 
 @pytest.fixture
@@ -40,7 +40,7 @@ def test_a_disk_that_takes_no_copy_costs_nothing(
     def full(*_: object) -> None:
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr(saved_states, "_copy_all", full)
+    monkeypatch.setattr(saved_states, "_copy_tree", full)
     with pytest.raises(Unavailable):
         saved_states.restore("before", network, lambda: pytest.fail("the network was ended"))
     assert (network / "wallet").read_text() == "now"
@@ -69,8 +69,8 @@ def test_a_dead_network_with_wallets_becomes_a_state_and_no_other_does(network: 
 def test_a_dead_network_of_a_class_is_kept_though_its_students_have_the_wallets(
     network: Path,
 ) -> None:
-    (network / FUNDED).mkdir()
-    (network / FUNDED / "student").touch()
+    (network / FUNDED_DIR).mkdir()
+    (network / FUNDED_DIR / "student").touch()
     assert saved_states.set_aside(network)
     assert len(states()) == 2
 

@@ -76,7 +76,7 @@ def test_a_network_whose_folder_was_removed_can_be_ended(tmp_path: Path) -> None
     backend.start("operator-01", {"host": ["sleep", "60"]})
     [process] = backend.processes()
     shutil.rmtree(claim.folder.path)
-    ending.end(claim, backend, Portal(), [])
+    ending.shut_down_network(claim, backend, Portal(), [])
     assert not process.alive
     assert not claim.folder.path.exists()
 

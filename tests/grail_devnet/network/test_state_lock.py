@@ -11,7 +11,7 @@ import pytest
 from grail.errors import Unavailable
 from grail.storage import network_file
 from grail_devnet.network import state_lock
-from grail_devnet.network.state_lock import locked
+from grail_devnet.network.state_lock import hold_state_lock
 
 
 @pytest.fixture
@@ -22,14 +22,14 @@ def other():
 
 def test_the_second_waits_and_says_so(tmp_path, other, monkeypatch, capsys):
     first, order = ExitStack(), []
-    other(first.enter_context, locked(tmp_path / "net"))
+    other(first.enter_context, hold_state_lock(tmp_path / "net"))
 
     def finish(_):
         order.append("first")
         other(first.close)
 
     monkeypatch.setattr(state_lock, "time", SimpleNamespace(sleep=finish, monotonic=float))
-    with locked(tmp_path / "net"):
+    with hold_state_lock(tmp_path / "net"):
         order.append("second")
     assert order == ["first", "second"]
     assert "devnet net" in capsys.readouterr().err
@@ -44,10 +44,10 @@ def test_the_lock_outlasts_a_new_folder_and_an_inner_block(tmp_path, other, monk
     (tmp_path / "link").symlink_to(folder)
 
     def enter(path):
-        with locked(path):
+        with hold_state_lock(path):
             pass
 
-    with locked(folder):
+    with hold_state_lock(folder):
         enter(folder)
         folder.rename(tmp_path / "earlier")
         folder.mkdir()

@@ -183,13 +183,13 @@ def test_a_folder_with_the_users_node_is_not_emptied(tmp_path) -> None:
 
 
 def test_a_marked_devnet_cannot_return_to_a_state(tmp_path) -> None:
-    reverting.check(StateFolder(tmp_path))
-    users_node.UsersNode("http://127.0.0.1:1", "cookie", None).keep(tmp_path)
+    reverting.check_revertible(StateFolder(tmp_path))
+    users_node.UsersNode("http://127.0.0.1:1", "cookie", None).save_to_folder(tmp_path)
     with pytest.raises(NotOnThisNetwork):
-        reverting.check(StateFolder(tmp_path))
+        reverting.check_revertible(StateFolder(tmp_path))
 
 
 def test_the_faucets_rewards_follow_the_halvings() -> None:
-    assert users_node.rewards(0) == 20 * 5_000_000_000
-    assert users_node.rewards(139) == 10 * 5_000_000_000 + 10 * 2_500_000_000
-    assert users_node.rewards(33 * 150) == 0
+    assert users_node.compute_faucet_rewards(0) == 20 * 5_000_000_000
+    assert users_node.compute_faucet_rewards(139) == 10 * 5_000_000_000 + 10 * 2_500_000_000
+    assert users_node.compute_faucet_rewards(33 * 150) == 0

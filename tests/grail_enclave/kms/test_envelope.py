@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from grail.errors import DecodeError
-from grail_devnet.aws.envelope_writer import enveloped
+from grail_devnet.aws.envelope_writer import encrypt_envelope
 from grail_enclave.kms.envelope import opened, read
 
 KEY = rsa.generate_private_key(65_537, 2_048)
@@ -34,13 +34,13 @@ def test_real_answers_are_read(vectors, number, content):
 @settings(max_examples=20, deadline=None)
 @given(st.binary(max_size=3_000))
 def test_K4_what_was_put_in_comes_out_for_its_key_alone(data):
-    raw = enveloped(data, KEY.public_key())
+    raw = encrypt_envelope(data, KEY.public_key())
     assert opened(raw, KEY) == data
     with pytest.raises(DecodeError, match="not for this key"):
         opened(raw, OTHER)
 
 
-RAW = enveloped(bytes(32), KEY.public_key())
+RAW = encrypt_envelope(bytes(32), KEY.public_key())
 
 
 @given(st.integers(0, len(RAW) - 1), st.binary(max_size=3))

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from grail.errors import InvalidInput
-from grail_devnet.aws.kms_keys import policy
+from grail_devnet.aws.kms_keys import build_key_policy
 from grail_enclave.kms.key_policy import MADE, check
 
 IMAGE, OTHER = "ab" * 48, "cd" * 48
@@ -15,13 +15,13 @@ OWNER = {"AWS": "arn:aws:iam::111122223333:root"}
 
 
 def test_a_key_for_accepted_builds_alone_is_taken():
-    check(MADE, policy("111122223333", [IMAGE.upper()]), [], [IMAGE])
-    check(MADE, policy("111122223333", [IMAGE, OTHER]), [], [OTHER, IMAGE])
+    check(MADE, build_key_policy("111122223333", [IMAGE.upper()]), [], [IMAGE])
+    check(MADE, build_key_policy("111122223333", [IMAGE, OTHER]), [], [OTHER, IMAGE])
 
 
 def changed(**parts):
     """A good policy whose first statement has these parts otherwise; None: not at all."""
-    made = json.loads(policy("111122223333", [IMAGE]))
+    made = json.loads(build_key_policy("111122223333", [IMAGE]))
     first = made["Statement"][0] | parts
     made["Statement"][0] = {name: part for name, part in first.items() if part is not None}
     return json.dumps(made)
@@ -29,7 +29,7 @@ def changed(**parts):
 
 def more(**parts):
     """A good policy with another statement."""
-    made = json.loads(policy("111122223333", [IMAGE]))
+    made = json.loads(build_key_policy("111122223333", [IMAGE]))
     extra = {"Effect": "Allow", "Principal": OWNER, "Resource": "*", **parts}
     return json.dumps({**made, "Statement": [*made["Statement"], extra]})
 
@@ -84,12 +84,12 @@ def test_P22_a_policy_that_leaves_a_way_for_others_is_refused(text):
 )
 def test_P22_a_key_that_its_owner_knows_or_has_elsewhere_is_refused(metadata):
     with pytest.raises(InvalidInput, match="the key service's key"):
-        check(metadata, policy("111122223333", [IMAGE]), [], [IMAGE])
+        check(metadata, build_key_policy("111122223333", [IMAGE]), [], [IMAGE])
 
 
 def test_P22_a_key_with_grants_is_refused():
     with pytest.raises(InvalidInput, match="1 grants"):
-        check(MADE, policy("111122223333", [IMAGE]), [{"GrantId": "1"}], [IMAGE])
+        check(MADE, build_key_policy("111122223333", [IMAGE]), [{"GrantId": "1"}], [IMAGE])
 
 
 def test_what_may_be_denied_or_deleted_costs_no_secret():

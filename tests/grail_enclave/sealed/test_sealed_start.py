@@ -209,7 +209,7 @@ def test_P3_P22_no_other_network_and_no_other_account_opens_a_store(operator, se
         asyncio.run(begun(operator))
         with pytest.raises(Unavailable, match="InvalidCiphertext"):
             asyncio.run(begun(operator, elsewhere))
-    other = Operator.of(operator.folder, served, KmsKey.draw("operator-02", [IMAGE[0].hex()]))
+    other = Operator.of(operator.folder, served, KmsKey.generate("operator-02", [IMAGE[0].hex()]))
     with sqlite3.connect(
         operator.store
     ) as database:  # its host says that they are sealed under that
@@ -224,7 +224,7 @@ def test_P3_P22_no_other_network_and_no_other_account_opens_a_store(operator, se
 
 def test_P22_nothing_is_sealed_under_a_key_that_others_may_use(served, tmp_path):
     tmp_path.chmod(0o700)
-    drawn = KmsKey.draw("operator-03", [IMAGE[0].hex()])
+    drawn = KmsKey.generate("operator-03", [IMAGE[0].hex()])
     lax = json.loads(drawn.policy)
     lax["Statement"][1]["Action"].append("kms:PutKeyPolicy")
     operator = Operator.of(tmp_path, served, replace(drawn, policy=json.dumps(lax)))

@@ -1,4 +1,4 @@
-"""Converts blocks and transactions to answers of bitcoind's RPC calls.
+"""Converts blocks and transactions to the results of bitcoind's RPC calls.
 
 The answers have only the fields that this project reads.
 """
@@ -32,10 +32,10 @@ def work(height: int) -> str:
 
 def header(chain: Chain, block: Block) -> dict[str, Any]:
     """Return the answer of `getblockheader`."""
-    there = chain.holds(block)
-    told = {
+    on_best_chain = chain.holds(block)
+    fields = {
         "hash": str(block.hash),
-        "confirmations": chain.tip.height - block.height + 1 if there else -1,
+        "confirmations": chain.tip.height - block.height + 1 if on_best_chain else -1,
         "height": block.height,
         "time": block.time,
         "mediantime": block.median,
@@ -43,10 +43,10 @@ def header(chain: Chain, block: Block) -> dict[str, Any]:
         "nTx": len(block.txids),
     }
     if block.height:
-        told["previousblockhash"] = str(block.previous)
-    if there and block is not chain.tip:
-        told["nextblockhash"] = str(chain.blocks[block.height + 1].hash)
-    return told
+        fields["previousblockhash"] = str(block.previous)
+    if on_best_chain and block is not chain.tip:
+        fields["nextblockhash"] = str(chain.blocks[block.height + 1].hash)
+    return fields
 
 
 def raw_block(block: Block) -> bytes:
@@ -58,12 +58,12 @@ def raw_block(block: Block) -> bytes:
 
 def whole_block(chain: Chain, block: Block, *, decoded: bool) -> dict[str, Any]:
     """Return the answer of `getblock`, with txids or with decoded transactions."""
-    txs = _decoded(block) if decoded else list(map(str, block.txids))
+    txs = _decode_block_txs(block) if decoded else list(map(str, block.txids))
     return header(chain, block) | {"tx": txs}
 
 
 @lru_cache(maxsize=256)  # when a test undoes its steps, all hosts read these blocks again
-def _decoded(block: Block) -> list[dict[str, Any]]:
+def _decode_block_txs(block: Block) -> list[dict[str, Any]]:
     return list(map(transaction, block.txs))
 
 
@@ -98,12 +98,12 @@ def transaction(tx: Tx) -> dict[str, Any]:
 
 def script(raw: bytes) -> dict[str, Any]:
     """Return a decoded scriptPubKey, with its address if there is one."""
-    address = _address(raw)
+    address = _script_to_address(raw)
     return {"hex": raw.hex()} if address is None else {"hex": raw.hex(), "address": address}
 
 
 @lru_cache(maxsize=4_096)
-def _address(raw: bytes) -> str | None:
+def _script_to_address(raw: bytes) -> str | None:
     try:
         return to_address(raw, REGTEST.hrp)
     except InvalidInput:
@@ -112,27 +112,27 @@ def _address(raw: bytes) -> str | None:
 
 def entry(mempool: Mempool, txid: Txid) -> dict[str, Any]:
     """Return the answer of `getmempoolentry`."""
-    one, part = mempool.entries[txid], mempool.chunk(txid)
-    above = [mempool.entries[each] for each in mempool.ancestors([txid])]
-    below = [mempool.entries[each] for each in mempool.descendants([txid])]
+    tx_entry, chunk = mempool.entries[txid], mempool.chunk(txid)
+    ancestors = [mempool.entries[ancestor_id] for ancestor_id in mempool.ancestors([txid])]
+    descendants = [mempool.entries[descendant_id] for descendant_id in mempool.descendants([txid])]
     return {
-        "vsize": one.tx.vsize,
-        "weight": one.tx.weight,
-        "time": one.time,
-        "height": one.height,
-        "descendantcount": len(below),
-        "descendantsize": sum(each.tx.vsize for each in below),
-        "ancestorcount": len(above),
-        "ancestorsize": sum(each.tx.vsize for each in above),
-        "wtxid": str(wtxid(one.tx)),
-        "chunkweight": part.weight,
+        "vsize": tx_entry.tx.vsize,
+        "weight": tx_entry.tx.weight,
+        "time": tx_entry.time,
+        "height": tx_entry.height,
+        "descendantcount": len(descendants),
+        "descendantsize": sum(descendant.tx.vsize for descendant in descendants),
+        "ancestorcount": len(ancestors),
+        "ancestorsize": sum(ancestor.tx.vsize for ancestor in ancestors),
+        "wtxid": str(wtxid(tx_entry.tx)),
+        "chunkweight": chunk.weight,
         "fees": {
-            "base": btc(one.fee),
-            "modified": btc(one.fee),
-            "ancestor": btc(sum(each.fee for each in above)),
-            "descendant": btc(sum(each.fee for each in below)),
-            "chunk": btc(part.fee),
+            "base": btc(tx_entry.fee),
+            "modified": btc(tx_entry.fee),
+            "ancestor": btc(sum(ancestor.fee for ancestor in ancestors)),
+            "descendant": btc(sum(descendant.fee for descendant in descendants)),
+            "chunk": btc(chunk.fee),
         },
-        "depends": sorted(map(str, mempool.parents(one.tx))),
+        "depends": sorted(map(str, mempool.parents(tx_entry.tx))),
         "spentby": list(map(str, sorted(mempool.children(txid)))),
     }

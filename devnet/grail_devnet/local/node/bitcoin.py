@@ -46,12 +46,12 @@ class Bitcoin:
 
     def copy(self) -> Self:
         """Return an independent copy, which shares everything that never changes."""
-        other = type(self).__new__(type(self))
-        other.clock = self.clock
-        other.stopped_at = self.stopped_at
-        other.chain = self.chain.copy()
-        other.mempool = self.mempool.copy()
-        return other
+        clone = type(self).__new__(type(self))
+        clone.clock = self.clock
+        clone.stopped_at = self.stopped_at
+        clone.chain = self.chain.copy()
+        clone.mempool = self.mempool.copy()
+        return clone
 
     @property
     def now(self) -> int:
@@ -72,28 +72,30 @@ class Bitcoin:
             raise Rejected("mempool full")
 
     def send_together(self, txs: Sequence[Tx]) -> dict[Txid, Rejected]:
-        """Add parents and their child to the mempool. Returns the refusals by txid.
+        """Add a package (parents and their child) to the mempool. Returns rejections by txid.
 
         First, each transaction is checked alone, parents first. Then the transactions that pay too
         little, and those that depend on them, are checked together by their total fee.
         """
-        relay, refused = self.relay, dict[Txid, Rejected]()
+        relay, rejections = self.relay, dict[Txid, Rejected]()
         for tx in txs:
             if tx.txid not in self.mempool.entries:
                 try:
                     relay.enter(relay.judge(tx))
                 except Rejected as exc:
-                    refused[tx.txid] = exc
-        poor = all(isinstance(exc, TooCheap | MissingInputs) for exc in refused.values())
-        if len(refused) > 1 and poor:
+                    rejections[tx.txid] = exc
+        can_retry_as_package = all(
+            isinstance(exc, TooCheap | MissingInputs) for exc in rejections.values()
+        )
+        if len(rejections) > 1 and can_retry_as_package:
             try:
-                relay.enter(*relay.judge_together([tx for tx in txs if tx.txid in refused]))
-                refused = {}
+                relay.enter(*relay.judge_together([tx for tx in txs if tx.txid in rejections]))
+                rejections = {}
             except Rejected as exc:
-                refused = dict.fromkeys(refused, exc)
+                rejections = dict.fromkeys(rejections, exc)
         self.mempool.tidy(self.now)
-        gone = {tx.txid for tx in txs} - refused.keys() - self.mempool.entries.keys()
-        return refused | dict.fromkeys(gone, Rejected("mempool full"))
+        evicted = {tx.txid for tx in txs} - rejections.keys() - self.mempool.entries.keys()
+        return rejections | dict.fromkeys(evicted, Rejected("mempool full"))
 
     def forget(self) -> None:
         """Empty the mempool, as a restart does."""
@@ -103,20 +105,20 @@ class Bitcoin:
 
     def mine(self, script: bytes) -> Block:
         """Mine a block of the transactions that pay best. `script` gets the reward."""
-        now, room, fees = self.now, MAX_WEIGHT - RESERVED, 0
+        now, free_weight, fees = self.now, MAX_WEIGHT - RESERVED, 0
         txs: list[Tx] = []
-        left_out: set[Txid] = set()
-        for part in self.mempool.best_first():
-            if part.fee * 4_000 < part.weight:  # below 1 sat/kvB; possible only after a reorg
+        skipped_txids: set[Txid] = set()
+        for chunk in self.mempool.best_first():
+            if chunk.fee * 4_000 < chunk.weight:  # below 1 sat/kvB; possible only after a reorg
                 break
-            if part.weight >= room or part.txids & left_out:
-                left_out |= self.mempool.cluster(part.txids)
+            if chunk.weight >= free_weight or chunk.txids & skipped_txids:
+                skipped_txids |= self.mempool.cluster(chunk.txids)
                 continue
-            room -= part.weight
-            fees += part.fee
-            found = {txid: self.mempool.entries[txid].tx for txid in part.txids}
-            txs += parents_first(found).values()
-        return self._mined(self.chain.extend(script, txs, fees, now), now)
+            free_weight -= chunk.weight
+            fees += chunk.fee
+            chunk_txs = {txid: self.mempool.entries[txid].tx for txid in chunk.txids}
+            txs += parents_first(chunk_txs).values()
+        return self._remove_mined_from_mempool(self.chain.extend(script, txs, fees, now), now)
 
     def mine_only(self, script: bytes, txs: Sequence[Tx]) -> Block:
         """Mine a block of exactly these transactions, parents first.
@@ -125,9 +127,9 @@ class Bitcoin:
         """
         self.chain.check(txs)
         now = self.now
-        return self._mined(self.chain.extend(script, txs, 0, now), now)
+        return self._remove_mined_from_mempool(self.chain.extend(script, txs, 0, now), now)
 
-    def _mined(self, block: Block, now: int) -> Block:
+    def _remove_mined_from_mempool(self, block: Block, now: int) -> Block:
         self.mempool.mined(block.txs[1:], now)
         return block
 
@@ -135,35 +137,43 @@ class Bitcoin:
         """Mark a block as invalid, and follow the best remaining branch."""
         block = self.chain.known[name]
         self.chain.invalidate(block)
-        undone = 0
+        disconnected_count = 0
         while self.chain.holds(block):
-            undone += 1
-            self._wait_again(self.chain.take_off().txs, keep=undone <= REMEMBERED)
-        self._follow_best()
+            disconnected_count += 1
+            self._return_to_mempool(
+                self.chain.take_off().txs, keep=disconnected_count <= REMEMBERED
+            )
+        self._activate_best_chain()
 
     def reconsider(self, name: BlockHash) -> None:
         """Undo `invalidate()` for a known block, and for its ancestors and descendants."""
         self.chain.reconsider(self.chain.known[name])
-        self._follow_best()
+        self._activate_best_chain()
 
-    def _follow_best(self) -> None:
+    def _activate_best_chain(self) -> None:
         branch = self.chain.better()
         if not branch:
             return
-        old, undone = self.chain.tip, list[Tx]()
+        old_tip, disconnected_txs = self.chain.tip, list[Tx]()
         while self.chain.tip.hash != branch[0].previous:
-            undone[:0] = self.chain.take_off().txs
+            disconnected_txs[:0] = self.chain.take_off().txs
         for block in branch:
             self.chain.put_back(block)
-            self._mined(block, self.now)
-            if undone and (block.height > old.height or block is branch[-1]):
+            self._remove_mined_from_mempool(block, self.now)
+            if disconnected_txs and (block.height > old_tip.height or block is branch[-1]):
                 # If a later block has one of these transactions, `_mined()` removes it again.
-                mined = self.chain.holds
-                self._wait_again([t for t in undone if not mined(self.chain.places[t.txid])])
-                undone = []
+                is_on_best_chain = self.chain.holds
+                self._return_to_mempool(
+                    [
+                        tx
+                        for tx in disconnected_txs
+                        if not is_on_best_chain(self.chain.places[tx.txid])
+                    ]
+                )
+                disconnected_txs = []
 
-    def _wait_again(self, txs: Sequence[Tx], *, keep: bool = True) -> None:
-        """Return an undone block's transactions to the mempool, and drop what became invalid."""
+    def _return_to_mempool(self, txs: Sequence[Tx], *, keep: bool = True) -> None:
+        """Return a disconnected block's transactions to the mempool, and drop invalid ones."""
         relay = self.relay
         for tx in txs:
             try:
@@ -171,24 +181,26 @@ class Bitcoin:
             except Rejected:  # for example, the block's coinbase
                 accepted = None
             if accepted is None:
-                spends = (self.mempool.spenders.get(tx.outpoint(n)) for n in range(len(tx.outputs)))
-                orphans = [txid for txid in spends if txid is not None]
+                spenders = (
+                    self.mempool.spenders.get(tx.outpoint(n)) for n in range(len(tx.outputs))
+                )
+                orphans = [txid for txid in spenders if txid is not None]
                 self.mempool.remove(self.mempool.descendants(orphans))
             else:
                 relay.enter(accepted)
-        bad = [txid for txid in self.mempool.entries if not self._fits(txid)]
-        self.mempool.remove(self.mempool.descendants(bad))
+        invalid_txids = [txid for txid in self.mempool.entries if not self._can_mine_next(txid)]
+        self.mempool.remove(self.mempool.descendants(invalid_txids))
         self.mempool.tidy(self.now)
 
-    def _fits(self, txid: Txid) -> bool:
+    def _can_mine_next(self, txid: Txid) -> bool:
         """Return whether lock times and coinbase maturity let a transaction be mined next."""
         tx, tip = self.mempool.entries[txid].tx, self.chain.tip
-        waiting = self.mempool.entries
+        entries = self.mempool.entries
         coins = [
-            Coin(waiting[o.txid].tx.outputs[o.vout], tip.height + 1)
-            if o.txid in waiting
-            else self.chain.coins[o]
-            for o in (txin.outpoint for txin in tx.inputs)
+            Coin(entries[outpoint.txid].tx.outputs[outpoint.vout], tip.height + 1)
+            if outpoint.txid in entries
+            else self.chain.coins[outpoint]
+            for outpoint in (txin.outpoint for txin in tx.inputs)
         ]
         return (
             is_final(tx, tip)

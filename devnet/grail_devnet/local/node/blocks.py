@@ -81,14 +81,14 @@ class Block:
 
 def genesis() -> Block:
     """Return the first block of regtest."""
-    reward = bytes.fromhex(
+    raw_coinbase = bytes.fromhex(
         "01000000010000000000000000000000000000000000000000000000000000000000000000ffffffff4d04ffff"
         "001d0104455468652054696d65732030332f4a616e2f32303039204368616e63656c6c6f72206f6e206272696e"
         "6b206f66207365636f6e64206261696c6f757420666f722062616e6b73ffffffff0100f2052a01000000434104"
         "678afdb0fe5548271967f1a67130b7105cd6a828e03909a67962e0ea1f61deb649f6bc3f4cef38c4f35504e51e"
         "c112de5c384df7ba0b8d578a4c702b6bf11d5fac00000000"
     )
-    tx, time = Tx.parse(reward), 1_296_688_602
+    tx, time = Tx.parse(raw_coinbase), 1_296_688_602
     header = _HEADER.pack(1, bytes(32), tx.txid, time, _BITS, 2)
     return Block(header, REGTEST.genesis_hash, 0, time, time, 0, (tx.txid,), (tx,), ())
 
@@ -100,13 +100,16 @@ def subsidy(height: int) -> int:
 
 def coinbase(height: int, sats: int, script: bytes, txs: Sequence[Tx]) -> Tx:
     """Return the transaction that pays a block's reward, and commits to the witnesses of `txs`."""
-    outputs, written = _outputs(sats, script, *map(wtxid, txs))
-    tag = _tag(height)
+    outputs, raw_outputs = _build_coinbase_outputs(sats, script, *map(wtxid, txs))
+    script_sig = _build_coinbase_script(height)
     # Skip the checks of `Tx(...)`, which double the time: test networks mine years of blocks.
-    reward = Tx.__new__(Tx)
-    inputs, txid = (TxIn(NULL, tag, 0xFFFFFFFE, _RESERVED),), Txid(_txid(height, tag, written))
-    vars(reward).update(version=2, inputs=inputs, outputs=outputs, locktime=height - 1, txid=txid)
-    return reward
+    tx = Tx.__new__(Tx)
+    inputs, txid = (
+        (TxIn(NULL, script_sig, 0xFFFFFFFE, _COINBASE_WITNESS),),
+        Txid(_compute_coinbase_txid(height, script_sig, raw_outputs)),
+    )
+    vars(tx).update(version=2, inputs=inputs, outputs=outputs, locktime=height - 1, txid=txid)
+    return tx
 
 
 def idle_coinbase(height: int) -> Tx:
@@ -116,20 +119,25 @@ def idle_coinbase(height: int) -> Tx:
 
 def idle_txids(heights: range) -> list[Txid]:
     """Return the txid of `idle_coinbase()` for each height. This creates no transactions."""
-    _, written = _outputs(0, NOBODY)
-    return Txid.each([_txid(height, _tag(height), written) for height in heights])
+    _, raw_outputs = _build_coinbase_outputs(0, NOBODY)
+    return Txid.each(
+        [
+            _compute_coinbase_txid(height, _build_coinbase_script(height), raw_outputs)
+            for height in heights
+        ]
+    )
 
 
-def _tag(height: int) -> bytes:
+def _build_coinbase_script(height: int) -> bytes:
     """Return the script of a coinbase's input."""
     # The height makes the transaction unique (BIP 34). OP_0 pads the script to its 2-byte minimum.
     return number(height) if height > 16 else number(height) + bytes([Op.OP_0])
 
 
-def _txid(height: int, tag: bytes, outputs: bytes) -> bytes:
-    """Return the txid of a coinbase. `outputs` is the second result of `_outputs()`."""
+def _compute_coinbase_txid(height: int, script_sig: bytes, raw_outputs: bytes) -> bytes:
+    """Return a coinbase's txid. `raw_outputs` comes from `_build_coinbase_outputs()`."""
     locktime = (height - 1).to_bytes(4, "little")
-    return hash256(_BEGINNING[len(tag)] + tag + outputs + locktime)
+    return hash256(_COINBASE_PREFIXES[len(script_sig)] + script_sig + raw_outputs + locktime)
 
 
 def block_times(before: Sequence[Block], nows: Iterable[int]) -> tuple[list[int], list[int]]:
@@ -137,16 +145,16 @@ def block_times(before: Sequence[Block], nows: Iterable[int]) -> tuple[list[int]
 
     `nows` has the clock's time for each block. A block gets a later time if the median demands it.
     """
-    recent, median = [block.time for block in before[-SPAN:]], before[-1].median
-    every = [*recent, *nows]
-    if len(recent) == SPAN and every == sorted(set(every)):
-        return every[SPAN:], every[1 + SPAN // 2 : -(SPAN // 2)]  # all times rise
+    recent_times, median = [block.time for block in before[-SPAN:]], before[-1].median
+    all_times = [*recent_times, *nows]
+    if len(recent_times) == SPAN and all_times == sorted(set(all_times)):
+        return all_times[SPAN:], all_times[1 + SPAN // 2 : -(SPAN // 2)]  # all times rise
     times, medians = [], []
-    for now in every[len(recent) :]:
-        recent.append(now if now > median else median + 1)
-        del recent[:-SPAN]
-        median = sorted(recent)[len(recent) // 2]
-        times.append(recent[-1])
+    for now in all_times[len(recent_times) :]:
+        recent_times.append(now if now > median else median + 1)
+        del recent_times[:-SPAN]
+        median = sorted(recent_times)[len(recent_times) // 2]
+        times.append(recent_times[-1])
         medians.append(median)
     return times, medians
 
@@ -154,7 +162,7 @@ def block_times(before: Sequence[Block], nows: Iterable[int]) -> tuple[list[int]
 def work(
     previous: bytes, roots: Sequence[bytes], times: Sequence[int]
 ) -> tuple[list[bytes], list[BlockHash]]:
-    """Return consecutive headers with these Merkle roots and times, and their hashes.
+    """Mine consecutive headers with these Merkle roots and times. Returns headers and hashes.
 
     Each header has the first nonce with enough work. That takes two attempts on average.
     """
@@ -163,13 +171,13 @@ def work(
         nonce = 0
         while True:
             header = _HEADER.pack(VERSION, previous, root, time, _BITS, nonce)
-            found = hash256(header)
-            if found[::-1] <= _TARGET:
+            block_hash = hash256(header)
+            if block_hash[::-1] <= _TARGET:
                 break
             nonce += 1
         headers.append(header)
-        hashes.append(found)
-        previous = found
+        hashes.append(block_hash)
+        previous = block_hash
     return headers, BlockHash.each(hashes)
 
 
@@ -185,25 +193,27 @@ def merkle_root(hashes: Sequence[Txid]) -> bytes:
     return merkle_root_of(hashes[0], 0, merkle_branch(hashes, 0))
 
 
-def _commitment(wtxids: Iterable[Txid]) -> TxOut:
+def _build_witness_commitment(wtxids: Iterable[Txid]) -> TxOut:
     """Return a coinbase's commitment to the witnesses of all other transactions (BIP 141)."""
     root = merkle_root([Txid(bytes(32)), *wtxids])
     return TxOut(0, op_return(b"\xaa\x21\xa9\xed" + hash256(root + bytes(32))))
 
 
-_RESERVED = (bytes(32),)
+_COINBASE_WITNESS = (bytes(32),)
 """The witness of each coinbase (BIP 141)."""
 
-_BEGINNING = [b"\x02\0\0\0\x01" + NULL.serialize() + bytes([size]) for size in range(6)]
+_COINBASE_PREFIXES = [b"\x02\0\0\0\x01" + NULL.serialize() + bytes([size]) for size in range(6)]
 """The bytes of a coinbase before the script of its input, by the length of that script."""
 
 
 @lru_cache(maxsize=16)
-def _outputs(sats: int, script: bytes, *wtxids: Txid) -> tuple[tuple[TxOut, TxOut], bytes]:
+def _build_coinbase_outputs(
+    sats: int, script: bytes, *wtxids: Txid
+) -> tuple[tuple[TxOut, TxOut], bytes]:
     """Return a coinbase's outputs, and its bytes from the sequence number to the last output.
 
     The result is cached, because many blocks have the same outputs.
     """
-    outputs = TxOut(sats, script), _commitment(wtxids)
-    written = [each.sats.to_bytes(8, "little") + cs(each.script) for each in outputs]
-    return outputs, b"".join((b"\xfe\xff\xff\xff\x02", *written))
+    outputs = TxOut(sats, script), _build_witness_commitment(wtxids)
+    raw_outputs = [output.sats.to_bytes(8, "little") + cs(output.script) for output in outputs]
+    return outputs, b"".join((b"\xfe\xff\xff\xff\x02", *raw_outputs))

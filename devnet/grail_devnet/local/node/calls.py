@@ -12,7 +12,7 @@ from grail_devnet.local.node.answers import btc
 from grail_devnet.local.node.bitcoin import Bitcoin
 from grail_devnet.local.node.blocks import Block, wtxid
 from grail_devnet.local.node.mempool import MIN_RATE
-from grail_devnet.local.node.params import CallError, read_hash, read_script, read_tx
+from grail_devnet.local.node.params import CallError, parse_descriptor, parse_hash, parse_tx
 from grail_devnet.local.node.rules import MissingInputs, Rejected
 
 VERSION = 310_000
@@ -20,19 +20,19 @@ VERSION = 310_000
 
 
 def answer(calls: Calls, request: object) -> dict[str, object]:
-    """Return the answer to a JSON-RPC request."""
+    """Dispatch a JSON-RPC request, and return the response."""
     assert isinstance(request, dict)
-    told = {"result": None, "error": None, "id": request.get("id")}
+    response = {"result": None, "error": None, "id": request.get("id")}
     name, params = str(request["method"]), list(request.get("params", ()))
-    call = None if name.startswith("_") else getattr(calls, name, None)
-    if call is None:
-        return told | {"error": {"code": -32601, "message": "Method not found"}}
+    handler = None if name.startswith("_") else getattr(calls, name, None)
+    if handler is None:
+        return response | {"error": {"code": -32601, "message": "Method not found"}}
     try:
-        return told | {"result": call(*params)}
+        return response | {"result": handler(*params)}
     except TypeError as exc:  # too many parameters, too few, or one of another type
-        return told | {"error": {"code": -1, "message": f"{name}: {exc}"}}
+        return response | {"error": {"code": -1, "message": f"{name}: {exc}"}}
     except CallError as exc:
-        return told | {"error": {"code": exc.code, "message": str(exc)}}
+        return response | {"error": {"code": exc.code, "message": str(exc)}}
 
 
 class Calls:
@@ -42,7 +42,7 @@ class Calls:
         self._state = bitcoin
         self._chain = bitcoin.chain
         self._mempool = bitcoin.mempool
-        self._started = started
+        self._start_time = started
 
     # ---- blocks
 
@@ -80,26 +80,26 @@ class Calls:
 
     def getblockheader(self, blockhash: str, verbose: bool = True) -> object:
         """Return a header, decoded or in hexadecimal text."""
-        block = self._block(blockhash)
+        block = self._get_block(blockhash)
         return answers.header(self._chain, block) if verbose else block.header.hex()
 
     def getblock(self, blockhash: str, verbosity: int = 1) -> object:
         """Return a block: in hexadecimal text (0), with txids (1), or with transactions (2)."""
-        block = self._block(blockhash)
+        block = self._get_block(blockhash)
         if not verbosity:
             return answers.raw_block(block).hex()
         return answers.whole_block(self._chain, block, decoded=verbosity > 1)
 
     def invalidateblock(self, blockhash: str) -> None:
         """Mark a block as invalid."""
-        self._state.invalidate(self._block(blockhash).hash)
+        self._state.invalidate(self._get_block(blockhash).hash)
 
     def reconsiderblock(self, blockhash: str) -> None:
         """Undo `invalidateblock`."""
-        self._state.reconsider(self._block(blockhash).hash)
+        self._state.reconsider(self._get_block(blockhash).hash)
 
-    def _block(self, text: str) -> Block:
-        block = self._chain.known.get(BlockHash(read_hash(text)))
+    def _get_block(self, hash_hex: str) -> Block:
+        block = self._chain.known.get(BlockHash(parse_hash(hash_hex)))
         if block is None:
             raise CallError(-5, "Block not found")
         return block
@@ -108,13 +108,13 @@ class Calls:
 
     def generatetoaddress(self, nblocks: int, address: str) -> object:
         """Mine blocks. An address gets the rewards."""
-        return self._generate(nblocks, read_script(address))
+        return self._mine_blocks(nblocks, parse_descriptor(address))
 
     def generatetodescriptor(self, num_blocks: int, descriptor: str) -> object:
         """Mine blocks. The script of a descriptor gets the rewards."""
-        return self._generate(num_blocks, read_script(descriptor))
+        return self._mine_blocks(num_blocks, parse_descriptor(descriptor))
 
-    def _generate(self, count: int, script: bytes) -> list[str]:
+    def _mine_blocks(self, count: int, script: bytes) -> list[str]:
         try:
             return [str(self._state.mine(script).hash) for _ in range(count)]
         except Rejected:
@@ -125,13 +125,13 @@ class Calls:
         txs = []
         for text in transactions:
             if len(text) != 64:
-                txs.append(read_tx(text))
-            elif (entry := self._mempool.entries.get(Txid(read_hash(text)))) is not None:
+                txs.append(parse_tx(text))
+            elif (entry := self._mempool.entries.get(Txid(parse_hash(text)))) is not None:
                 txs.append(entry.tx)
             else:
                 raise CallError(-5, f"Transaction {text} not in mempool.")
         try:
-            return {"hash": str(self._state.mine_only(read_script(output), txs).hash)}
+            return {"hash": str(self._state.mine_only(parse_descriptor(output), txs).hash)}
         except Rejected as exc:
             raise CallError(-25, f"TestBlockValidity failed: {exc}") from None
 
@@ -141,13 +141,15 @@ class Calls:
         self, txid: str, verbosity: int = 0, blockhash: str | None = None
     ) -> object:
         """Return a transaction from the mempool or any block, or only from block `blockhash`."""
-        name = Txid(read_hash(txid))
-        entry = self._mempool.entries.get(name)
-        block = self._chain.places.get(name) if blockhash is None else self._block(blockhash)
+        parsed_txid = Txid(parse_hash(txid))
+        entry = self._mempool.entries.get(parsed_txid)
+        block = (
+            self._chain.places.get(parsed_txid) if blockhash is None else self._get_block(blockhash)
+        )
         if blockhash is None and entry is not None:
             tx, block = entry.tx, None
-        elif block is not None and name in block.txids:
-            tx = block.txs[block.txids.index(name)]
+        elif block is not None and parsed_txid in block.txids:
+            tx = block.txs[block.txids.index(parsed_txid)]
         else:
             raise CallError(
                 -5,
@@ -156,27 +158,27 @@ class Calls:
             )
         if not verbosity:
             return tx.serialize().hex()
-        told = answers.transaction(tx)
+        fields = answers.transaction(tx)
         if block is None:
-            return told
+            return fields
         depth = self._chain.tip.height - block.height + 1 if self._chain.holds(block) else 0
-        return told | {"blockhash": str(block.hash), "confirmations": depth}
+        return fields | {"blockhash": str(block.hash), "confirmations": depth}
 
     def gettxout(self, txid: str, n: int, include_mempool: bool = True) -> object:
         """Return an unspent output, or None.
 
         With `include_mempool`, the mempool's transactions can also create and spend outputs.
         """
-        outpoint = OutPoint(Txid(read_hash(txid)), n)
+        outpoint = OutPoint(Txid(parse_hash(txid)), n)
         coin = self._chain.coins.get(outpoint)
         output = None if coin is None else coin.output
         depth = 0 if coin is None else self._chain.tip.height - coin.height + 1
         if include_mempool:
-            waiting = self._mempool.entries.get(outpoint.txid)
+            mempool_entry = self._mempool.entries.get(outpoint.txid)
             if outpoint in self._mempool.spenders:
                 return None
-            if waiting is not None and n < len(waiting.tx.outputs):
-                output = waiting.tx.outputs[n]
+            if mempool_entry is not None and n < len(mempool_entry.tx.outputs):
+                output = mempool_entry.tx.outputs[n]
         if output is None:
             return None
         return {
@@ -189,7 +191,7 @@ class Calls:
 
     def scantxoutset(self, _action: str, scanobjects: Sequence[Mapping[str, str]]) -> object:
         """Return all unspent outputs of these scripts. This reads all coins."""
-        wanted = {read_script(each["desc"]) for each in scanobjects}
+        scripts = {parse_descriptor(scan_object["desc"]) for scan_object in scanobjects}
         return {
             "success": True,
             "height": self._chain.tip.height,
@@ -202,7 +204,7 @@ class Calls:
                     "height": coin.height,
                 }
                 for outpoint, coin in self._chain.coins.items()
-                if coin.output.script in wanted
+                if coin.output.script in scripts
             ],
         }
 
@@ -210,7 +212,7 @@ class Calls:
 
     def sendrawtransaction(self, hexstring: str) -> object:
         """Add a transaction to the mempool."""
-        tx = read_tx(hexstring)
+        tx = parse_tx(hexstring)
         if any(tx.outpoint(n) in self._chain.coins for n in range(len(tx.outputs))):
             raise CallError(-27, "Transaction outputs already in utxo set")
         if tx.txid not in self._mempool.entries:
@@ -222,27 +224,27 @@ class Calls:
 
     def testmempoolaccept(self, rawtxs: Sequence[str]) -> object:
         """Return whether the mempool would accept each of these transactions by itself."""
-        return [self._tested(read_tx(raw)) for raw in rawtxs]
+        return [self._test_mempool_accept(parse_tx(raw)) for raw in rawtxs]
 
-    def _tested(self, tx: Tx) -> dict[str, object]:
-        told = {"txid": str(tx.txid), "wtxid": str(wtxid(tx))}
+    def _test_mempool_accept(self, tx: Tx) -> dict[str, object]:
+        ids = {"txid": str(tx.txid), "wtxid": str(wtxid(tx))}
         try:
             accepted = self._state.relay.judge(tx)
         except Rejected as exc:
-            return told | {"allowed": False, "reject-reason": str(exc)}
-        return told | {"allowed": True, "vsize": tx.vsize, "fees": {"base": btc(accepted.fee)}}
+            return ids | {"allowed": False, "reject-reason": str(exc)}
+        return ids | {"allowed": True, "vsize": tx.vsize, "fees": {"base": btc(accepted.fee)}}
 
     def submitpackage(self, package: Sequence[str]) -> object:
         """Add parents and their child to the mempool. The child may pay for its parents."""
-        txs = list(map(read_tx, package))
-        refused = self._state.send_together(txs)
+        txs = list(map(parse_tx, package))
+        rejections = self._state.send_together(txs)
         results = {
             str(wtxid(tx)): {"txid": str(tx.txid)}
-            | ({"error": str(refused[tx.txid])} if tx.txid in refused else {})
+            | ({"error": str(rejections[tx.txid])} if tx.txid in rejections else {})
             for tx in txs
         }
-        said = "transaction failed" if refused else "success"
-        return {"package_msg": said, "tx-results": results}
+        message = "transaction failed" if rejections else "success"
+        return {"package_msg": message, "tx-results": results}
 
     def getrawmempool(self) -> object:
         """Return the txids of all transactions in the mempool."""
@@ -250,28 +252,28 @@ class Calls:
 
     def getmempoolentry(self, txid: str) -> object:
         """Return the size, fee, ancestors and descendants of a transaction in the mempool."""
-        name = Txid(read_hash(txid))
-        if name not in self._mempool.entries:
+        parsed_txid = Txid(parse_hash(txid))
+        if parsed_txid not in self._mempool.entries:
             raise CallError(-5, "Transaction not in mempool")
-        return answers.entry(self._mempool, name)
+        return answers.entry(self._mempool, parsed_txid)
 
     def gettxspendingprevout(self, outputs: Sequence[Mapping[str, Any]]) -> object:
         """Return the transactions in the mempool that spend these outputs."""
-        told = []
+        results = []
         for output in outputs:
-            outpoint = OutPoint(Txid(read_hash(output["txid"])), output["vout"])
+            outpoint = OutPoint(Txid(parse_hash(output["txid"])), output["vout"])
             spender = self._mempool.spenders.get(outpoint)
-            told.append(dict(output) | ({"spendingtxid": str(spender)} if spender else {}))
-        return told
+            results.append(dict(output) | ({"spendingtxid": str(spender)} if spender else {}))
+        return results
 
     def getmempoolinfo(self) -> object:
         """Return the size of the mempool, and its minimum fee rate."""
-        pool = self._mempool
+        mempool = self._mempool
         return {
-            "size": len(pool.entries),
-            "usage": pool.usage,
-            "maxmempool": pool.limit,
-            "mempoolminfee": btc(max(pool.least_rate(self._state.now), MIN_RATE)),
+            "size": len(mempool.entries),
+            "usage": mempool.usage,
+            "maxmempool": mempool.limit,
+            "mempoolminfee": btc(max(mempool.least_rate(self._state.now), MIN_RATE)),
         }
 
     # ---- the node itself
@@ -286,7 +288,7 @@ class Calls:
 
     def uptime(self) -> object:
         """Return the seconds since the node's start."""
-        return self._state.now - self._started
+        return self._state.now - self._start_time
 
     def getnetworkinfo(self) -> object:
         """Return the node's version."""

@@ -36,26 +36,26 @@ MAX_WEIGHT = 4_000_000
 REWARD_WEIGHT = 1_000
 """A block's header and coinbase together weigh less than this."""
 
-_RETURN = bytes([Op.RETURN])
+_OP_RETURN = bytes([Op.RETURN])
 
 
 class Chain:
     """Blocks, coins and branches. Every change adds or removes blocks at the tip."""
 
     def __init__(self) -> None:
-        first = genesis()
-        self.blocks = [first]
-        self.known = {first.hash: first}
+        genesis_block = genesis()
+        self.blocks = [genesis_block]
+        self.known = {genesis_block.hash: genesis_block}
         self.coins: dict[OutPoint, Coin] = {}  # nobody can spend the reward of the first block
         self.places: dict[Txid, Block] = {}
-        self._tops = {first.hash: first}
+        self._branch_tips = {genesis_block.hash: genesis_block}
         self._invalid: dict[BlockHash, Block] = {}
 
     def copy(self) -> Self:
         """Return an independent copy, which shares the blocks, transactions and coins."""
-        other = type(self).__new__(type(self))
-        other.__dict__ = {name: value.copy() for name, value in self.__dict__.items()}
-        return other
+        clone = type(self).__new__(type(self))
+        clone.__dict__ = {name: value.copy() for name, value in self.__dict__.items()}
+        return clone
 
     @property
     def tip(self) -> Block:
@@ -78,8 +78,8 @@ class Chain:
         Raises `Rejected` if the new block is identical to one that was invalidated before.
         """
         height = len(self.blocks)
-        every = (coinbase(height, subsidy(height) + fees, script, txs), *txs)
-        self._mine([tuple([tx.txid for tx in every])], [every], [now])
+        block_txs = (coinbase(height, subsidy(height) + fees, script, txs), *txs)
+        self._mine_blocks([tuple([tx.txid for tx in block_txs])], [block_txs], [now])
         return self.tip
 
     def extend_empty(self, script: bytes, nows: Sequence[int]) -> None:
@@ -88,34 +88,50 @@ class Chain:
         Once the reward is 0 sats, it goes to `NOBODY`, and the blocks are idle (see `Block`).
         """
         heights = range(len(self.blocks), len(self.blocks) + len(nows))
-        paid = [coinbase(each, subsidy(each), script, ()) for each in takewhile(subsidy, heights)]
-        idle = idle_txids(heights[len(paid) :])
-        txids = [(tx.txid,) for tx in paid] + [(txid,) for txid in idle]
-        self._mine(txids, [(tx,) for tx in paid] + [()] * len(idle), nows)
+        coinbases = [
+            coinbase(height, subsidy(height), script, ()) for height in takewhile(subsidy, heights)
+        ]
+        idle_ids = idle_txids(heights[len(coinbases) :])
+        txids = [(tx.txid,) for tx in coinbases] + [(txid,) for txid in idle_ids]
+        self._mine_blocks(txids, [(tx,) for tx in coinbases] + [()] * len(idle_ids), nows)
 
-    def _mine(
+    def _mine_blocks(
         self,
         txids: Sequence[tuple[Txid, ...]],
-        stored: Sequence[tuple[Tx, ...]],
-        nows: Sequence[int],
+        stored_txs: Sequence[tuple[Tx, ...]],
+        clock_times: Sequence[int],
     ) -> None:
         """Add blocks. Each argument has one item for each block; see `Block` for the first two."""
-        if not nows:
+        if not clock_times:
             return
-        first, tip = len(self.blocks), self.tip
-        times, medians = block_times(self.blocks, nows)
+        first_height, tip = len(self.blocks), self.tip
+        times, medians = block_times(self.blocks, clock_times)
         headers, hashes = work(tip.hash, list(map(merkle_root, txids)), times)
         if hashes[0] in self.known:  # if it is new, its descendants are new too
             raise Rejected("duplicate-invalid")
-        spent = [self._spend(txs, at) if txs else () for at, txs in enumerate(stored, first)]
-        heights, numbers = count(first), count(len(self.known))
-        new = list(
-            map(Block, headers, hashes, heights, times, medians, numbers, txids, stored, spent)
+        spent_coins = [
+            self._apply_to_utxo_set(txs, height) if txs else ()
+            for height, txs in enumerate(stored_txs, first_height)
+        ]
+        heights, numbers = count(first_height), count(len(self.known))
+        new_blocks = list(
+            map(
+                Block,
+                headers,
+                hashes,
+                heights,
+                times,
+                medians,
+                numbers,
+                txids,
+                stored_txs,
+                spent_coins,
+            )
         )
-        self.known.update(zip(hashes, new, strict=True))
-        self._tops.pop(tip.hash, None)
-        self._tops[hashes[-1]] = new[-1]
-        self._put(new)
+        self.known.update(zip(hashes, new_blocks, strict=True))
+        self._branch_tips.pop(tip.hash, None)
+        self._branch_tips[hashes[-1]] = new_blocks[-1]
+        self._append_blocks(new_blocks)
 
     def check(self, txs: Sequence[Tx]) -> None:
         """Raise `Rejected` unless the next block may contain exactly these transactions.
@@ -137,43 +153,45 @@ class Chain:
             raise Rejected("bad-blk-weight", "ContextualCheckBlock : weight limit failed")
         if any(tx.outpoint(n) in self.coins for tx in txs for n in range(len(tx.outputs))):
             raise Rejected("bad-txns-BIP30", "tried to overwrite transaction")
-        made: dict[OutPoint, Coin] = {}
-        gone: set[OutPoint] = set()
-        spent: list[tuple[Tx, list[Coin]]] = []
+        new_coins: dict[OutPoint, Coin] = {}
+        spent_outpoints: set[OutPoint] = set()
+        txs_with_coins: list[tuple[Tx, list[Coin]]] = []
         for tx in txs:
-            spends = [txin.outpoint for txin in tx.inputs]
-            coins = [made.get(o) or self.coins.get(o) for o in spends if o not in gone]
-            held = [coin for coin in coins if coin is not None]
+            outpoints = [txin.outpoint for txin in tx.inputs]
+            coins = [
+                new_coins.get(o) or self.coins.get(o) for o in outpoints if o not in spent_outpoints
+            ]
+            input_coins = [coin for coin in coins if coin is not None]
             try:
-                if len(held) < len(spends):
+                if len(input_coins) < len(outpoints):
                     raise MissingInputs("CheckTxInputs: inputs missing/spent")
-                check_amounts(tx, held, height)
+                check_amounts(tx, input_coins, height)
             except Rejected as exc:
                 raise Rejected(exc.reason, f"{exc.detail} in transaction {tx.txid}") from None
-            if not is_aged(tx, held, self.tip, self.median):
+            if not is_aged(tx, input_coins, self.tip, self.median):
                 detail = f"contains a non-BIP68-final transaction {tx.txid}"
                 raise Rejected("bad-txns-nonfinal", detail)
-            gone.update(spends)
-            made |= {tx.outpoint(n): Coin(out, height) for n, out in enumerate(tx.outputs)}
-            spent.append((tx, held))
-        for tx, held in spent:
-            check_scripts(tx, held, "block")
+            spent_outpoints.update(outpoints)
+            new_coins |= {tx.outpoint(n): Coin(out, height) for n, out in enumerate(tx.outputs)}
+            txs_with_coins.append((tx, input_coins))
+        for tx, input_coins in txs_with_coins:
+            check_scripts(tx, input_coins, "block")
 
-    def _spend(self, txs: Sequence[Tx], height: int) -> tuple[tuple[Coin, ...], ...]:
+    def _apply_to_utxo_set(self, txs: Sequence[Tx], height: int) -> tuple[tuple[Coin, ...], ...]:
         """Remove the coins that these transactions spend, and add the transactions' outputs.
 
         Returns the spent coins.
         """
-        spent = []
+        spent_coins = []
         for index, tx in enumerate(txs):
             if index:
-                spent.append(tuple(self.coins.pop(txin.outpoint) for txin in tx.inputs))
+                spent_coins.append(tuple(self.coins.pop(txin.outpoint) for txin in tx.inputs))
             for vout, output in enumerate(tx.outputs):
-                if output.script[:1] != _RETURN:
+                if output.script[:1] != _OP_RETURN:
                     self.coins[OutPoint(tx.txid, vout)] = Coin(output, height, index == 0)
-        return tuple(spent)
+        return tuple(spent_coins)
 
-    def _put(self, blocks: Sequence[Block]) -> None:
+    def _append_blocks(self, blocks: Sequence[Block]) -> None:
         self.blocks += blocks
         for block in blocks:
             for txid in block.txids:
@@ -182,7 +200,7 @@ class Chain:
     # ---- branches
 
     def take_off(self) -> Block:
-        """Undo the last block. Its transactions stay in `places`, as in bitcoind's txindex."""
+        """Disconnect the tip. Its transactions stay in `places`, as in bitcoind's txindex."""
         block = self.blocks.pop()
         for tx, spent in reversed(list(zip(block.txs, ((), *block.spent), strict=True))):
             for vout in range(len(tx.outputs)):
@@ -192,9 +210,9 @@ class Chain:
         return block
 
     def put_back(self, block: Block) -> None:
-        """Add a known block again on top of the tip, which must be the block's parent."""
-        self._spend(block.txs, block.height)
-        self._put([block])
+        """Reconnect a known block on top of the tip, which must be the block's parent."""
+        self._apply_to_utxo_set(block.txs, block.height)
+        self._append_blocks([block])
 
     def invalidate(self, block: Block) -> None:
         """Mark a block as invalid, so that the chain never follows a branch with this block."""
@@ -202,12 +220,12 @@ class Chain:
 
     def reconsider(self, block: Block) -> None:
         """Remove the invalid marks of this block, and of its ancestors and descendants."""
-        for other in list(self._invalid.values()):
-            low, high = sorted((block, other), key=lambda each: each.height)
+        for invalid_block in list(self._invalid.values()):
+            low, high = sorted((block, invalid_block), key=lambda candidate: candidate.height)
             while high.height > low.height:
                 high = self.known[high.previous]
             if high is low:
-                del self._invalid[other.hash]
+                del self._invalid[invalid_block.hash]
 
     def better(self) -> list[Block]:
         """Return the branch to switch to, lowest block first.
@@ -215,14 +233,17 @@ class Chain:
         The result is empty if the current chain is the best. The best chain is the longest valid
         one. Of equally long chains, the best is the one that arrived first.
         """
-        best, found = self.tip, list[Block]()
-        for top in self._tops.values():
-            branch, block = [], top
+        best_tip, best_branch = self.tip, list[Block]()
+        for branch_tip in self._branch_tips.values():
+            branch, block = [], branch_tip
             while not self.holds(block):
                 branch.append(block)
                 block = self.known[block.previous]
                 if branch[-1].hash in self._invalid:
                     branch.clear()
-            if branch and (-branch[0].height, branch[0].number) < (-best.height, best.number):
-                best, found = branch[0], branch[::-1]
-        return found
+            if branch and (-branch[0].height, branch[0].number) < (
+                -best_tip.height,
+                best_tip.number,
+            ):
+                best_tip, best_branch = branch[0], branch[::-1]
+        return best_branch

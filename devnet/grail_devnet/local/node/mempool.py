@@ -70,16 +70,16 @@ class Mempool:
         self.usage = 0
         self._children: dict[Txid, frozenset[Txid]] = {}
         self._chunks: dict[Txid, Chunk] = {}
-        self._rate = 0.0
-        self._rate_since = 0
-        self._rate_falls = False
+        self._rolling_min_rate = 0.0
+        self._rate_updated_at = 0
+        self._rate_decays = False
 
     def copy(self) -> Self:
         """Return an independent copy with the same transactions."""
-        other = type(self).__new__(type(self))
+        clone = type(self).__new__(type(self))
         for name, value in self.__dict__.items():
-            other.__dict__[name] = value.copy() if isinstance(value, dict) else value
-        return other
+            clone.__dict__[name] = value.copy() if isinstance(value, dict) else value
+        return clone
 
     # ---- dependencies
 
@@ -93,11 +93,11 @@ class Mempool:
 
     def ancestors(self, txids: Iterable[Txid]) -> set[Txid]:
         """Return these transactions, and all unconfirmed transactions on which they depend."""
-        return _closure(txids, lambda txid: self.parents(self.entries[txid].tx))
+        return _collect_reachable_txids(txids, lambda txid: self.parents(self.entries[txid].tx))
 
     def descendants(self, txids: Iterable[Txid]) -> set[Txid]:
         """Return these transactions, and all unconfirmed transactions that depend on them."""
-        return _closure(txids, self.children)
+        return _collect_reachable_txids(txids, self.children)
 
     def cluster(
         self, txids: Iterable[Txid], without: frozenset[Txid] | set[Txid] = frozenset()
@@ -106,7 +106,7 @@ class Mempool:
 
         Connections through the transactions in `without` do not count.
         """
-        return _closure(
+        return _collect_reachable_txids(
             txids,
             lambda txid: (self.children(txid) | self.parents(self.entries[txid].tx)) - without,
         )
@@ -119,19 +119,19 @@ class Mempool:
         txid = tx.txid
         self.entries[txid] = entry
         self.usage += entry.usage
-        outputs = (OutPoint(txid, vout) for vout in range(len(tx.outputs)))
-        spends = (self.spenders.get(outpoint) for outpoint in outputs)
-        self._children[txid] = frozenset(each for each in spends if each is not None)
+        outpoints = (OutPoint(txid, vout) for vout in range(len(tx.outputs)))
+        spenders = (self.spenders.get(outpoint) for outpoint in outpoints)
+        self._children[txid] = frozenset(spender for spender in spenders if spender is not None)
         self.spenders.update((txin.outpoint, txid) for txin in tx.inputs)
         for parent in self.parents(tx):
             self._children[parent] |= {txid}
-        self._changed([txid])
+        self._invalidate_chunks([txid])
 
     def remove(self, txids: Iterable[Txid]) -> None:
         """Remove these transactions. Transactions that depend on them stay."""
-        gone = list(txids)
-        self._changed(gone)
-        for txid in gone:
+        removed_txids = list(txids)
+        self._invalidate_chunks(removed_txids)
+        for txid in removed_txids:
             entry = self.entries.pop(txid)
             self.usage -= entry.usage
             del self._children[txid]
@@ -145,11 +145,11 @@ class Mempool:
         for tx in txs:
             if tx.txid in self.entries:
                 self.remove([tx.txid])
-            rivals = {self.spenders.get(txin.outpoint) for txin in tx.inputs} - {None}
-            self.remove(self.descendants(txid for txid in rivals if txid is not None))
-        self._rate_since, self._rate_falls = now, True
+            conflicts = {self.spenders.get(txin.outpoint) for txin in tx.inputs} - {None}
+            self.remove(self.descendants(txid for txid in conflicts if txid is not None))
+        self._rate_updated_at, self._rate_decays = now, True
 
-    def _changed(self, txids: Iterable[Txid]) -> None:
+    def _invalidate_chunks(self, txids: Iterable[Txid]) -> None:
         for txid in self.cluster(txids):
             self._chunks.pop(txid, None)
 
@@ -158,27 +158,33 @@ class Mempool:
     def chunk(self, txid: Txid) -> Chunk:
         """Return the chunk that contains a transaction."""
         if txid not in self._chunks:
-            for part in self._split(self.cluster([txid])):
-                self._chunks.update(dict.fromkeys(part.txids, part))
+            for chunk in self._split_into_chunks(self.cluster([txid])):
+                self._chunks.update(dict.fromkeys(chunk.txids, chunk))
         return self._chunks[txid]
 
-    def _split(self, cluster: Iterable[Txid]) -> list[Chunk]:
+    def _split_into_chunks(self, cluster: Iterable[Txid]) -> list[Chunk]:
         """Split a cluster into chunks, in the order in which they are mined.
 
         Each step takes a transaction and its remaining ancestors: the set with the best fee rate.
         """
-        found: list[Chunk] = []
-        left = {txid: frozenset(self.ancestors([txid])) for txid in cluster}
-        while left:
-            part = max(map(self._together, left.values()), key=lambda each: each.rate)
-            left = {txid: needs - part.txids for txid, needs in left.items()}
-            left = {txid: needs for txid, needs in left.items() if needs}
-            while found and part.rate >= found[-1].rate:  # it also pays for the chunk before it
-                part = self._together(part.txids | found.pop().txids)
-            found.append(part)
-        return found
+        chunks: list[Chunk] = []
+        ancestor_sets = {txid: frozenset(self.ancestors([txid])) for txid in cluster}
+        while ancestor_sets:
+            chunk = max(
+                map(self._make_chunk, ancestor_sets.values()), key=lambda candidate: candidate.rate
+            )
+            ancestor_sets = {
+                txid: ancestors - chunk.txids for txid, ancestors in ancestor_sets.items()
+            }
+            ancestor_sets = {
+                txid: ancestors for txid, ancestors in ancestor_sets.items() if ancestors
+            }
+            while chunks and chunk.rate >= chunks[-1].rate:  # it also pays for the chunk before it
+                chunk = self._make_chunk(chunk.txids | chunks.pop().txids)
+            chunks.append(chunk)
+        return chunks
 
-    def _together(self, txids: frozenset[Txid]) -> Chunk:
+    def _make_chunk(self, txids: frozenset[Txid]) -> Chunk:
         entries = [self.entries[txid] for txid in txids]
         return Chunk(
             txids, sum(entry.fee for entry in entries), sum(entry.tx.weight for entry in entries)
@@ -188,8 +194,8 @@ class Mempool:
         """Return all chunks in the order in which they are mined."""
         if not self.entries:
             return []
-        found = dict.fromkeys(map(self.chunk, self.entries))
-        return sorted(found, key=lambda part: -part.rate)
+        chunks = dict.fromkeys(map(self.chunk, self.entries))
+        return sorted(chunks, key=lambda chunk: -chunk.rate)
 
     # ---- the size limit
 
@@ -199,39 +205,45 @@ class Mempool:
         Evicting transactions raises the rate. From the next block on, the rate falls again, and
         faster while the mempool is less than half full.
         """
-        if self._rate_falls and self._rate and now > self._rate_since + 10:
-            empty = 4 if self.usage < self.limit // 4 else 2 if self.usage < self.limit // 2 else 1
-            self._rate /= 2 ** ((now - self._rate_since) * empty / HALF_LIFE)
-            self._rate_since = now
-            if self._rate < MIN_RATE / 2:
-                self._rate = 0.0
-        least = int(self._rate + 0.5)
-        return max(least, MIN_RATE) if self._rate and self._rate_falls else least
+        if self._rate_decays and self._rolling_min_rate and now > self._rate_updated_at + 10:
+            decay_speed = (
+                4 if self.usage < self.limit // 4 else 2 if self.usage < self.limit // 2 else 1
+            )
+            self._rolling_min_rate /= 2 ** ((now - self._rate_updated_at) * decay_speed / HALF_LIFE)
+            self._rate_updated_at = now
+            if self._rolling_min_rate < MIN_RATE / 2:
+                self._rolling_min_rate = 0.0
+        min_rate = int(self._rolling_min_rate + 0.5)
+        return max(min_rate, MIN_RATE) if self._rolling_min_rate and self._rate_decays else min_rate
 
     def tidy(self, now: int) -> None:
         """Drop transactions that are too old. If the mempool is still full, drop the cheapest."""
-        since = now - self.expiry
-        old = takewhile(lambda entry: entry.time < since, self.entries.values())  # oldest first
-        self.remove(self.descendants([entry.tx.txid for entry in old]))
+        cutoff = now - self.expiry
+        expired_entries = takewhile(
+            lambda entry: entry.time < cutoff, self.entries.values()
+        )  # oldest first
+        self.remove(self.descendants([entry.tx.txid for entry in expired_entries]))
         if self.usage <= self.limit:
             return
-        parts = self.best_first()
+        chunks = self.best_first()
         while self.usage > self.limit:
-            worst = parts.pop()
-            per_1000 = worst.fee * 1_000 // -(-worst.weight // 4) + MIN_RATE
-            if per_1000 > self._rate:
-                self._rate, self._rate_falls = float(per_1000), False
-            self.remove(worst.txids)
+            cheapest = chunks.pop()
+            rate_per_kvb = cheapest.fee * 1_000 // -(-cheapest.weight // 4) + MIN_RATE
+            if rate_per_kvb > self._rolling_min_rate:
+                self._rolling_min_rate, self._rate_decays = float(rate_per_kvb), False
+            self.remove(cheapest.txids)
 
 
-def _closure(txids: Iterable[Txid], near: Callable[[Txid], Iterable[Txid]]) -> set[Txid]:
-    found = set(txids)
-    todo = list(found)
+def _collect_reachable_txids(
+    txids: Iterable[Txid], get_neighbors: Callable[[Txid], Iterable[Txid]]
+) -> set[Txid]:
+    reachable = set(txids)
+    todo = list(reachable)
     while todo:
-        fresh = set(near(todo.pop())) - found
-        found |= fresh
-        todo += fresh
-    return found
+        new_txids = set(get_neighbors(todo.pop())) - reachable
+        reachable |= new_txids
+        todo += new_txids
+    return reachable
 
 
 def memory(tx: Tx) -> int:
@@ -241,8 +253,8 @@ def memory(tx: Tx) -> int:
     need no allocation.
     """
     scripts = [txin.script_sig for txin in tx.inputs] + [output.script for output in tx.outputs]
-    pieces = [len(script) for script in scripts if len(script) > 36]
-    pieces += [len(item) for txin in tx.inputs for item in txin.witness]
-    pieces += [24 * len(txin.witness) for txin in tx.inputs]
-    pieces += [112 * len(tx.inputs), 48 * len(tx.outputs)]
-    return 708 + 64 * len(tx.inputs) + sum((size + 31) // 16 * 16 for size in pieces if size)
+    allocations = [len(script) for script in scripts if len(script) > 36]
+    allocations += [len(item) for txin in tx.inputs for item in txin.witness]
+    allocations += [24 * len(txin.witness) for txin in tx.inputs]
+    allocations += [112 * len(tx.inputs), 48 * len(tx.outputs)]
+    return 708 + 64 * len(tx.inputs) + sum((size + 31) // 16 * 16 for size in allocations if size)

@@ -16,18 +16,18 @@ class CallError(Exception):
         self.code = code
 
 
-def read_hash(text: str) -> bytes:
+def parse_hash(text: str) -> bytes:
     """Return the bytes of a hash in hexadecimal text. Raises `CallError`."""
     try:
-        found = bytes.fromhex(text)[::-1]
+        digest = bytes.fromhex(text)[::-1]
     except ValueError:
-        found = b""
-    if len(found) != 32:
+        digest = b""
+    if len(digest) != 32:
         raise CallError(-8, f"got {text[:80]!r}, expected a hash of 64 hexadecimal digits")
-    return found
+    return digest
 
 
-def read_tx(text: str) -> Tx:
+def parse_tx(text: str) -> Tx:
     """Return a transaction from hexadecimal text. Raises `CallError`."""
     try:
         return Tx.parse(bytes.fromhex(text))
@@ -35,7 +35,7 @@ def read_tx(text: str) -> Tx:
         raise CallError(-22, "TX decode failed. Make sure the tx has at least one input.") from None
 
 
-def read_script(descriptor: str) -> bytes:
+def parse_descriptor(descriptor: str) -> bytes:
     """Return the script of an address, or of an output descriptor `raw(..)` or `addr(..)`."""
     text = descriptor.partition("#")[0]
     try:

@@ -65,43 +65,45 @@ class Relay:
 
         A transaction from an `undone` block needs no minimum fee, and has no cluster limit.
         """
-        fee = self._valid(tx, {})
-        rivals = {self.mempool.spenders.get(txin.outpoint) for txin in tx.inputs} - {None}
-        gone = self.mempool.descendants(txid for txid in rivals if txid is not None)
+        fee = self._validate_tx(tx, {})
+        conflicts = {self.mempool.spenders.get(txin.outpoint) for txin in tx.inputs} - {None}
+        replaced_txids = self.mempool.descendants(txid for txid in conflicts if txid is not None)
         if not undone:
             self._check_fee(fee, tx.vsize)
-            self._check_cluster([tx], gone)
-        if gone:
-            self._check_replaces(tx, fee, gone)
-        return Accepted(tx, fee, frozenset(gone))
+            self._check_cluster_limits([tx], replaced_txids)
+        if replaced_txids:
+            self._check_replacement(tx, fee, replaced_txids)
+        return Accepted(tx, fee, frozenset(replaced_txids))
 
     def judge_together(self, txs: Sequence[Tx]) -> list[Accepted]:
-        """Check parents that pay too little, together with a child that pays for them.
+        """Check a package (CPFP): parents that pay too little, and a child that pays for them.
 
         Raises `Rejected`.
         """
-        made: dict[OutPoint, TxOut] = {}
-        found = []
+        package_outputs: dict[OutPoint, TxOut] = {}
+        accepted_txs = []
         for tx in txs:
-            found.append(Accepted(tx, self._valid(tx, made)))
+            accepted_txs.append(Accepted(tx, self._validate_tx(tx, package_outputs)))
             if any(txin.outpoint in self.mempool.spenders for txin in tx.inputs):
                 raise Rejected("bip125-replacement-disallowed")
-            made |= {tx.outpoint(vout): output for vout, output in enumerate(tx.outputs)}
-        self._check_fee(sum(each.fee for each in found), sum(tx.vsize for tx in txs))
-        self._check_cluster(txs, set())
-        return found
+            package_outputs |= {tx.outpoint(vout): output for vout, output in enumerate(tx.outputs)}
+        self._check_fee(
+            sum(accepted_tx.fee for accepted_tx in accepted_txs), sum(tx.vsize for tx in txs)
+        )
+        self._check_cluster_limits(txs, set())
+        return accepted_txs
 
     def enter(self, *accepted: Accepted) -> None:
         """Add accepted transactions to the mempool, in place of those that they replace."""
-        for each in accepted:
-            self.mempool.remove(each.replaced)
-            tx, height = each.tx, self.chain.tip.height
-            self.mempool.add(Entry(tx, each.fee, self.now, height, memory(tx)))
+        for accepted_tx in accepted:
+            self.mempool.remove(accepted_tx.replaced)
+            tx, height = accepted_tx.tx, self.chain.tip.height
+            self.mempool.add(Entry(tx, accepted_tx.fee, self.now, height, memory(tx)))
 
-    def _valid(self, tx: Tx, made: Mapping[OutPoint, TxOut]) -> int:
+    def _validate_tx(self, tx: Tx, package_outputs: Mapping[OutPoint, TxOut]) -> int:
         """Return the fee of a valid transaction. Raises `Rejected`.
 
-        `made` has the outputs of the other transactions in the same package.
+        `package_outputs` has the outputs of the other transactions in the same package.
         """
         check_alone(tx)
         if is_coinbase(tx):
@@ -110,14 +112,14 @@ class Relay:
         tip = self.chain.tip
         if not is_final(tx, tip):
             raise Rejected("non-final")
-        if (known := self.mempool.entries.get(tx.txid)) is not None:
-            same = known.tx.serialize() == tx.serialize()
+        if (duplicate := self.mempool.entries.get(tx.txid)) is not None:
+            is_identical = duplicate.tx.serialize() == tx.serialize()
             raise Rejected(
-                "txn-already-in-mempool" if same else "txn-same-nonwitness-data-in-mempool"
+                "txn-already-in-mempool" if is_identical else "txn-same-nonwitness-data-in-mempool"
             )
-        found = [self._coin(txin.outpoint, made) for txin in tx.inputs]
-        coins = [coin for coin in found if coin is not None]
-        if len(coins) < len(found):
+        lookups = [self._find_coin(txin.outpoint, package_outputs) for txin in tx.inputs]
+        coins = [coin for coin in lookups if coin is not None]
+        if len(coins) < len(lookups):
             if any(tx.outpoint(vout) in self.chain.coins for vout in range(len(tx.outputs))):
                 raise Rejected("txn-already-known")
             raise MissingInputs
@@ -128,8 +130,10 @@ class Relay:
         check_witnesses(tx, coins)
         return fee
 
-    def _coin(self, outpoint: OutPoint, made: Mapping[OutPoint, TxOut]) -> Coin | None:
-        output = made.get(outpoint)
+    def _find_coin(
+        self, outpoint: OutPoint, package_outputs: Mapping[OutPoint, TxOut]
+    ) -> Coin | None:
+        output = package_outputs.get(outpoint)
         parent = self.mempool.entries.get(outpoint.txid)
         if parent is not None and outpoint.vout < len(parent.tx.outputs):
             output = parent.tx.outputs[outpoint.vout]
@@ -143,41 +147,45 @@ class Relay:
         """Raise `Rejected` if the fee is too high, and `TooCheap` if it is too low."""
         if fee > fee_at(MAX_RATE, vsize):
             raise Rejected("max-fee-exceeded", f"{fee} > {fee_at(MAX_RATE, vsize)}")
-        least = fee_at(self.mempool.least_rate(self.now), vsize)
-        if fee < least:
-            raise TooCheap("mempool min fee not met", f"{fee} < {least}")
-        if fee < (least := fee_at(MIN_RATE, vsize)):
-            raise TooCheap("min relay fee not met", f"{fee} < {least}")
+        min_fee = fee_at(self.mempool.least_rate(self.now), vsize)
+        if fee < min_fee:
+            raise TooCheap("mempool min fee not met", f"{fee} < {min_fee}")
+        if fee < (min_fee := fee_at(MIN_RATE, vsize)):
+            raise TooCheap("min relay fee not met", f"{fee} < {min_fee}")
 
-    def _check_replaces(self, tx: Tx, fee: int, gone: set[Txid]) -> None:
-        """Raise `Rejected` unless a transaction pays enough to replace those in `gone`."""
-        if both := sorted(self.mempool.ancestors(self.mempool.parents(tx)) & gone):
-            detail = f"{tx.txid} spends conflicting transaction {both[0]}"
+    def _check_replacement(self, tx: Tx, fee: int, replaced_txids: set[Txid]) -> None:
+        """Raise `Rejected` unless a transaction pays enough to replace `replaced_txids`."""
+        if spent_conflicts := sorted(
+            self.mempool.ancestors(self.mempool.parents(tx)) & replaced_txids
+        ):
+            detail = f"{tx.txid} spends conflicting transaction {spent_conflicts[0]}"
             raise Rejected("bad-txns-spends-conflicting-tx", detail)
-        old = sum(self.mempool.entries[each].fee for each in gone)
-        least = fee_at(MIN_RATE, tx.vsize)
-        if fee < old:
-            why = f"less fees than conflicting txs; {money(fee)} < {money(old)}"
-        elif fee - old < least:
-            why = f"not enough additional fees to relay; {money(fee - old)} < {money(least)}"
-        elif fee / tx.weight <= max(self.mempool.chunk(each).rate for each in gone):
-            why = "insufficient feerate: does not improve feerate diagram"
-            raise TooCheap("replacement-failed", why)
+        replaced_fees = sum(self.mempool.entries[txid].fee for txid in replaced_txids)
+        min_increase = fee_at(MIN_RATE, tx.vsize)
+        if fee < replaced_fees:
+            reason = f"less fees than conflicting txs; {money(fee)} < {money(replaced_fees)}"
+        elif fee - replaced_fees < min_increase:
+            reason = f"not enough additional fees to relay; {money(fee - replaced_fees)} < {money(min_increase)}"
+        elif fee / tx.weight <= max(self.mempool.chunk(txid).rate for txid in replaced_txids):
+            reason = "insufficient feerate: does not improve feerate diagram"
+            raise TooCheap("replacement-failed", reason)
         else:
             return
-        raise TooCheap("insufficient fee", f"rejecting replacement {tx.txid}, {why}")
+        raise TooCheap("insufficient fee", f"rejecting replacement {tx.txid}, {reason}")
 
-    def _check_cluster(self, txs: Sequence[Tx], gone: set[Txid]) -> None:
+    def _check_cluster_limits(self, txs: Sequence[Tx], replaced_txids: set[Txid]) -> None:
         """Raise `Rejected` if the transactions would make a cluster too large.
 
-        The transactions in `gone` do not count, because they will be replaced.
+        The transactions in `replaced_txids` do not count, because they will be replaced.
         """
-        own = {tx.txid for tx in txs}
-        parents = {txin.outpoint.txid for tx in txs for txin in tx.inputs} - own - gone
-        group = self.mempool.cluster(parents & self.mempool.entries.keys(), gone)
-        weight = sum(self.mempool.entries[txid].tx.weight for txid in group)
+        new_txids = {tx.txid for tx in txs}
+        parents = (
+            {txin.outpoint.txid for tx in txs for txin in tx.inputs} - new_txids - replaced_txids
+        )
+        cluster = self.mempool.cluster(parents & self.mempool.entries.keys(), replaced_txids)
+        weight = sum(self.mempool.entries[txid].tx.weight for txid in cluster)
         weight += sum(tx.weight for tx in txs)
-        if len(group) + len(txs) > MAX_CLUSTER or weight > MAX_CLUSTER_WEIGHT:
+        if len(cluster) + len(txs) > MAX_CLUSTER or weight > MAX_CLUSTER_WEIGHT:
             raise Rejected("too-large-cluster")
 
 

@@ -33,36 +33,36 @@ class MissingInputs(Rejected):
 
 def money(sats: int) -> str:
     """Return an amount in bitcoin as Bitcoin Core's messages have it, with two or more decimals."""
-    whole, parts = divmod(sats, COIN)
-    text = f"{parts:08d}"
-    return f"{whole}.{text[:2]}{text[2:].rstrip('0')}"
+    bitcoins, remainder = divmod(sats, COIN)
+    decimals = f"{remainder:08d}"
+    return f"{bitcoins}.{decimals[:2]}{decimals[2:].rstrip('0')}"
 
 
 def check_alone(tx: Tx) -> None:
-    """Check the rules that depend only on the transaction. Raises `Rejected`."""
+    """Run the context-free checks, which need only the transaction. Raises `Rejected`."""
     if 4 * len(tx.serialize_unsigned()) > MAX_WEIGHT:
         raise Rejected("bad-txns-oversize")
     if sum(output.sats for output in tx.outputs) > MAX_MONEY:
         raise Rejected("bad-txns-txouttotal-toolarge")
-    spent = {txin.outpoint for txin in tx.inputs}
-    if len(spent) < len(tx.inputs):
+    outpoints = {txin.outpoint for txin in tx.inputs}
+    if len(outpoints) < len(tx.inputs):
         raise Rejected("bad-txns-inputs-duplicate")
-    if len(spent) > 1 and NULL in spent:
+    if len(outpoints) > 1 and NULL in outpoints:
         raise Rejected("bad-txns-prevout-null")
 
 
 def is_final(tx: Tx, tip: Block) -> bool:
     """Return whether the transaction's lock time allows it in the next block (BIP 113)."""
-    reached = tip.height + 1 if tx.locktime < LOCKTIME_THRESHOLD else tip.median
+    cutoff = tip.height + 1 if tx.locktime < LOCKTIME_THRESHOLD else tip.median
     return (
         tx.locktime == 0
-        or tx.locktime < reached
+        or tx.locktime < cutoff
         or all(txin.sequence == FINAL for txin in tx.inputs)
     )
 
 
 def is_aged(tx: Tx, coins: Sequence[Coin], tip: Block, median: Callable[[int], int]) -> bool:
-    """Return whether the spent coins are as old as the inputs require (BIP 68).
+    """Return whether the inputs' relative lock times have passed (BIP 68).
 
     `median` returns the median time of the best chain's block at a height.
     """
@@ -84,14 +84,14 @@ def check_amounts(tx: Tx, coins: Sequence[Coin], height: int) -> int:
     """Return the fee of a transaction in the block at `height`. Raises `Rejected`."""
     for coin in coins:
         if coin.coinbase and height - coin.height < COINBASE_MATURITY:
-            depth = f"tried to spend coinbase at depth {height - coin.height}"
-            raise Rejected("bad-txns-premature-spend-of-coinbase", depth)
-    paid = sum(coin.output.sats for coin in coins)
-    made = sum(output.sats for output in tx.outputs)
-    if paid < made:
-        detail = f"value in ({money(paid)}) < value out ({money(made)})"
+            maturity_detail = f"tried to spend coinbase at depth {height - coin.height}"
+            raise Rejected("bad-txns-premature-spend-of-coinbase", maturity_detail)
+    value_in = sum(coin.output.sats for coin in coins)
+    value_out = sum(output.sats for output in tx.outputs)
+    if value_in < value_out:
+        detail = f"value in ({money(value_in)}) < value out ({money(value_out)})"
         raise Rejected("bad-txns-in-belowout", detail)
-    return paid - made
+    return value_in - value_out
 
 
 def check_scripts(tx: Tx, coins: Sequence[Coin], where: str) -> None:
@@ -107,29 +107,29 @@ def check_scripts(tx: Tx, coins: Sequence[Coin], where: str) -> None:
         try:
             verify_input(tx, outputs, index)
         except Incorrect:
-            raise script_failed(
-                tx, index, where, _why(outputs[index].script, txin.witness)
+            raise make_script_error(
+                tx, index, where, _infer_script_failure(outputs[index].script, txin.witness)
             ) from None
 
 
-def script_failed(tx: Tx, index: int, where: str, why: str) -> Rejected:
-    """Return the error for an input whose script fails. `where` is "mempool" or "block"."""
-    spent = tx.inputs[index].outpoint
+def make_script_error(tx: Tx, index: int, context: str, reason: str) -> Rejected:
+    """Return the error for an input whose script fails. `context` is "mempool" or "block"."""
+    outpoint = tx.inputs[index].outpoint
     return Rejected(
-        f"{where}-script-verify-flag-failed ({why})",
-        f"input {index} of {tx.txid} (wtxid {wtxid(tx)}), spending {spent.txid}:{spent.vout}",
+        f"{context}-script-verify-flag-failed ({reason})",
+        f"input {index} of {tx.txid} (wtxid {wtxid(tx)}), spending {outpoint.txid}:{outpoint.vout}",
     )
 
 
-def _why(script: bytes, witness: Sequence[bytes]) -> str:
+def _infer_script_failure(script: bytes, witness: Sequence[bytes]) -> str:
     """Return why a script failed.
 
     The script interpreter gives no reason, so this infers the reason for common types of output.
     """
-    kind = classify(script)
-    if kind in (ScriptType.P2TR, ScriptType.P2WSH) and not witness:
+    script_type = classify(script)
+    if script_type in (ScriptType.P2TR, ScriptType.P2WSH) and not witness:
         return "Witness program was passed an empty witness"
-    if kind is ScriptType.P2TR and len(witness) == 1:
-        right = len(witness[0]) in (64, 65)
-        return "Invalid Schnorr signature" if right else "Invalid Schnorr signature size"
+    if script_type is ScriptType.P2TR and len(witness) == 1:
+        has_valid_size = len(witness[0]) in (64, 65)
+        return "Invalid Schnorr signature" if has_valid_size else "Invalid Schnorr signature size"
     return "Script failed"

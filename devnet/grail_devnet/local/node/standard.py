@@ -1,4 +1,4 @@
-"""Checks the form of a transaction: nodes relay only standard transactions."""
+"""Checks a transaction's standardness: nodes relay only standard transactions."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ from grail.bitcoin.tx import Tx
 from grail.errors import Truncated
 from grail.protocol.charms.user_signatures import has_high_s
 from grail_devnet.local.node.blocks import Coin
-from grail_devnet.local.node.rules import Rejected, script_failed
+from grail_devnet.local.node.rules import Rejected, make_script_error
 
-MAX_WEIGHT = 400_000
+MAX_STANDARD_WEIGHT = 400_000
 MIN_SIZE = 65
 """Minimum size in bytes without witnesses. A transaction of 64 bytes could be mistaken for an inner
 node of a Merkle tree."""
 
 
 def check_form(tx: Tx) -> None:
-    """Raise `Rejected` if the form of a transaction is not standard."""
+    """Raise `Rejected` if a transaction's version, size or outputs are non-standard."""
     if not 1 <= tx.version <= 3:
         raise Rejected("version")
-    if tx.weight > MAX_WEIGHT:
+    if tx.weight > MAX_STANDARD_WEIGHT:
         raise Rejected("tx-size")
     if not all(is_standard(output.script) for output in tx.outputs):
         raise Rejected("scriptpubkey")
@@ -38,24 +38,24 @@ def check_witnesses(tx: Tx, coins: Sequence[Coin]) -> None:
             continue
         signature, key = txin.witness
         if has_high_s(signature):
-            why = "Non-canonical signature: S value is unnecessarily high"
-            raise script_failed(tx, index, "mempool", why)
+            reason = "Non-canonical signature: S value is unnecessarily high"
+            raise make_script_error(tx, index, "mempool", reason)
         if len(key) != 33:
-            raise script_failed(tx, index, "mempool", "Using non-compressed keys in segwit")
+            raise make_script_error(tx, index, "mempool", "Using non-compressed keys in segwit")
 
 
 def is_standard(script: bytes) -> bool:
     """Return whether nodes relay an output with this script."""
     match classify(script):
         case ScriptType.OP_RETURN:
-            return _pushes(script[1:])
+            return _is_push_only(script[1:])
         case ScriptType.OTHER:  # payments to later witness versions are standard
             return is_witness_program(script) and script[0] != Op.OP_0
     return True
 
 
-def _pushes(script: bytes) -> bool:
+def _is_push_only(script: bytes) -> bool:
     try:
-        return all(step.opcode <= Op.OP_16 for step in read(script))
+        return all(instruction.opcode <= Op.OP_16 for instruction in read(script))
     except Truncated:
         return False

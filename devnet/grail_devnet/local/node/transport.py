@@ -29,16 +29,16 @@ PATIENCE = 30.0
 """Default timeout of an answer in seconds. It is the same as over HTTP."""
 
 
-class _Sleeper:
+class _BlockWaiter:
     """A client that waits for a block. Clients may have different event loops and threads."""
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._event = asyncio.Event()
 
-    async def sleep(self, seconds: float) -> None:
+    async def wait(self, timeout: float) -> None:
         """Wait until `wake()` is called, or for this many seconds."""
-        with anyio.move_on_after(seconds):
+        with anyio.move_on_after(timeout):
             await self._event.wait()
 
     def wake(self) -> None:
@@ -61,7 +61,7 @@ class MemoryNodeTransport:
         """If set, a block that pays this script confirms each new transaction at once."""
         self._started = bitcoin.now
         self._lock = threading.Lock()
-        self._sleepers: set[_Sleeper] = set()
+        self._sleepers: set[_BlockWaiter] = set()
 
     async def aclose(self) -> None:
         """Do nothing, because other clients use the same node."""
@@ -74,7 +74,7 @@ class MemoryNodeTransport:
     @up.setter
     def up(self, wanted: bool) -> None:
         with self._lock:
-            self._switch(wanted)
+            self._set_running(wanted)
 
     def use(self, work: Callable[[Bitcoin], T]) -> T:
         """Call `work` with the node's state, for changes that no RPC call can make.
@@ -87,7 +87,7 @@ class MemoryNodeTransport:
                 return work(self._bitcoin)
             finally:
                 if self._bitcoin.chain.tip is not tip:
-                    self._wake()
+                    self._wake_waiters()
 
     def save(self) -> Bitcoin:
         """Return a copy of the node's current state, for `restore()`."""
@@ -97,7 +97,7 @@ class MemoryNodeTransport:
         """Return to a saved state. The same state can be restored many times."""
         with self._lock:
             self._bitcoin = saved.copy()
-            self._wake()
+            self._wake_waiters()
 
     async def ask(self, method: str, request: object, patience: float | None = None) -> object:
         """Return the decoded answer to a JSON-RPC request, or to a list of requests.
@@ -106,20 +106,20 @@ class MemoryNodeTransport:
         not come within `patience` seconds.
         """
         if method == "waitfornewblock" and isinstance(request, dict):
-            await self._next_block(*request["params"][:2], patience=patience)
-        said = self.use(lambda bitcoin: self._answers(method, bitcoin, request))
+            await self._wait_for_new_block(*request["params"][:2], timeout=patience)
+        response = self.use(lambda bitcoin: self._handle_request(method, bitcoin, request))
         if method == "stop":
             self.up = False
-        return said
+        return response
 
     def block(self, named: BlockHash) -> Block | None:
         """Return the block with this hash, if there is one. Raises `Unavailable`."""
 
-        def read(bitcoin: Bitcoin) -> Block | None:
-            self._check_up("getblock")
+        def read_block(bitcoin: Bitcoin) -> Block | None:
+            self._check_node_running("getblock")
             return bitcoin.chain.known.get(named)
 
-        return self.use(read)
+        return self.use(read_block)
 
     def blocks(self, first: int, last: int) -> list[Block]:
         """Return the best chain's blocks from height `first` to `last`, inclusive.
@@ -128,73 +128,73 @@ class MemoryNodeTransport:
         exist.
         """
 
-        def read(bitcoin: Bitcoin) -> list[Block]:
-            self._check_up("getblock")
+        def read_blocks(bitcoin: Bitcoin) -> list[Block]:
+            self._check_node_running("getblock")
             if first > last:
                 return []
             if first < 0 or last > bitcoin.chain.tip.height:
                 raise NodeError("getblockhash: Block height out of range", code=OUT_OF_RANGE)
             return bitcoin.chain.blocks[first : last + 1]
 
-        return self.use(read)
+        return self.use(read_blocks)
 
-    def _answers(self, method: str, bitcoin: Bitcoin, request: object) -> object:
-        self._check_up(method)
+    def _handle_request(self, method: str, bitcoin: Bitcoin, request: object) -> object:
+        self._check_node_running(method)
         calls = Calls(bitcoin, self._started)
         if isinstance(request, list):
-            return [answer(calls, each) for each in request]
+            return [answer(calls, batch_item) for batch_item in request]
         if self.automine is None or method not in ("sendrawtransaction", "submitpackage"):
             return answer(calls, request)
-        before = set(bitcoin.mempool.entries)
-        said = answer(calls, request)
-        if not before.issuperset(bitcoin.mempool.entries):
+        old_txids = set(bitcoin.mempool.entries)
+        response = answer(calls, request)
+        if not old_txids.issuperset(bitcoin.mempool.entries):
             bitcoin.mine(self.automine)
-        return said
+        return response
 
-    async def _next_block(
-        self, milliseconds: int = 0, current: str = "", *, patience: float | None
+    async def _wait_for_new_block(
+        self, milliseconds: int = 0, known_tip: str = "", *, timeout: float | None
     ) -> None:
-        """Wait until the tip is not `current`, for at most `milliseconds`. 0 means no limit."""
-        patience = PATIENCE if patience is None else patience
-        enough = milliseconds / 1_000 if milliseconds else patience + 1
+        """Wait until the tip is not `known_tip`, for at most `milliseconds` (0: no limit)."""
+        timeout = PATIENCE if timeout is None else timeout
+        wait_seconds = milliseconds / 1_000 if milliseconds else timeout + 1
         start = time.monotonic()
-        while (waited := time.monotonic() - start) < min(enough, patience):
-            sleeper = _Sleeper()
+        while (elapsed := time.monotonic() - start) < min(wait_seconds, timeout):
+            waiter = _BlockWaiter()
             with self._lock:
-                self._check_up("waitfornewblock")
+                self._check_node_running("waitfornewblock")
                 tip = str(self._bitcoin.chain.tip.hash)
-                current = current or tip
-                if tip != current:
+                known_tip = known_tip or tip
+                if tip != known_tip:
                     return
-                self._sleepers.add(sleeper)
+                self._sleepers.add(waiter)
             try:
-                await sleeper.sleep(min(enough, patience) - waited)
+                await waiter.wait(min(wait_seconds, timeout) - elapsed)
             finally:
                 with self._lock:
-                    self._sleepers.discard(sleeper)
-        if patience < enough:
-            raise self._failure("waitfornewblock: no answer in time")
+                    self._sleepers.discard(waiter)
+        if timeout < wait_seconds:
+            raise self._make_unavailable_error("waitfornewblock: no answer in time")
 
-    def _check_up(self, method: str) -> None:
+    def _check_node_running(self, method: str) -> None:
         if not self._up:
-            raise self._failure(f"{method}: the node is off", "is the node up?")
+            raise self._make_unavailable_error(f"{method}: the node is off", "is the node up?")
 
-    def _failure(self, what: str, hint: str = "") -> Unavailable:
-        error = Unavailable(f"node {self.url}: {what}", hint=hint)
+    def _make_unavailable_error(self, message: str, hint: str = "") -> Unavailable:
+        error = Unavailable(f"node {self.url}: {message}", hint=hint)
         error.is_node = True
         return error
 
-    def _switch(self, wanted: bool) -> None:
-        if wanted and not self._up:
+    def _set_running(self, is_up: bool) -> None:
+        if is_up and not self._up:
             self._started = self._bitcoin.now
-        if not wanted:
+        if not is_up:
             self._bitcoin.forget()
-        self._up = wanted
-        self._wake()
+        self._up = is_up
+        self._wake_waiters()
 
-    def _wake(self) -> None:
-        for sleeper in self._sleepers:
-            sleeper.wake()
+    def _wake_waiters(self) -> None:
+        for waiter in self._sleepers:
+            waiter.wake()
 
 
 class NodeHere(Node):
@@ -215,10 +215,10 @@ class NodeHere(Node):
 
     async def getblock_transactions(self, block: BlockHash) -> list[bytes]:
         """Do the same as `Node.getblock_transactions()`."""
-        found = self._known(block)
-        if found is None:
+        stored_block = self._known(block)
+        if stored_block is None:
             return await super().getblock_transactions(block)  # raises the node's own error
-        return [tx.serialize() for tx in found.txs]
+        return [tx.serialize() for tx in stored_block.txs]
 
     async def idle_blocks(self, first: int, last: int) -> IdleBlocks | None:
         """Do the same as `Node.idle_blocks()`."""

@@ -9,17 +9,17 @@ import pytest
 
 from grail.errors import InvalidInput
 from grail.protocol.attestation.builds import read_build
-from grail_devnet.image.eif_writer import image_file
-from grail_devnet.image.nitro import measurements
+from grail_devnet.image.eif_writer import encode_eif
+from grail_devnet.image.nitro import compute_measurements
 
-EIF = image_file(b"kernel", "panic=30", (b"boots", b"application"), "x")
+EIF = encode_eif(b"kernel", "panic=30", (b"boots", b"application"), "x")
 
 
 def test_all_forms_of_a_build_say_the_same(tmp_path: Path) -> None:
     """An image file, its PCRs as AWS's tool writes them, and as a devnet does."""
     image, text, devnet = (tmp_path / name for name in ("x.eif", "x.json", "measurement.json"))
     image.write_bytes(EIF)
-    text.write_text(json.dumps(measurements(EIF)))
+    text.write_text(json.dumps(compute_measurements(EIF)))
     found = read_build(image)
     assert sorted(found.pcrs) == [0, 1, 2]
     devnet.write_text(json.dumps({str(at): pcr.hex() for at, pcr in found.pcrs.items()}))

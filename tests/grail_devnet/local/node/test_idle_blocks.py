@@ -31,7 +31,7 @@ def told(chain: Chain) -> list[object]:
         list(chain.known),
         {txid: block.hash for txid, block in chain.places.items()},
         chain.coins,
-        list(chain._tops),
+        list(chain._branch_tips),
     ]
 
 
