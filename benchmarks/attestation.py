@@ -30,7 +30,7 @@ from peers_world import Towns
 
 from grail.native import NoiseSession
 from grail.protocol.attestation.attested import attested
-from grail_host.group.peer_links import PAUSE, TALKS
+from grail_host.group.peer_links import PEERS_PER_TICK, TICK_SECONDS
 
 SIGNATURES = 5
 """The signatures of a document, and of the four certificates below the root."""
@@ -110,10 +110,10 @@ def gossip(minutes: int = 2) -> tuple[int, int]:
     towns.start()
     towns.sent = 0
     alive = 16
-    for _ in range(int(60 * minutes / PAUSE)):
-        towns.now += PAUSE
+    for _ in range(int(60 * minutes / TICK_SECONDS)):
+        towns.now += TICK_SECONDS
         for at in range(16):
-            alive = min(alive, towns.tick(at, TALKS).alive)
+            alive = min(alive, towns.tick(at, PEERS_PER_TICK).alive)
     return towns.sent // 16 // minutes, alive
 
 

@@ -51,7 +51,7 @@ def mine(net: LocalConnection) -> None:
         service = operator.host.service
         assert service.auditor is not None
         net.portal.call(service.follower.sync)  # the enclave needs the block's header first
-        net.portal.call(service.auditor.look)
+        net.portal.call(service.auditor.audit_queued_anchors)
 
 
 def empty_caches() -> None:

@@ -31,7 +31,7 @@ from grail.bitcoin.tx import Tx, TxIn, sighashes
 from grail.protocol.requests.evidence import SigningRequest, TxEvidence
 from grail.protocol.requests.signing_job import spent_outputs, witnessed
 from grail.types import OutPoint, Txid, TxOut
-from grail_host.chain.prechecks import readable
+from grail_host.chain.prechecks import parse_requested_tx
 
 RUNS = 3
 
@@ -77,7 +77,7 @@ def main() -> None:
         raw, enclaves = asked.serialize(), [world.enclave() for _ in range(RUNS)]
         now = (
             len(raw),
-            best(lambda raw=raw: readable(raw)),  # type: ignore[misc]
+            best(lambda raw=raw: parse_requested_tx(raw)),  # type: ignore[misc]
             best(lambda raw=raw: client(raw)),  # type: ignore[misc]
             best(lambda asked=asked, left=enclaves: vote(left.pop(), asked)),  # type: ignore[misc]
         )

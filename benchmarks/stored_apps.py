@@ -44,8 +44,8 @@ def prepare(folder: Path, count: int) -> Path:
         (folder / "configuration.json").write_text(net.session.configuration.to_json())
     for _ in range(count):
         bundle = replace(pool, about=hashlib.sha256(about := os.urandom(300_000)).digest())
-        store.take([bundle.serialize()])
-        store.keep(bundle.vk, compression.pack(about))
+        store.try_put_bundles([bundle.serialize()])
+        store.put_description(bundle.vk, compression.pack(about))
     settings = {
         "socket": str(folder / "enclave.sock"),
         "port": 1,  # the host neither listens nor connects

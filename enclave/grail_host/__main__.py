@@ -10,13 +10,13 @@ from starlette.applications import Starlette
 
 from grail.errors import GrailError
 from grail.runtime.timed_lines import timed
-from grail_host.process import HostProcess, installed_version, log_to_stderr
+from grail_host.process import HostProcess, get_installed_version, log_to_stderr
 from grail_host.runtime.settings import Settings, read_settings
 
-__all__ = ["build", "installed_version", "main"]
+__all__ = ["build_application", "get_installed_version", "main"]
 
 
-def build(settings: Settings, path: Path | None = None) -> Starlette:
+def build_application(settings: Settings, path: Path | None = None) -> Starlette:
     """Make the host's ASGI application. `path` is the settings' file. Raises `InvalidInput`."""
     return HostProcess(settings, path).application()
 
@@ -28,13 +28,13 @@ def main(arguments: list[str] | None = None) -> int:
     """
     parser = argparse.ArgumentParser(prog="grail_host", description="an operator's host")
     parser.add_argument("--config", type=Path, required=True, help="the host's settings (JSON)")
-    given = parser.parse_args(arguments)
+    options = parser.parse_args(arguments)
     log_to_stderr()
     try:
-        host = HostProcess(read_settings(given.config), given.config)
+        host = HostProcess(read_settings(options.config), options.config)
     except GrailError as exc:
-        said = f"grail_host: {exc}" + (f"\nhint: {exc.hint}" if exc.hint else "")
-        print(timed(said), file=sys.stderr)  # noqa: T201 -- a plain message, not a log line
+        message = f"grail_host: {exc}" + (f"\nhint: {exc.hint}" if exc.hint else "")
+        print(timed(message), file=sys.stderr)  # noqa: T201 -- a plain message, not a log line
         return 2
     return host.serve()
 

@@ -25,12 +25,12 @@ from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.storage.private_files import private_folder, write_private
 
 FILES: Final = Path("/opt/grail/files")
-AUTHORITIES: Final = Path("/opt/grail/rds.pem")
+RDS_CA_BUNDLE: Final = Path("/opt/grail/rds.pem")
 STATE: Final = Path("/var/lib/grail")
-UPLOADED: Final = STATE / "bucket" / "home"
+UPLOADED_HOME: Final = STATE / "bucket" / "home"
 """The operator's folder as the bucket has it. The host works in a copy."""
 HOME: Final = STATE / "home"
-CHANGING: Final = ("board", "wallet")
+MUTABLE_FOLDERS: Final = ("board", "wallet")
 """The parts of that folder that a machine changes. The bucket's older state never replaces them."""
 SETTINGS: Final = STATE / "nitro.json"
 CREDENTIALS: Final = STATE / "secrets" / "credentials"
@@ -40,15 +40,15 @@ restart after RDS has rotated the password."""
 
 TOOL_SECONDS: Final = 20
 NODE_PAUSE_SECONDS: Final = 5
-STEADY_SECONDS: Final = 90
+MIN_UPTIME_SECONDS: Final = 90
 """A unit counts as running after this time. An enclave without a host ends after 60 seconds."""
 
 log = logging.getLogger("grail_host")
 
 
-def host_settings(stack: Mapping[str, str], zone: str, keys: Sequence[str]) -> dict[str, Any]:
+def build_host_settings(stack: Mapping[str, str], zone: str, keys: Sequence[str]) -> dict[str, Any]:
     """The file for `grail operator run --settings`. `keys` are ARNs, the newest first."""
-    newest, *earlier = (
+    newest_key, *earlier_keys = (
         {
             "arn": arn,
             "credentials": str(CREDENTIALS),
@@ -56,22 +56,22 @@ def host_settings(stack: Mapping[str, str], zone: str, keys: Sequence[str]) -> d
         }
         for arn in keys
     )
-    own = {"url": "http://127.0.0.1:8332", "cookie": str(STATE / "node" / "cookie")}
-    other = {"url": stack["GRAIL_NODE_URL"], "cookie": str(HOME / "node.cookie")}
+    local_node = {"url": "http://127.0.0.1:8332", "cookie": str(STATE / "node" / "cookie")}
+    remote_node = {"url": stack["GRAIL_NODE_URL"], "cookie": str(HOME / "node.cookie")}
     return {
         "socket": "vsock:16:5000",
         "calls": "vsock:16:5001",
         "port": 443,
         "store": f"postgresql://grail@{stack['GRAIL_STORE']}/grail"
-        f"?sslmode=verify-full&sslrootcert={AUTHORITIES}&passfile={PASSFILE}",
-        "key": newest,
-        "earlier_keys": earlier,
+        f"?sslmode=verify-full&sslrootcert={RDS_CA_BUNDLE}&passfile={PASSFILE}",
+        "key": newest_key,
+        "earlier_keys": earlier_keys,
         "zone": zone,
-        "node": other if other["url"] else own,
+        "node": remote_node if remote_node["url"] else local_node,
     }
 
 
-def listed_keys(text: str) -> list[str]:
+def parse_key_arns(text: str) -> list[str]:
     """The ARNs in the file `kms-keys`. Raises `InvalidInput`."""
     from grail_enclave.kms.key_service import ARN  # slow to import, and rarely needed
 
@@ -85,7 +85,7 @@ def listed_keys(text: str) -> list[str]:
     return keys
 
 
-def passfile_line(secret: str) -> str:
+def format_passfile_line(secret: str) -> str:
     """A line of libpq's password file, from the secret that RDS keeps. Raises `Unavailable`."""
     try:
         password = str(json.loads(secret)["password"])
@@ -95,15 +95,17 @@ def passfile_line(secret: str) -> str:
     return f"*:*:grail:grail:{escaped}\n"
 
 
-def configure() -> None:
+def configure_machine() -> None:
     """Write the operator's folder, the host's settings, the credentials and the password."""
-    zone = _tool("ec2-metadata", "--quiet", "--availability-zone").strip()
+    zone = _run_command("ec2-metadata", "--quiet", "--availability-zone").strip()
     if not zone or " " in zone:  # the tool prints "not available", and succeeds
         raise Unavailable(f"ec2-metadata: got {zone!r}, expected the name of a zone")
-    keys, listed = [os.environ["GRAIL_KEY"]], FILES / "kms-keys"
-    if listed.exists():
-        keys = listed_keys(listed.read_text("utf-8-sig", errors="replace"))
-    settings = host_settings(os.environ, zone, keys) | _more_settings(UPLOADED / "settings.json")
+    keys, keys_file = [os.environ["GRAIL_KEY"]], FILES / "kms-keys"
+    if keys_file.exists():
+        keys = parse_key_arns(keys_file.read_text("utf-8-sig", errors="replace"))
+    settings = build_host_settings(os.environ, zone, keys) | _read_extra_settings(
+        UPLOADED_HOME / "settings.json"
+    )
     _copy_home()
     private_folder(CREDENTIALS.parent)
     _renew_credentials()
@@ -111,79 +113,85 @@ def configure() -> None:
     write_private(SETTINGS, json.dumps(settings, indent=1).encode())
 
 
-def _more_settings(path: Path) -> dict[str, Any]:
+def _read_extra_settings(path: Path) -> dict[str, Any]:
     try:
-        found = json.loads(path.read_bytes()) if path.exists() else {}
+        settings = json.loads(path.read_bytes()) if path.exists() else {}
     except ValueError as exc:
         raise InvalidInput(f"home/{path.name}: {exc}") from exc
-    if not isinstance(found, dict):
-        raise InvalidInput(f"home/{path.name}: got a {type(found).__name__}, expected an object")
-    return found
+    if not isinstance(settings, dict):
+        raise InvalidInput(f"home/{path.name}: got a {type(settings).__name__}, expected an object")
+    return settings
 
 
 def _copy_home() -> None:
-    for path in sorted(each for each in UPLOADED.rglob("*") if each.is_file()):
-        name, raw = path.relative_to(UPLOADED), path.read_bytes()
+    for path in sorted(entry for entry in UPLOADED_HOME.rglob("*") if entry.is_file()):
+        name, raw = path.relative_to(UPLOADED_HOME), path.read_bytes()
         copy = HOME / name
-        if not (copy.exists() and (name.parts[0] in CHANGING or copy.read_bytes() == raw)):
+        if not (copy.exists() and (name.parts[0] in MUTABLE_FOLDERS or copy.read_bytes() == raw)):
             copy.parent.mkdir(parents=True, exist_ok=True)  # private, by the umask of `start`
             write_private(copy, raw, lasting=True)
 
 
-def after_node(command: Sequence[str]) -> None:
+def exec_after_node_sync(command: Sequence[str]) -> None:
     """Run a command in place of this process, once the node has caught up.
 
     A new machine's node answers long before it has the chain. Its host must not take over then.
     """
-    said = None
-    while fault := _fault(_check_node):
-        if fault != said:
-            log.info("the host waits: %s", said := fault)
+    last_error = None
+    while error := _capture_error(_check_node):
+        if error != last_error:
+            log.info("the host waits: %s", last_error := error)
         time.sleep(NODE_PAUSE_SECONDS)
     os.execv(command[0], list(command))  # noqa: S606 -- the unit names the program
 
 
-def check() -> None:
-    """Renew the secrets, and report the metric `Ready`. Raises `Unavailable` with each fault.
+def report_readiness() -> None:
+    """Renew the secrets, and report the metric `Ready`. Raises `Unavailable` with all errors.
 
     It runs each minute. AWS offers new credentials five minutes before the old ones expire.
     """
     steps: list[Callable[[], None]] = [_renew_credentials, _renew_password]
     steps += [_check_store, _check_node]
-    steps += [partial(_check_unit, name) for name in ("grail-host", "grail-enclave")]
-    faults = [fault for step in steps if (fault := _fault(step))]
-    metric = "--namespace", "Grail", "--metric-name", "Ready", "--value", "0" if faults else "1"
+    steps += [partial(_check_systemd_unit, name) for name in ("grail-host", "grail-enclave")]
+    errors = [error for step in steps if (error := _capture_error(step))]
+    metric = "--namespace", "Grail", "--metric-name", "Ready", "--value", "0" if errors else "1"
     stack = "--dimensions", f"Stack={os.environ['GRAIL_STACK']}"
-    if fault := _fault(partial(_tool, "aws", "cloudwatch", "put-metric-data", *metric, *stack)):
-        faults.append(fault)
-    if faults:
-        raise Unavailable("this machine is not ready:\n" + "\n".join(faults))
+    if error := _capture_error(
+        partial(_run_command, "aws", "cloudwatch", "put-metric-data", *metric, *stack)
+    ):
+        errors.append(error)
+    if errors:
+        raise Unavailable("this machine is not ready:\n" + "\n".join(errors))
 
 
 def _renew_credentials() -> None:
-    found = _tool("aws", "configure", "export-credentials", "--format", "process")
-    write_private(CREDENTIALS, found.encode())
+    credentials = _run_command("aws", "configure", "export-credentials", "--format", "process")
+    write_private(CREDENTIALS, credentials.encode())
 
 
 def _renew_password() -> None:
-    asked = "--secret-id", os.environ["GRAIL_PASSWORD"], "--query", "SecretString"
-    secret = _tool("aws", "secretsmanager", "get-secret-value", *asked, "--output", "text")
-    write_private(PASSFILE, passfile_line(secret).encode())
+    arguments = "--secret-id", os.environ["GRAIL_PASSWORD"], "--query", "SecretString"
+    secret = _run_command(
+        "aws", "secretsmanager", "get-secret-value", *arguments, "--output", "text"
+    )
+    write_private(PASSFILE, format_passfile_line(secret).encode())
 
 
 def _check_store() -> None:
-    """A host's old connection shows nothing about new ones, so this makes a new one."""
+    """Check that the database accepts a new connection, which an open one does not prove."""
     from grail_host.storage.record_store import open_store
 
     with closing(open_store(json.loads(SETTINGS.read_bytes())["store"])) as store:
-        store.lease()
+        store.read_lease()
 
 
 def _check_node() -> None:
     from grail.node.node import Node, NodeSync
 
-    given = json.loads(SETTINGS.read_bytes())["node"]
-    with NodeSync(Node(given["url"], given["cookie"], timeout=TOOL_SECONDS)) as node:
+    node_settings = json.loads(SETTINGS.read_bytes())["node"]
+    with NodeSync(
+        Node(node_settings["url"], node_settings["cookie"], timeout=TOOL_SECONDS)
+    ) as node:
         chain = node.getblockchaininfo()
         index = node.call("getindexinfo").get("txindex")
     # A regtest node says that it downloads whenever its last block is a day old.
@@ -195,18 +203,20 @@ def _check_node() -> None:
         raise Unavailable(f"the node's index has {index['best_block_height']} blocks")
 
 
-def _check_unit(name: str) -> None:
-    shown = _tool("systemctl", "show", "--property=ActiveState,ActiveEnterTimestampMonotonic", name)
-    unit = dict(line.split("=", 1) for line in shown.splitlines())
+def _check_systemd_unit(name: str) -> None:
+    output = _run_command(
+        "systemctl", "show", "--property=ActiveState,ActiveEnterTimestampMonotonic", name
+    )
+    unit = dict(line.split("=", 1) for line in output.splitlines())
     if unit["ActiveState"] != "active":
         raise Unavailable(f"{name} is {unit['ActiveState']}")
     age = time.monotonic() - int(unit["ActiveEnterTimestampMonotonic"]) / 1e6
-    if age < STEADY_SECONDS:
+    if age < MIN_UPTIME_SECONDS:
         raise Unavailable(f"{name} started {age:.0f} s ago")
 
 
-def _fault(step: Callable[[], object]) -> str:
-    """Run a step. Returns the text of its error, or an empty text."""
+def _capture_error(step: Callable[[], object]) -> str:
+    """Run a step. Returns its error message, or an empty string."""
     try:
         step()
     except GrailError as exc:
@@ -214,18 +224,18 @@ def _fault(step: Callable[[], object]) -> str:
     return ""
 
 
-def _tool(*command: str) -> str:
+def _run_command(*command: str) -> str:
     """A program's output. Raises `Unavailable`, without that output, which may be a secret."""
     name = " ".join(command[:3])
     try:
-        done = subprocess.run(
+        process = subprocess.run(
             command, capture_output=True, text=True, timeout=TOOL_SECONDS, check=False
         )
     except (OSError, subprocess.TimeoutExpired) as exc:
         raise Unavailable(f"{name}: {exc}") from None
-    if done.returncode:
-        raise Unavailable(f"{name}: {done.stderr.strip()[:500]}")
-    return done.stdout
+    if process.returncode:
+        raise Unavailable(f"{name}: {process.stderr.strip()[:500]}")
+    return process.stdout
 
 
 def main(arguments: Sequence[str]) -> str | None:
@@ -235,11 +245,11 @@ def main(arguments: Sequence[str]) -> str | None:
     try:
         match arguments:
             case ["configure"]:
-                configure()
+                configure_machine()
             case ["after-node", _, *_]:
-                after_node(arguments[1:])
+                exec_after_node_sync(arguments[1:])
             case ["check"]:
-                check()
+                report_readiness()
             case _:
                 return __doc__
     except GrailError as exc:

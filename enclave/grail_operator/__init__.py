@@ -1,1 +1,1 @@
-"""An independent operator: his folder, and the verbs of `grail operator` (docs/operators.md)."""
+"""An independent operator's folder, and the `grail operator` commands (docs/operators.md)."""

@@ -18,64 +18,71 @@ from grail_host.founding import first_roster, handover, next_roster
 from grail_host.founding.progress import StatementInvalid
 from grail_operator import emulated, wallet
 from grail_operator.board import Board
-from grail_operator.chartering import check_chain
-from grail_operator.folder import Folder
+from grail_operator.chartering import check_node_chain
+from grail_operator.folder import OperatorFolder
 
-WITHOUT: Final = "start it without --afresh, and do what `grail operator status` says"
+OMIT_AFRESH_HINT: Final = "start it without --afresh, and do what `grail operator status` says"
 
 
-def check_unpromised(board: Board) -> None:
+def check_no_pending_seat(board: Board) -> None:
     """Raise `InvalidInput` if another operator may be about to publish a seat for this enclave."""
-    own, pending, policy = board.known.own, board.pending, board.charter.policy
-    if own is None:
+    own_notice, proposal, policy = board.state.own, board.pending_proposal, board.charter.policy
+    if own_notice is None:
         return
-    if board.is_founding and own.statement.founded:
+    if board.is_founding and own_notice.statement.founded:
         try:
-            missing = first_roster.missing(policy, board.statements)
+            blocker = first_roster.find_founding_blocker(policy, board.statements)
         except StatementInvalid:
             return
-        is_promised = missing is None or not missing.stuck
+        has_pending_seat = blocker is None or not blocker.is_stuck
     else:
-        is_promised = (
-            pending is not None
-            and own.enclave in pending.proposed.keys
-            and next_roster.missing(pending.last, pending.proposed, board.statements) is None
+        has_pending_seat = (
+            proposal is not None
+            and own_notice.enclave in proposal.proposed.keys
+            and next_roster.find_proposal_blocker(
+                proposal.last, proposal.proposed, board.statements
+            )
+            is None
         )
-    if is_promised:
+    if has_pending_seat:
         raise InvalidInput(
-            "this enclave's key is in a roster that can be published at any moment", hint=WITHOUT
+            "this enclave's key is in a roster that can be published at any moment",
+            hint=OMIT_AFRESH_HINT,
         )
 
 
-def check_unseated(board: Board, rosters: Sequence[Roster], final: int) -> None:
+def check_share_not_needed(board: Board, rosters: Sequence[Roster], final_count: int) -> None:
     """Raise `InvalidInput` if the network needs this enclave's share of the key.
 
-    `rosters` are all on the node's chain, and the first `final` of them are final.
+    `rosters` are all on the node's chain, and the first `final_count` of them are final.
     """
-    known = board.known
-    assert known.own is not None
-    key = known.own.enclave
-    if known.epoch is not None and known.epoch >= len(rosters):
+    state = board.state
+    assert state.own is not None
+    key = state.own.enclave
+    if state.epoch is not None and state.epoch >= len(rosters):
         raise InvalidInput(
-            f"the node lacks the roster of epoch {known.epoch}, so it cannot tell who has a seat",
+            f"the node lacks the roster of epoch {state.epoch}, so it cannot tell who has a seat",
             hint="wait until the node is synced",
         )
-    if any(key in roster.keys for roster in rosters[max(final - 1, 0) :]):
+    if any(key in roster.keys for roster in rosters[max(final_count - 1, 0) :]):
         raise InvalidInput(
             "this enclave has a seat, and an empty store would lose its share of the key",
             hint="start it without --afresh. If its store is lost, the others first remove it",
         )
-    if final > 1 and key in rosters[final - 2].keys:
-        now = rosters[final - 1]
-        if handover.late(now.epoch, now.keys, now.quorum, board.statements):
+    if final_count > 1 and key in rosters[final_count - 2].keys:
+        current_roster = rosters[final_count - 1]
+        if handover.find_late_members(
+            current_roster.epoch, current_roster.keys, current_roster.quorum, board.statements
+        ):
             raise InvalidInput(
-                f"this enclave has left the roster, but {handover.LACKING}", hint=WITHOUT
+                f"this enclave has left the roster, but {handover.HANDOVER_PENDING_MESSAGE}",
+                hint=OMIT_AFRESH_HINT,
             )
 
 
-async def _check_chain(board: Board, node: tuple[str, str]) -> None:
+async def _check_key_unused_on_chain(board: Board, node: tuple[str, str]) -> None:
     async with Node(*node) as client:
-        await check_chain(client, board.charter)
+        await check_node_chain(client, board.charter)
     session = await invites.open_chain_only_session(
         board.charter, node[0], Path(node[1]), MemoryStore()
     )
@@ -83,32 +90,38 @@ async def _check_chain(board: Board, node: tuple[str, str]) -> None:
     ledger = session.ledger
     if any(coin.height is None for coin in ledger.holders(session.zkbtc.nft)):
         raise InvalidInput(
-            "a roster is waiting for a block, and may have this enclave's key", hint=WITHOUT
+            "a roster is waiting for a block, and may have this enclave's key",
+            hint=OMIT_AFRESH_HINT,
         )
-    deciding = ledger.record.deciding(ledger.height + 1)
-    check_unseated(board, ledger.record.rosters, 0 if deciding is None else deciding.number + 1)
+    active_epoch = ledger.record.deciding(ledger.height + 1)
+    check_share_not_needed(
+        board, ledger.record.rosters, 0 if active_epoch is None else active_epoch.number + 1
+    )
 
 
-async def start_afresh(folder: Folder, node: tuple[str, str], *, stays: bool) -> Path | None:
+async def reset_enclave_store(
+    folder: OperatorFolder, node: tuple[str, str], *, keeps_charter: bool
+) -> Path | None:
     """Move the enclave's store aside, so that it draws a new key. Returns where the files are now.
 
-    `stays` says that the operator keeps his charter. Raises `InvalidInput` if the enclave's key has
+    `keeps_charter` says that the operator keeps his charter. Raises `InvalidInput` if the enclave's key has
     a seat, may be about to get one, or has not handed over yet.
     """
-    if folder.charter() is None:
+    if folder.read_charter() is None:
         return None
     board = Board.load(folder)
-    if stays:
-        check_unpromised(board)
-    if board.known.own is not None:
-        await _check_chain(board, node)
-    elif any((folder / name).exists() for name in emulated.STATE):
+    if keeps_charter:
+        check_no_pending_seat(board)
+    if board.state.own is not None:
+        await _check_key_unused_on_chain(board, node)
+    elif any((folder / name).exists() for name in emulated.STATE_FOLDERS):
         raise InvalidInput(
-            "the board does not name this enclave's key, which may have a seat", hint=WITHOUT
+            "the board does not name this enclave's key, which may have a seat",
+            hint=OMIT_AFRESH_HINT,
         )
-    aside = private_folder(folder / f"earlier-{secrets.token_hex(4)}")
-    for name in (*emulated.STATE, "proposal", "proposed", "leaving", *wallet.NETWORK):
+    backup_folder = private_folder(folder / f"earlier-{secrets.token_hex(4)}")
+    for name in (*emulated.STATE_FOLDERS, "proposal", "proposed", "leaving", *wallet.NETWORK_FILES):
         if (folder / name).exists():
-            (folder / name).rename(aside / name.rpartition("/")[2])
-    replace(board.known, own=None).keep(folder)
-    return aside
+            (folder / name).rename(backup_folder / name.rpartition("/")[2])
+    replace(board.state, own=None).save(folder)
+    return backup_folder

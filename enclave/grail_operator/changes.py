@@ -1,4 +1,4 @@
-"""The verbs that change a roster, and `publish`, which also sends the deploy."""
+"""The subcommands that change a roster, and `publish`, which also sends the deploy."""
 
 from __future__ import annotations
 
@@ -29,32 +29,32 @@ from grail.storage.private_files import private_folder, write_private
 from grail.types import Txid
 from grail_enclave.system.sockets import address
 from grail_host.founding import first_roster, next_roster
-from grail_host.founding.progress import Missing, ask
+from grail_host.founding.progress import Blocker, call_enclave
 from grail_host.runtime.enclave_client import EnclaveClient, SocketClient
 from grail_operator import consent, wallet
 from grail_operator.board import Board
-from grail_operator.folder import Folder
+from grail_operator.folder import OperatorFolder
 
-ENCLAVE_SECONDS = 10.0
+ENCLAVE_TIMEOUT = 10.0
 
 
-def _check_running(folder: Folder) -> None:
-    folder.accepted()
+def _check_running(folder: OperatorFolder) -> None:
+    folder.require_charter()
     if not folder.is_running():
-        raise Unavailable(f"{folder.card().name} is not running", hint="grail operator run")
+        raise Unavailable(f"{folder.read_card().name} is not running", hint="grail operator run")
 
 
 @contextlib.asynccontextmanager
-async def own_enclave(folder: Folder) -> AsyncIterator[EnclaveClient]:
+async def connect_own_enclave(folder: OperatorFolder) -> AsyncIterator[EnclaveClient]:
     """Connect to the operator's enclave. Raises `Unavailable` if the operator does not run."""
     _check_running(folder)
-    client = SocketClient(address(folder.settings().socket), seconds=ENCLAVE_SECONDS)
+    client = SocketClient(address(folder.read_host_settings().socket), seconds=ENCLAVE_TIMEOUT)
     async with contextlib.aclosing(client):
         yield client
 
 
 @dataclass(frozen=True)
-class Change:
+class RosterChange:
     """What a proposal is to change.
 
     - `accept`: the first digits of newcomers' builds that the roster does not accept yet
@@ -71,7 +71,7 @@ class Change:
 
 @dataclass(frozen=True, repr=False)
 class ProposalShown(Renderable):
-    """A proposal as people compare it."""
+    """A summary of a proposal, for operators to compare."""
 
     proposal: Proposal
 
@@ -87,12 +87,18 @@ class ProposalShown(Renderable):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         proposal = self.proposal
-        before, after = set(proposal.last.images), set(proposal.proposed.images)
+        old_builds, new_builds = set(proposal.last.images), set(proposal.proposed.images)
         return [
             *(("joins", f"{card.name} at {card.url}") for card in proposal.cards),
             *(("leaves", seat.owner) for seat in proposal.leaving),
-            *(("new build", consent.short(build)) for build in sorted(after - before)),
-            *(("dropped build", consent.short(build)) for build in sorted(before - after)),
+            *(
+                ("new build", consent.format_build_id(build))
+                for build in sorted(new_builds - old_builds)
+            ),
+            *(
+                ("dropped build", consent.format_build_id(build))
+                for build in sorted(old_builds - new_builds)
+            ),
         ]
 
     def as_dict(self) -> dict[str, Any]:
@@ -107,48 +113,48 @@ class ProposalShown(Renderable):
         }
 
 
-async def _newest(enclave: EnclaveClient) -> RosterState:
-    shown = RosterShown.from_fields(await ask(enclave, ROSTER_VIEW))
+async def _fetch_current_roster(enclave: EnclaveClient) -> RosterState:
+    view = RosterShown.from_fields(await call_enclave(enclave, ROSTER_VIEW))
     status = await enclave.status()
-    if status.epoch is None or shown.state is None or shown.state.epoch != status.epoch:
+    if status.epoch is None or view.state is None or view.state.epoch != status.epoch:
         raise InvalidInput(
             "this operator's enclave does not have the present roster",
             hint="a member proposes, once `grail operator status` says that he signs",
         )
-    return shown.state
+    return view.state
 
 
-async def _notice_of(card: Card, charter: Charter) -> Notice:
+async def _fetch_newcomer_notice(card: Card, charter: Charter) -> Notice:
     """Ask a newcomer's host for its notice. Raises `Unavailable` or `FoundingInvalid`."""
     async with HttpTransport([Host(card.url, certificate=card.certificate)]) as host:
         try:
-            heard = await notices.fetch_notices(host, 0)
+            host_notices = await notices.fetch_notices(host, 0)
         except Unavailable as exc:
             hint = f"{card.name} first starts his operator: grail operator run INVITE"
             raise Unavailable(f"{card.name}: {exc}", hint=hint) from exc
-    if not heard:
+    if not host_notices:
         raise Unavailable(f"{card.name}'s enclave has not started yet", hint="try again soon")
-    heard[0].check(charter.digest, charter.policy.network.id)
-    consent.check_cards([heard[0].card], [card], "host's notice")
-    return heard[0]
+    host_notices[0].check(charter.digest, charter.policy.network.id)
+    consent.check_cards([host_notices[0].card], [card], "host's notice")
+    return host_notices[0]
 
 
-def _builds(last: RosterState, change: Change) -> set[Image]:
-    new = {card.build for card in change.add}
-    kept = {*last.images, *change.add_builds}
-    consent.check_builds(new, kept, change.accept, change.add)
+def _compute_next_builds(last: RosterState, change: RosterChange) -> set[Image]:
+    newcomer_builds = {card.build for card in change.add}
+    builds = {*last.images, *change.add_builds}
+    consent.check_builds(newcomer_builds, builds, change.accept, change.add)
     for digits in change.drop_builds:
-        found = [build for build in kept if build[0].hex().startswith(digits.strip().lower())]
-        if len(found) != 1:
+        matches = [build for build in builds if build[0].hex().startswith(digits.strip().lower())]
+        if len(matches) != 1:
             raise InvalidInput(
-                f"{len(found)} accepted builds begin with {digits[:40]!r}, expected one",
-                hint=", ".join(map(consent.short, last.images)),
+                f"{len(matches)} accepted builds begin with {digits[:40]!r}, expected one",
+                hint=", ".join(map(consent.format_build_id, last.images)),
             )
-        kept.remove(found[0])
-    return kept | new
+        builds.remove(matches[0])
+    return builds | newcomer_builds
 
 
-def _check_names(state: RosterState) -> None:
+def _check_unique_owner_names(state: RosterState) -> None:
     for name, count in state.shares("owner").items():
         if count > 1:
             raise InvalidInput(
@@ -157,27 +163,27 @@ def _check_names(state: RosterState) -> None:
             )
 
 
-def check_new_keys(status: Status, joining: Sequence[Seat]) -> None:
+def check_keys_never_seated(status: Status, joining: Sequence[Seat]) -> None:
     """Raise `InvalidInput` for a newcomer whose key had a seat: no enclave would agree."""
     for seat in joining:
-        if any(seat.key in each.keys for each in status.seats):
+        if any(seat.key in roster.keys for roster in status.seats):
             raise InvalidInput(
                 f"{seat.owner}'s enclave has left the roster, and its key never gets a seat again",
                 hint=f"{seat.owner} starts once with `grail operator run --afresh`; then propose",
             )
 
 
-async def propose(folder: Folder, change: Change) -> ProposalShown:
+async def create_proposal(folder: OperatorFolder, change: RosterChange) -> ProposalShown:
     """Make a proposal, to which nobody has agreed yet. Raises `GrailError`."""
-    async with own_enclave(folder) as enclave:
-        last, status = await _newest(enclave), await enclave.status()
-    charter, builds = folder.accepted(), _builds(last, change)
-    heard = [await _notice_of(card, charter) for card in change.add]
-    heard.sort(key=lambda notice: notice.enclave)
-    proposed = next_roster.propose(
+    async with connect_own_enclave(folder) as enclave:
+        last, status = await _fetch_current_roster(enclave), await enclave.status()
+    charter, builds = folder.require_charter(), _compute_next_builds(last, change)
+    newcomer_notices = [await _fetch_newcomer_notice(card, charter) for card in change.add]
+    newcomer_notices.sort(key=lambda notice: notice.enclave)
+    proposed = next_roster.propose_roster(
         last,
         charter.policy,
-        add=[notice.statement.seat for notice in heard],
+        add=[notice.statement.seat for notice in newcomer_notices],
         remove=change.remove,
         quorum=change.quorum,
         images=builds,
@@ -186,25 +192,27 @@ async def propose(folder: Folder, change: Change) -> ProposalShown:
         raise InvalidInput(
             "nothing would change", hint="give --add CARD, --remove NAME or --quorum"
         )
-    check_new_keys(status, next_roster.newcomers(last, proposed))
-    _check_names(proposed)
+    check_keys_never_seated(status, next_roster.list_new_seats(last, proposed))
+    _check_unique_owner_names(proposed)
     check_provable(len(proposed.seats), proposed.quorum)
-    proposal = Proposal(charter.digest, last, proposed, tuple(notice.card for notice in heard))
+    proposal = Proposal(
+        charter.digest, last, proposed, tuple(notice.card for notice in newcomer_notices)
+    )
     write_private(folder / "proposed", proposal.digest)
     return ProposalShown(proposal)
 
 
-async def agree(
-    folder: Folder, proposal: Proposal, cards: Sequence[Card], builds: Sequence[str]
+async def agree_to_proposal(
+    folder: OperatorFolder, proposal: Proposal, cards: Sequence[Card], builds: Sequence[str]
 ) -> None:
     """Check a proposal and store it. The running host then has its enclave agree.
 
     `cards` are those of the newcomers, from their owners. Raises `GrailError`.
     """
-    charter, own, last = folder.accepted(), folder.card(), proposal.last
+    charter, own_card, last = folder.require_charter(), folder.read_card(), proposal.last
     if proposal.charter != charter.digest:
         raise FoundingInvalid("CharterDiffers", "the proposal is for another network")
-    async with own_enclave(folder) as enclave:
+    async with connect_own_enclave(folder) as enclave:
         status = await enclave.status()
         if status.epoch is None or status.epoch < last.epoch:
             raise Unavailable(
@@ -217,18 +225,18 @@ async def agree(
                 f"{status.epoch}",
                 hint="if the change is still wanted, make a new proposal",
             )
-        await ask(enclave, ROSTER_SAY, last.serialize())
-        if await _newest(enclave) != last:
+        await call_enclave(enclave, ROSTER_SAY, last.serialize())
+        if await _fetch_current_roster(enclave) != last:
             raise FoundingInvalid("RosterSwapped", "the proposal misstates the present roster")
     if status.key not in (*last.keys, *proposal.proposed.keys):
         raise InvalidInput(
-            f"{own.name}'s enclave is in neither roster of the proposal",
+            f"{own_card.name}'s enclave is in neither roster of the proposal",
             hint="a newcomer's enclave draws a new key at each start until he has agreed: ask for "
             "a new proposal",
         )
     if status.key not in last.keys:
-        next_roster.check_seat(proposal.proposed, own.seat(status.key))
-    remade = next_roster.propose(
+        next_roster.check_seat_owner(proposal.proposed, own_card.seat(status.key))
+    rebuilt_roster = next_roster.propose_roster(
         last,
         charter.policy,
         add=proposal.joining,
@@ -236,21 +244,23 @@ async def agree(
         quorum=proposal.proposed.quorum,
         images=proposal.proposed.images,
     )
-    if remade != proposal.proposed:
+    if rebuilt_roster != proposal.proposed:
         raise FoundingInvalid(
             "RosterSwapped", "the proposal changes the seat of a member who stays"
         )
-    _check_names(remade)
-    check_provable(len(remade.seats), remade.quorum)
-    consent.check_cards(proposal.cards, [own, *cards], "proposal")
-    consent.check_builds(remade.images, {*last.images, own.build}, builds, proposal.cards)
-    folder.keep(proposal)
+    _check_unique_owner_names(rebuilt_roster)
+    check_provable(len(rebuilt_roster.seats), rebuilt_roster.quorum)
+    consent.check_cards(proposal.cards, [own_card, *cards], "proposal")
+    consent.check_builds(
+        rebuilt_roster.images, {*last.images, own_card.build}, builds, proposal.cards
+    )
+    folder.save_document(proposal)
 
 
-async def leave(folder: Folder, *, leaving: bool) -> None:
+async def set_leave_request(folder: OperatorFolder, *, leaving: bool) -> None:
     """Ask for this operator's removal from now on, or no longer. Raises `GrailError`."""
-    async with own_enclave(folder) as enclave:
-        await next_roster.leave(enclave, leaving=leaving)
+    async with connect_own_enclave(folder) as enclave:
+        await next_roster.request_removal(enclave, leaving=leaving)
     # The host repeats the request, since a restarted enclave forgets it.
     if leaving:
         write_private(folder / "leaving", b"", lasting=True)
@@ -258,55 +268,61 @@ async def leave(folder: Folder, *, leaving: bool) -> None:
         (folder / "leaving").unlink(missing_ok=True)
 
 
-def _too_early(missing: Missing | None) -> Unavailable:
-    hint = missing.hint if missing else ""
-    return Unavailable(f"nothing was published: {missing}", hint=hint or "grail operator status")
+def _make_not_ready_error(blocker: Blocker | None) -> Unavailable:
+    hint = blocker.hint if blocker else ""
+    return Unavailable(f"nothing was published: {blocker}", hint=hint or "grail operator status")
 
 
-async def publish(folder: Folder, fee_rate: int | None = None) -> Txid:
+async def publish_agreed_roster(folder: OperatorFolder, fee_rate: int | None = None) -> Txid:
     """Send the deploy, or the roster that a quorum has agreed to. Raises `GrailError`."""
     _check_running(folder)  # otherwise the board may name keys that are lost by now
     board = Board.load(folder)
     charter, policy = board.charter, board.charter.policy
-    account = wallet.account_of(folder, policy.network.chain)
+    account = wallet.load_or_create_account(folder, policy.network.chain)
     if board.is_founding:
-        state = first_roster.founded(policy, board.statements)
+        state = first_roster.build_accepted_roster_state(policy, board.statements)
         if state is None:
             owners = [card.name for card in charter.cards]
-            raise _too_early(first_roster.missing(policy, board.statements, owners))
+            raise _make_not_ready_error(
+                first_roster.find_founding_blocker(policy, board.statements, owners)
+            )
         apps = shipped().with_bundles(charter.bundles, HashedFiles(folder / "files").get)
-        async with folder.node() as node:
-            deployed = await publish_deploy(
+        async with folder.make_node_client() as node:
+            deployment = await publish_deploy(
                 node, policy, apps.zkbtc, state.roster, account, fee_rate=fee_rate
             )
-        return deployed.tx.txid
-    if (proposal := board.pending) is None:
+        return deployment.tx.txid
+    if (proposal := board.pending_proposal) is None:
         raise InvalidInput(
             "there is nothing to publish",
             hint="to publish a proposal, agree to it yourself: grail operator agree PROPOSAL",
         )
-    if missing := next_roster.missing(proposal.last, proposal.proposed, board.statements):
-        raise _too_early(missing)
-    own = folder.node_settings()
-    joined = await invites.join_network(
+    if blocker := next_roster.find_proposal_blocker(
+        proposal.last, proposal.proposed, board.statements
+    ):
+        raise _make_not_ready_error(blocker)
+    node_settings = folder.read_node_settings()
+    network = await invites.join_network(
         charter,
-        own.url,
-        own.cookie,
+        node_settings.url,
+        node_settings.cookie,
         folder=private_folder(folder / "wallet"),
-        urls=[card.url for card in board.contacts()],
+        urls=[card.url for card in board.list_contacts()],
     )
-    session = await invites.open_session(joined.file)
+    session = await invites.open_session(network.file)
     try:
         if session.ledger.record.rosters[-1].epoch > proposal.last.epoch:
             raise InvalidInput("the next roster is published already", hint="grail operator status")
         roster = proposal.proposed.roster
-        sent = await publish_roster(session, account, roster, give_up=True, fee_rate=fee_rate)
+        publication = await publish_roster(
+            session, account, roster, give_up=True, fee_rate=fee_rate
+        )
     except Refused as exc:
         exc.hint = "see what is missing with `grail operator status`, and publish again"
         raise
     except InsufficientFunds as exc:
-        exc.hint = await wallet.shortage_hint(session.node, account)
+        exc.hint = await wallet.build_shortage_hint(session.node, account)
         raise
     finally:
         await session.close()
-    return sent.txid
+    return publication.txid

@@ -29,7 +29,7 @@ from grail.storage.hashed_files import HashedFiles
 from grail.storage.private_files import private_folder
 from grail_operator import consent, emulated, wallet
 from grail_operator.board import Known
-from grail_operator.folder import Folder
+from grail_operator.folder import OperatorFolder
 
 
 @dataclass(frozen=True)
@@ -53,7 +53,7 @@ class FounderInputs:
 
 @dataclass(frozen=True, repr=False)
 class CharterShown(Renderable):
-    """A charter as people compare it. `keys` is its ceremony, if that was verified here."""
+    """A summary of a charter, for comparison. `keys` is its ceremony, if verified here."""
 
     charter: Charter
     keys: Keys | None = None
@@ -61,15 +61,17 @@ class CharterShown(Renderable):
     def _title(self) -> str:
         charter, policy = self.charter, self.charter.policy
         chain = NodeChain(policy.network.chain, charter.challenge)
-        signs = f"any {policy.quorum} of {policy.operators} must sign"
+        quorum_text = f"any {policy.quorum} of {policy.operators} must sign"
         lines = [
             f"charter {charter.fingerprint}",
-            f"{chain}: {signs}, and {policy.network.k} blocks are final",
+            f"{chain}: {quorum_text}, and {policy.network.k} blocks are final",
         ]
         if policy.quorum == policy.operators:
             lines.append(invites.NO_SPARE_WARNING)
         if self.keys is not None:
-            lines.append(f"keys by {', '.join(each.name for each in self.keys.contributors)}")
+            lines.append(
+                f"keys by {', '.join(contributor.name for contributor in self.keys.contributors)}"
+            )
             if not self.keys.hermez:
                 lines.append("The powers of tau are not Hermez's. Their makers can forge proofs.")
         if policy.single_party:
@@ -94,42 +96,49 @@ class CharterShown(Renderable):
         }
 
 
-def _bundles(inputs: FounderInputs) -> tuple[tuple[bytes, ...], Keys | None]:
+def _load_network_bundles(inputs: FounderInputs) -> tuple[tuple[bytes, ...], Keys | None]:
     """Return the bundles of the network's apps, with the verified keys of the ceremony."""
     if inputs.keys is None:
         return tuple(app.bundle.serialize() for app in network_apps()), None
-    made = NetworkKeys.from_folder(inputs.keys, show_progress=inputs.progress)
-    return made.bundles, made.ceremony
+    network_keys = NetworkKeys.from_folder(inputs.keys, show_progress=inputs.progress)
+    return network_keys.bundles, network_keys.ceremony
 
 
-async def found(
-    folder: Folder, inputs: FounderInputs, quorum: int | None = None, depth: int | None = None
+async def create_charter(
+    folder: OperatorFolder,
+    inputs: FounderInputs,
+    quorum: int | None = None,
+    depth: int | None = None,
 ) -> CharterShown:
     """Make a charter whose deploy this operator will publish. Nothing is stored or paid.
 
     Raises `InvalidInput`, `FoundingInvalid`, `CeremonyInvalid`, `NodeUnfit` or `Unavailable`.
     """
-    own = folder.card()
-    cards = tuple(sorted({own, *inputs.cards}, key=lambda card: card.name))
+    own_card = folder.read_card()
+    cards = tuple(sorted({own_card, *inputs.cards}, key=lambda card: card.name))
     check_distinct(cards)
     quorum = 2 * len(cards) // 3 + 1 if quorum is None else quorum
     check_quorum(len(cards), quorum)
     check_provable(len(cards), quorum)
     builds = tuple(sorted({card.build for card in cards}))
-    consent.check_builds(builds, [own.build], inputs.builds, cards)
-    authority, root = emulated.new_authority() if folder.choices().emulated else (b"", AWS_ROOT)
-    async with folder.node() as node:
-        on = await check_node_requirements(node, calls=("scantxoutset",))
-        if inputs.keys is None and on.chain != REGTEST:
+    consent.check_builds(builds, [own_card.build], inputs.builds, cards)
+    authority, root = (
+        emulated.generate_authority() if folder.read_config().emulated else (b"", AWS_ROOT)
+    )
+    async with folder.make_node_client() as node:
+        node_chain = await check_node_requirements(node, calls=("scantxoutset",))
+        if inputs.keys is None and node_chain.chain != REGTEST:
             raise InvalidInput(
-                f"got no keys, and operators on {on.chain.name} refuse those of the public seed",
+                f"got no keys, and operators on {node_chain.chain.name} refuse those of the public seed",
                 hint="hold a ceremony with `grail keys`, and name its folder with --keys",
             )
-        coin = await wallet.grail_coin(node, wallet.account_of(folder, on.chain))
-        bundles, keys = _bundles(inputs)
+        coin = await wallet.select_deploy_coin(
+            node, wallet.load_or_create_account(folder, node_chain.chain)
+        )
+        bundles, keys = _load_network_bundles(inputs)
         policy = await build_configuration(
             node,
-            on.chain,
+            node_chain.chain,
             coin,
             hashlib.sha256(bundles[0]).digest(),
             operators=len(cards),
@@ -138,19 +147,21 @@ async def found(
             single_party=keys is None,
             attesting=Attesting(root, builds),
         )
-    return CharterShown(Charter(policy.to_json(), cards, bundles, on.challenge, authority), keys)
+    return CharterShown(
+        Charter(policy.to_json(), cards, bundles, node_chain.challenge, authority), keys
+    )
 
 
-def check_charter(folder: Folder, charter: Charter, inputs: FounderInputs) -> CharterShown:
-    """Make a founder's checks that need no node. Raises as `found` does."""
-    consent.check_founder(charter, folder.card(), inputs.cards, inputs.builds)
+def check_charter(folder: OperatorFolder, charter: Charter, inputs: FounderInputs) -> CharterShown:
+    """Make a founder's checks that need no node. Raises as `create_charter` does."""
+    consent.check_charter_for_founder(charter, folder.read_card(), inputs.cards, inputs.builds)
     _check_hardware(folder, charter)
     if inputs.keys is None and not charter.policy.single_party:
         raise InvalidInput(
             "the charter has the keys of a ceremony, which you must verify",
             hint="get the ceremony's last folder, and name it with --keys",
         )
-    bundles, keys = _bundles(inputs)
+    bundles, keys = _load_network_bundles(inputs)
     if bundles != charter.bundles:
         raise FoundingInvalid(
             "KeysSwapped",
@@ -162,14 +173,14 @@ def check_charter(folder: Folder, charter: Charter, inputs: FounderInputs) -> Ch
     return CharterShown(charter, keys)
 
 
-def _check_hardware(folder: Folder, charter: Charter) -> None:
-    if folder.choices().emulated:
-        emulated.authority_of(charter)
+def _check_hardware(folder: OperatorFolder, charter: Charter) -> None:
+    if folder.read_config().emulated:
+        emulated.load_authority(charter)
     else:
-        consent.check_nitro(charter)
+        consent.check_nitro_root(charter)
 
 
-async def check_chain(node: Node, charter: Charter) -> None:
+async def check_node_chain(node: Node, charter: Charter) -> None:
     """Raise `NodeUnfit` unless the node is fit, and has the block from which enclaves start."""
     policy = charter.policy
     await check_node_requirements(node, NodeChain(policy.network.chain, charter.challenge))
@@ -181,24 +192,26 @@ async def check_chain(node: Node, charter: Charter) -> None:
         )
 
 
-def keep(folder: Folder, shown: CharterShown) -> None:
+def save_charter(folder: OperatorFolder, summary: CharterShown) -> None:
     """Store a checked charter, with the files that the host will serve."""
     files = HashedFiles(private_folder(folder / "files"))
-    for key in () if shown.keys is None else shown.keys.keys:
+    for key in () if summary.keys is None else summary.keys.keys:
         files.put(key.read())
-    files.put(shown.charter.serialize())
-    folder.keep(shown.charter)
+    files.put(summary.charter.serialize())
+    folder.save_document(summary.charter)
 
 
 async def check_invite(
-    folder: Folder, invite: Invite, node: tuple[str, str], *, progress: bool
+    folder: OperatorFolder, invite: Invite, node: tuple[str, str], *, progress: bool
 ) -> tuple[CharterShown, Known]:
     """Make a user's checks of a network. Returns its charter, and a newcomer's first board."""
     with tempfile.TemporaryDirectory() as scratch:
-        joined = await invites.join_network(
+        network = await invites.join_network(
             invite, *node, folder=Path(scratch), show_progress=progress
         )
-    _check_hardware(folder, joined.charter)
-    consent.check_policy(joined.charter)
-    seeds = tuple(member.card for member in joined.members if member.card is not None)
-    return CharterShown(joined.charter), Known(joined.state.epoch, joined.state.keys, seeds=seeds)
+    _check_hardware(folder, network.charter)
+    consent.check_policy(network.charter)
+    seeds = tuple(member.card for member in network.members if member.card is not None)
+    return CharterShown(network.charter), Known(
+        network.state.epoch, network.state.keys, seeds=seeds
+    )

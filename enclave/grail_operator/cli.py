@@ -1,4 +1,4 @@
-"""The verbs of `grail operator`. A text for other operators goes to stdout, all else to stderr."""
+"""The `grail operator` commands. Documents for other operators go to stdout, all else to stderr."""
 
 from __future__ import annotations
 
@@ -17,23 +17,23 @@ from grail.errors import InvalidInput, Unavailable
 
 if TYPE_CHECKING:
     from grail.protocol.founding.card import Card
-    from grail_operator.folder import Folder
+    from grail_operator.folder import OperatorFolder
     from grail_operator.status import OperatorStatus
 
 T = TypeVar("T")
 
-TASKS = {
+HELP_SECTIONS = {
     "Found a network, or join one": "init found run publish status",
     "Change its roster": "propose agree leave",
     "Empty the operator's wallet": "withdraw",
 }
 
-PAUSE = 0.25
+POLL_SECONDS = 0.25
 AGREE_SECONDS = 15.0
 
 verbs = typer.Typer(
     name="operator",
-    cls=make_help_group_class(TASKS),
+    cls=make_help_group_class(HELP_SECTIONS),
     help="Run one operator of a network of independent operators.",
     no_args_is_help=True,
 )
@@ -66,23 +66,23 @@ Builds = Annotated[
 ]
 
 
-def _done(work: Coroutine[None, None, T]) -> T:
+def _run_coroutine(coroutine: Coroutine[None, None, T]) -> T:
     import asyncio  # imported only now, so that `--help` starts quickly
 
-    return asyncio.run(work)
+    return asyncio.run(coroutine)
 
 
-def _folder(home: Path | None) -> Folder:
-    from grail_operator.folder import Folder
+def _open_operator_folder(home: Path | None) -> OperatorFolder:
+    from grail_operator.folder import OperatorFolder
 
-    return Folder.open(home)
+    return OperatorFolder.open(home)
 
 
-def _cards(paths: list[Path] | None) -> list[Card]:
+def _read_cards(paths: list[Path] | None) -> list[Card]:
     from grail.protocol.founding.card import Card
     from grail_operator import texts
 
-    return [texts.read(Card, path) for path in paths or ()]
+    return [texts.read_document(Card, path) for path in paths or ()]
 
 
 @verbs.command(
@@ -122,19 +122,19 @@ def init(
     operator keeps his keys.
     """
     from grail_operator import setting_up, wallet
-    from grail_operator.folder import Folder
+    from grail_operator.folder import OperatorFolder
 
-    folder = Folder.at(home)
+    folder = OperatorFolder.from_path(home)
     options = setting_up.InitOptions(name, url, node, cookie, listen, build, zone or ())
-    card, chain = _done(setting_up.init(folder, options))
-    account = None if chain is None else wallet.account_of(folder, chain)
-    told = {"card": card.text(), "fingerprint": card.fingerprint, "home": str(folder.path)}
-    emit(told | {"wallet": account and account.address}, as_json=as_json, text=card.text())
+    card, chain = _run_coroutine(setting_up.init_operator(folder, options))
+    account = None if chain is None else wallet.load_or_create_account(folder, chain)
+    summary = {"card": card.text(), "fingerprint": card.fingerprint, "home": str(folder.path)}
+    emit(summary | {"wallet": account and account.address}, as_json=as_json, text=card.text())
     if not as_json:
         print_note(f"{card.name}'s folder is {folder.path}\ncard {card.fingerprint}")
         if account is not None:
             print_note(
-                f"If you will make the charter or a proposal: {wallet.funding_hint(account)}."
+                f"If you will make the charter or a proposal: {wallet.format_funding_hint(account)}."
             )
 
 
@@ -163,12 +163,14 @@ def found(
     from grail_operator import chartering
 
     inputs = chartering.FounderInputs(
-        _cards(cards), keys, builds or (), progress=sys.stderr.isatty()
+        _read_cards(cards), keys, builds or (), progress=sys.stderr.isatty()
     )
-    shown = _done(chartering.found(_folder(home), inputs, quorum, depth))
-    emit(shown.as_dict(), as_json=as_json, text=shown.charter.text())
+    summary = _run_coroutine(
+        chartering.create_charter(_open_operator_folder(home), inputs, quorum, depth)
+    )
+    emit(summary.as_dict(), as_json=as_json, text=summary.charter.text())
     if not as_json:
-        print_note(str(shown))
+        print_note(str(summary))
 
 
 @verbs.command(epilog=format_epilog("operator run charter *.card --keys keys/", READ_EXITS))
@@ -214,28 +216,30 @@ def run(
     from grail_host.process import log_to_stderr
     from grail_operator import chartering, running, texts
 
-    folder = _folder(home)
-    given: Charter | Invite | None = None
-    known = _cards(cards)
+    folder = _open_operator_folder(home)
+    document: Charter | Invite | None = None
+    all_cards = _read_cards(cards)
     if network is not None:
-        text = texts.text_of(network)
+        text = texts.read_document_text(network)
         if kind_of(text) == "invite":
-            given = texts.read(Invite, network, text)
-        elif kind_of(text) == "card" and folder.charter() is not None:
-            known.append(texts.read(Card, network, text))
+            document = texts.read_document(Invite, network, text)
+        elif kind_of(text) == "card" and folder.read_charter() is not None:
+            all_cards.append(texts.read_document(Card, network, text))
         else:
-            given = texts.read(Charter, network, text)
+            document = texts.read_document(Charter, network, text)
     inputs = chartering.FounderInputs(
-        known, keys, builds or (), trust_keys, sys.stderr.isatty(), trusts_ptau=trust_ptau
+        all_cards, keys, builds or (), trust_keys, sys.stderr.isatty(), trusts_ptau=trust_ptau
     )
-    start = running.Start(given, inputs, settings, afresh)
+    options = running.RunOptions(document, inputs, settings, afresh)
     if prepare:
-        with folder.running():
-            shown = chartering.CharterShown(_done(running.prepare(folder, start, print_note)))
-        emit(shown.as_dict(), as_json=as_json, text=f"{folder.path} is ready to run")
+        with folder.hold_lock():
+            summary = chartering.CharterShown(
+                _run_coroutine(running.accept_charter(folder, options, print_note))
+            )
+        emit(summary.as_dict(), as_json=as_json, text=f"{folder.path} is ready to run")
         return
     log_to_stderr()
-    running.run(folder, start, print_note)
+    running.run_operator(folder, options, print_note)
 
 
 @verbs.command(epilog=format_epilog("operator publish", SIGNING_EXITS))
@@ -243,8 +247,11 @@ def publish(*, fee_rate: FeeRate = None, home: Home = None, as_json: Json = Fals
     """Put the first roster on the chain, or the next one. Your operator's wallet pays the fee."""
     from grail_operator import changes
 
-    folder = _folder(home)
-    txid, k = _done(changes.publish(folder, fee_rate)), folder.accepted().policy.network.k
+    folder = _open_operator_folder(home)
+    txid, k = (
+        _run_coroutine(changes.publish_agreed_roster(folder, fee_rate)),
+        folder.require_charter().policy.network.k,
+    )
     text = f"published in transaction {txid}\nThe roster is in charge after {k} blocks."
     emit({"txid": str(txid), "blocks": k}, as_json=as_json, text=text)
 
@@ -262,17 +269,19 @@ def status(
     as_json: Json = False,
 ) -> None:
     """Show what is missing and from whom, what to do next, and the network's invite."""
-    from grail_operator.status import look
+    from grail_operator.status import fetch_operator_status
 
-    folder, begun, said = _folder(home), time.monotonic(), ""
-    while (found := _done(look(folder))).stage.waits and (wait or timeout is not None):
-        if timeout is not None and time.monotonic() - begun > timeout:
-            raise Unavailable(f"after {timeout:g} s: {found.stage.text}", hint=found.stage.hint)
-        if found.stage.text != said:
-            said, hint = found.stage.text, found.stage.hint
-            print_note(f"waiting: {said}" + (f"\nnext: {hint}" if hint else ""))
-        time.sleep(PAUSE if time.monotonic() - begun < 60 else 8 * PAUSE)
-    print_result(found, as_json=as_json)
+    folder, started_at, last_text = _open_operator_folder(home), time.monotonic(), ""
+    while (report := _run_coroutine(fetch_operator_status(folder))).stage.waits and (
+        wait or timeout is not None
+    ):
+        if timeout is not None and time.monotonic() - started_at > timeout:
+            raise Unavailable(f"after {timeout:g} s: {report.stage.text}", hint=report.stage.hint)
+        if report.stage.text != last_text:
+            last_text, hint = report.stage.text, report.stage.hint
+            print_note(f"waiting: {last_text}" + (f"\nnext: {hint}" if hint else ""))
+        time.sleep(POLL_SECONDS if time.monotonic() - started_at < 60 else 8 * POLL_SECONDS)
+    print_result(report, as_json=as_json)
 
 
 @verbs.command(epilog=format_epilog("operator propose --add eve.card --remove dan", READ_EXITS))
@@ -302,16 +311,16 @@ def propose(
 ) -> None:
     """Print a proposal for the next roster. The newcomers and a quorum must then agree to it."""
     from grail_operator import changes
-    from grail_operator.setting_up import image_of
+    from grail_operator.setting_up import read_image_pcrs
 
-    images = [image_of(path) for path in add_build or ()]
-    change = changes.Change(
-        _cards(add), remove or (), quorum, builds or (), images, drop_build or ()
+    images = [read_image_pcrs(path) for path in add_build or ()]
+    change = changes.RosterChange(
+        _read_cards(add), remove or (), quorum, builds or (), images, drop_build or ()
     )
-    shown = _done(changes.propose(_folder(home), change))
-    emit(shown.as_dict(), as_json=as_json, text=shown.proposal.text())
+    summary = _run_coroutine(changes.create_proposal(_open_operator_folder(home), change))
+    emit(summary.as_dict(), as_json=as_json, text=summary.proposal.text())
     if not as_json:
-        print_note(f"{shown}\nYou have not agreed yet. The newcomers agree first.")
+        print_note(f"{summary}\nYou have not agreed yet. The newcomers agree first.")
 
 
 @verbs.command(epilog=format_epilog("operator agree proposal eve.card", READ_EXITS))
@@ -330,26 +339,30 @@ def agree(
     from grail.protocol.founding.proposal import Proposal
     from grail_operator import changes, texts
 
-    shown = changes.ProposalShown(texts.read(Proposal, proposal))
+    summary = changes.ProposalShown(texts.read_document(Proposal, proposal))
     if show_only:
-        print_result(shown, as_json=as_json)
+        print_result(summary, as_json=as_json)
         return
-    folder = _folder(home)
-    _done(changes.agree(folder, shown.proposal, _cards(cards), builds or ()))
-    print_note(str(shown))
-    print_result(_next_status(folder), as_json=as_json)
+    folder = _open_operator_folder(home)
+    _run_coroutine(
+        changes.agree_to_proposal(folder, summary.proposal, _read_cards(cards), builds or ())
+    )
+    print_note(str(summary))
+    print_result(_wait_for_next_status(folder), as_json=as_json)
 
 
-def _next_status(folder: Folder) -> OperatorStatus:
+def _wait_for_next_status(folder: OperatorFolder) -> OperatorStatus:
     """Return the status once the host has taken its step. Raises `InvalidInput` if it is stuck."""
-    from grail_operator.status import look
+    from grail_operator.status import fetch_operator_status
 
     deadline = time.monotonic() + AGREE_SECONDS
-    while (found := _done(look(folder))).stage.name == "starting" and time.monotonic() < deadline:
-        time.sleep(PAUSE)
-    if found.stage.name == "stuck":
-        raise InvalidInput(found.stage.text, hint=found.stage.hint)
-    return found
+    while (
+        report := _run_coroutine(fetch_operator_status(folder))
+    ).stage.name == "starting" and time.monotonic() < deadline:
+        time.sleep(POLL_SECONDS)
+    if report.stage.name == "stuck":
+        raise InvalidInput(report.stage.text, hint=report.stage.hint)
+    return report
 
 
 @verbs.command(epilog=format_epilog("operator leave", READ_EXITS))
@@ -362,9 +375,9 @@ def leave(
     """Ask the other members to remove you. You keep your seat until they do."""
     from grail_operator import changes
 
-    folder = _folder(home)
-    _done(changes.leave(folder, leaving=not stay))
-    name = folder.card().name
+    folder = _open_operator_folder(home)
+    _run_coroutine(changes.set_leave_request(folder, leaving=not stay))
+    name = folder.read_card().name
     text = (
         f"{name} stays"
         if stay
@@ -389,6 +402,12 @@ def withdraw(
     """Pay the confirmed sats in your operator's wallet to an address."""
     from grail_operator import wallet
 
-    paid = _done(wallet.withdraw(_folder(home), to, abandon=abandon, fee_rate=fee_rate))
-    text = f"paid {paid.sats:,} sats in transaction {paid.txid}, for a fee of {paid.fee:,} sats"
-    emit({"txid": str(paid.txid), "sats": paid.sats, "fee": paid.fee}, as_json=as_json, text=text)
+    payment = _run_coroutine(
+        wallet.withdraw_all(_open_operator_folder(home), to, abandon=abandon, fee_rate=fee_rate)
+    )
+    text = f"paid {payment.sats:,} sats in transaction {payment.txid}, for a fee of {payment.fee:,} sats"
+    emit(
+        {"txid": str(payment.txid), "sats": payment.sats, "fee": payment.fee},
+        as_json=as_json,
+        text=text,
+    )

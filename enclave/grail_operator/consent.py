@@ -16,105 +16,118 @@ from grail.protocol.founding.charter import Charter
 from grail.protocol.requests.attesting import Attesting, Image
 from grail.protocol.requests.configuration import Configuration
 
-DIGITS: Final = 24
+BUILD_ID_DIGITS: Final = 24
 """Number of hex digits of PCR0 by which an operator names a build: 96 bits."""
 
 
-def short(build: Image) -> str:
+def format_build_id(build: Image) -> str:
     """Return the digits that name a build."""
-    return build[0].hex()[:DIGITS]
+    return build[0].hex()[:BUILD_ID_DIGITS]
 
 
-def check_cards(listed: Sequence[Card], given: Collection[Card], where: str) -> None:
+def check_cards(listed_cards: Sequence[Card], trusted_cards: Collection[Card], source: str) -> None:
     """Raise unless each listed card is among those that the operator got from their owners.
 
-    `where` names the list, such as "charter". Raises `FoundingInvalid` CardSwapped, or
+    `source` names the list, such as "charter". Raises `FoundingInvalid` CardSwapped, or
     `InvalidInput` if cards were not given.
     """
-    for card in listed:
-        same = [each for each in given if each.name == card.name]
-        if same and card not in same:
+    for card in listed_cards:
+        namesakes = [
+            trusted_card for trusted_card in trusted_cards if trusted_card.name == card.name
+        ]
+        if namesakes and card not in namesakes:
             raise FoundingInvalid(
                 "CardSwapped",
-                f"the {where} has another card of {card.name} than the one that you have",
+                f"the {source} has another card of {card.name} than the one that you have",
                 got=f"{card.fingerprint} at {card.url}",
-                expected=f"{same[0].fingerprint} at {same[0].url}",
-                hint=f"ask {card.name} which card is his, and do not use this {where} before",
+                expected=f"{namesakes[0].fingerprint} at {namesakes[0].url}",
+                hint=f"ask {card.name} which card is his, and do not use this {source} before",
             )
-    if unknown := [card.name for card in listed if card not in given]:
+    if unknown_names := [card.name for card in listed_cards if card not in trusted_cards]:
         raise InvalidInput(
-            f"the {where} has cards that you did not give: {', '.join(unknown)}",
-            hint=f"get each card from its owner, not from the {where}'s maker, and name the files "
-            f"after the {where}",
+            f"the {source} has cards that you did not give: {', '.join(unknown_names)}",
+            hint=f"get each card from its owner, not from the {source}'s maker, and name the files "
+            f"after the {source}",
         )
 
 
 def check_builds(
-    builds: Collection[Image], known: Collection[Image], named: Sequence[str], cards: Sequence[Card]
+    builds: Collection[Image],
+    trusted_builds: Collection[Image],
+    accepted_prefixes: Sequence[str],
+    cards: Sequence[Card],
 ) -> None:
-    """Raise `FoundingInvalid` BuildWrong for a build that is neither known nor named.
+    """Raise `FoundingInvalid` BuildWrong for a build that is neither trusted nor accepted.
 
     Any accepted build gets a share of the group key, so an operator must name each one that he
     does not run himself. `cards` say who runs which.
     """
-    if unfit := [each for each in named if len(each.strip()) < DIGITS]:
-        raise InvalidInput(f"build: got {unfit[0]!r}, expected at least {DIGITS} digits of PCR0")
-    digits = tuple(each.strip().lower() for each in named)
+    if too_short := [
+        prefix for prefix in accepted_prefixes if len(prefix.strip()) < BUILD_ID_DIGITS
+    ]:
+        raise InvalidInput(
+            f"build: got {too_short[0]!r}, expected at least {BUILD_ID_DIGITS} digits of PCR0"
+        )
+    prefixes = tuple(prefix.strip().lower() for prefix in accepted_prefixes)
     for build in sorted(builds):
-        if build not in known and not build[0].hex().startswith(digits):
+        if build not in trusted_builds and not build[0].hex().startswith(prefixes):
             owners = ", ".join(card.name for card in cards if card.build == build)
             raise FoundingInvalid(
                 "BuildWrong",
                 f"the build of {owners} is not accepted" if owners else "a new build is proposed",
-                got=short(build),
-                expected=", ".join(sorted(map(short, known))),
-                hint=f"if you have checked what it runs, add: --accept-build {short(build)}",
+                got=format_build_id(build),
+                expected=", ".join(sorted(map(format_build_id, trusted_builds))),
+                hint=f"if you have checked what it runs, add: --accept-build {format_build_id(build)}",
             )
 
 
-def check_founder(
-    charter: Charter, own: Card, cards: Collection[Card], builds: Sequence[str]
+def check_charter_for_founder(
+    charter: Charter, own_card: Card, cards: Collection[Card], builds: Sequence[str]
 ) -> None:
     """Raise `FoundingInvalid` or `InvalidInput` unless this founder can accept the charter."""
-    if own.name not in {card.name for card in charter.cards}:
+    if own_card.name not in {card.name for card in charter.cards}:
         raise FoundingInvalid(
             "CardMissing",
-            f"{own.name} is not among the charter's founders",
+            f"{own_card.name} is not among the charter's founders",
             hint="to join a network that exists, run its invite",
         )
-    others = [card for card in cards if card.name != own.name]
-    check_cards(charter.cards, [own, *others], "charter")
-    if left_out := [card.name for card in others if card not in charter.cards]:
+    other_cards = [card for card in cards if card.name != own_card.name]
+    check_cards(charter.cards, [own_card, *other_cards], "charter")
+    if omitted_names := [card.name for card in other_cards if card not in charter.cards]:
         raise FoundingInvalid(
             "CardMissing",
-            f"the charter leaves out {', '.join(left_out)}",
+            f"the charter leaves out {', '.join(omitted_names)}",
             hint="if that was agreed, give only the founders' cards",
         )
-    check_builds(charter.attesting.images, [own.build], builds, charter.cards)
+    check_builds(charter.attesting.images, [own_card.build], builds, charter.cards)
     check_policy(charter)
 
 
 def check_policy(charter: Charter) -> None:
     """Raise `FoundingInvalid` CharterInvalid if a limit or rule is not what `found` writes."""
-    given, network, attesting = charter.policy, charter.policy.network, charter.attesting
+    policy, network, attesting = charter.policy, charter.policy.network, charter.attesting
     chain = CHAINS.get(network.chain.name, REGTEST)
-    is_alone = any(bundle.setup.single_party for bundle in charter.parsed_bundles)
-    usual = Configuration(
+    is_single_party = any(bundle.setup.single_party for bundle in charter.parsed_bundles)
+    standard_policy = Configuration(
         Network(chain, network.grail_outpoint, network.k),
-        given.pinned,
-        given.zkbtc_vk,
-        given.operators,
-        given.quorum,
-        single_party=is_alone and chain == REGTEST,
+        policy.pinned,
+        policy.zkbtc_vk,
+        policy.operators,
+        policy.quorum,
+        single_party=is_single_party and chain == REGTEST,
         attesting=Attesting(attesting.root, attesting.images),
     )
-    for got, expected in ((network, usual.network), (attesting, usual.attesting), (given, usual)):
-        for name in (each.name for each in fields(got)):
-            if getattr(got, name) != getattr(expected, name):
+    for actual, expected in (
+        (network, standard_policy.network),
+        (attesting, standard_policy.attesting),
+        (policy, standard_policy),
+    ):
+        for name in (field.name for field in fields(actual)):
+            if getattr(actual, name) != getattr(expected, name):
                 raise FoundingInvalid(
                     "CharterInvalid",
                     f"the charter's {name} is not the one that this version writes",
-                    got=str(getattr(got, name))[:200],
+                    got=str(getattr(actual, name))[:200],
                     expected=str(getattr(expected, name))[:200],
                     hint="make the charter with the same version of Grail Pro",
                 )
@@ -126,7 +139,7 @@ def check_ceremony(keys: Keys, *, trusts_keys: bool, trusts_ptau: bool) -> None:
     `trusts_keys` accepts keys without his own contribution, and `trusts_ptau` any powers of tau.
     """
     if not (keys.mine or trusts_keys):
-        names = ", ".join(each.name for each in keys.contributors)
+        names = ", ".join(contributor.name for contributor in keys.contributors)
         raise FoundingInvalid(
             "NotContributed",
             f"this user has not contributed to the keys: together, {names} can forge proofs",
@@ -141,7 +154,7 @@ def check_ceremony(keys: Keys, *, trusts_keys: bool, trusts_ptau: bool) -> None:
         )
 
 
-def check_nitro(charter: Charter) -> None:
+def check_nitro_root(charter: Charter) -> None:
     """Raise `FoundingInvalid` RootWrong unless only AWS's hardware can attest in this network."""
     if charter.attesting.root != AWS_ROOT or charter.authority:
         raise FoundingInvalid(

@@ -30,12 +30,12 @@ from grail_devnet.image import launch
 from grail_devnet.image.measure import measure
 from grail_devnet.network.launcher import Launcher
 from grail_devnet.network.state import MAX_SOCKET_PATH, StateFolder
-from grail_operator.folder import Folder
+from grail_operator.folder import OperatorFolder
 
-NODE: Final = "operator-01"
+NODE_NAME: Final = "operator-01"
 """The name of the only machine in the hardware's folder."""
 
-STATE: Final = ("enclave/hosts", "enclave/modules", "enclave/kms")
+STATE_FOLDERS: Final = ("enclave/hosts", "enclave/modules", "enclave/kms")
 """The parts of an operator's folder with his enclave's sealed records, and their keys."""
 
 WATCH_PAUSE: Final = 1.0
@@ -43,17 +43,17 @@ WATCH_PAUSE: Final = 1.0
 log = logging.getLogger("grail_host")
 
 
-def _state(folder: Folder) -> StateFolder:
+def _get_state_folder(folder: OperatorFolder) -> StateFolder:
     return StateFolder(folder / "enclave")
 
 
-def make_image(folder: Folder) -> Image:
+def make_image(folder: OperatorFolder) -> Image:
     """Write the image of the installed enclave, and return its build. Raises `GrailError`."""
-    state = _state(folder)
-    longest = len(os.fsencode(state.module_socket(NODE))) + 1
-    if longest > MAX_SOCKET_PATH:
+    state = _get_state_folder(folder)
+    socket_path_length = len(os.fsencode(state.module_socket(NODE_NAME))) + 1
+    if socket_path_length > MAX_SOCKET_PATH:
         raise InvalidInput(
-            f"{folder.path}: the path is {longest - MAX_SOCKET_PATH} bytes too long for a socket",
+            f"{folder.path}: the path is {socket_path_length - MAX_SOCKET_PATH} bytes too long for a socket",
             hint="give a shorter path with --home",
         )
     private_folder(state.path)
@@ -62,13 +62,13 @@ def make_image(folder: Folder) -> Image:
     return launch.made(state.image).registers
 
 
-def new_authority() -> tuple[bytes, bytes]:
+def generate_authority() -> tuple[bytes, bytes]:
     """Make a certificate authority. Returns its secret for a charter, and its root's SHA-256."""
     authority = Authority.draw(now())
     return json.dumps(authority.zone.to_dict()).encode(), Root.from_pem(authority.root_pem).sha256
 
 
-def authority_of(charter: Charter) -> Authority:
+def load_authority(charter: Charter) -> Authority:
     """Return the charter's authority. Raises `FoundingInvalid` unless it has the charter's root."""
     with contextlib.suppress(ValueError, RecursionError):
         authority = Authority(Holder.from_dict(json.loads(charter.authority)))
@@ -81,12 +81,12 @@ def authority_of(charter: Charter) -> Authority:
     )
 
 
-class Hardware:
+class EmulatedHardware:
     """The emulated hardware of one operator. Raises `FoundingInvalid` if its image has changed."""
 
-    def __init__(self, folder: Folder, charter: Charter) -> None:
-        self._state = state = _state(folder)
-        image, build = measure(state.image), folder.card().build
+    def __init__(self, folder: OperatorFolder, charter: Charter) -> None:
+        self._state = state = _get_state_folder(folder)
+        image, build = measure(state.image), folder.read_card().build
         if image.registers != build:
             raise FoundingInvalid(
                 "BuildWrong",
@@ -95,34 +95,34 @@ class Hardware:
                 expected=build[0].hex()[:12],
                 hint="restore the files: another build cannot open the enclave's records",
             )
-        authority = authority_of(charter)
+        authority = load_authority(charter)
         write_private(state.root, authority.root_pem)
         write_private(state.configuration, charter.configuration.encode())
         self._launcher = Launcher(state, image, sandbox.find(), authority)
 
     @contextlib.contextmanager
-    def installed(self) -> Iterator[dict[str, Any]]:
+    def prepare_devices(self) -> Iterator[dict[str, Any]]:
         """Prepare the devices, and yield the host's settings for them. `run` starts them."""
         state, launcher = self._state, self._launcher
-        for lack in launcher.sandbox.missing:
-            log.warning("the enclave is not isolated from this machine: %s", lack)
-        private_folder(state.store(NODE).parent)
-        private_folder(state.socket(NODE).parent)
+        for missing_feature in launcher.sandbox.missing:
+            log.warning("the enclave is not isolated from this machine: %s", missing_feature)
+        private_folder(state.store(NODE_NAME).parent)
+        private_folder(state.socket(NODE_NAME).parent)
         self._backend = ProcessBackend(state.path)
         with contextlib.closing(self._backend), free_ports(1) as (port,):
-            if state.credentials(NODE).exists():  # it is written last
+            if state.credentials(NODE_NAME).exists():  # it is written last
                 kms_service.set_port(state.kms, port)
             else:
-                launcher.modules([NODE], port)
-            *_, key = KmsKey.load_operator_keys(state.kms, NODE)
+                launcher.modules([NODE_NAME], port)
+            *_, key = KmsKey.load_operator_keys(state.kms, NODE_NAME)
             try:
                 yield {
-                    "socket": str(state.socket(NODE)),
-                    "calls": str(state.calls(NODE)),
-                    "store": str(state.store(NODE)),
+                    "socket": str(state.socket(NODE_NAME)),
+                    "calls": str(state.calls(NODE_NAME)),
+                    "store": str(state.store(NODE_NAME)),
                     "key": {
                         "arn": key.arn,
-                        "credentials": str(state.credentials(NODE)),
+                        "credentials": str(state.credentials(NODE_NAME)),
                         "server": kms_service.read_address(state.kms),
                         "root": str(state.root),
                     },
@@ -135,22 +135,24 @@ class Hardware:
         launcher, backend = self._launcher, self._backend
         while True:
             if self._has_ended("devices"):
-                arguments = launcher.modules_again([NODE], keys=True).arguments
-                backend.start(NODE, {"devices": python("grail_devnet.nsm", *arguments)})
-            listens = self._state.module_socket(NODE).is_socket()
-            if listens and self._has_ended("enclave"):
-                backend.start(NODE, {"enclave": launcher.enclave(NODE)})
-            await asyncio.sleep(WATCH_PAUSE if listens else WATCH_PAUSE / 10)
+                arguments = launcher.modules_again([NODE_NAME], keys=True).arguments
+                backend.start(NODE_NAME, {"devices": python("grail_devnet.nsm", *arguments)})
+            is_listening = self._state.module_socket(NODE_NAME).is_socket()
+            if is_listening and self._has_ended("enclave"):
+                backend.start(NODE_NAME, {"enclave": launcher.enclave(NODE_NAME)})
+            await asyncio.sleep(WATCH_PAUSE if is_listening else WATCH_PAUSE / 10)
 
-    def _runs(self, name: str) -> bool:
-        return any(p.name == f"{NODE}/{name}" and p.alive for p in self._backend.processes())
+    def _is_process_running(self, name: str) -> bool:
+        return any(p.name == f"{NODE_NAME}/{name}" and p.alive for p in self._backend.processes())
 
     def _has_ended(self, name: str) -> bool:
         """Whether a process does not run. If it ran before, its last line is logged."""
-        if self._runs(name):
+        if self._is_process_running(name):
             return False
         with contextlib.suppress(InvalidInput):
             log.warning(
-                "%s: ended, and starts again: %s", name, self._backend.logs(f"{NODE}/{name}", 1)
+                "%s: ended, and starts again: %s",
+                name,
+                self._backend.logs(f"{NODE_NAME}/{name}", 1),
             )
         return True

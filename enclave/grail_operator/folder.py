@@ -55,7 +55,7 @@ S = TypeVar("S", bound=msgspec.Struct)
 
 
 class Choices(msgspec.Struct, frozen=True):
-    """What `init` was told, apart from the card."""
+    """The options of `grail operator init`, apart from the card."""
 
     format: int
     address: str
@@ -73,7 +73,7 @@ class Trouble(msgspec.Struct, frozen=True):
 
 
 class Report(msgspec.Struct, frozen=True):
-    """What hinders the running host: in its own steps, and with other hosts, by operator's name.
+    """The running host's errors: in its own steps, and with other hosts, by operator's name.
 
     `proposal` is the digest in hex of the proposal that the host has last worked on. `is_called`
     says that another host has called this one lately, so its URL can be reached.
@@ -86,20 +86,20 @@ class Report(msgspec.Struct, frozen=True):
 
 
 @dataclass(frozen=True)
-class Folder:
+class OperatorFolder:
     """The files of one operator. All methods raise `InvalidInput` for a file that is damaged."""
 
     path: Path
 
     @classmethod
-    def at(cls, path: Path | None) -> Self:
+    def from_path(cls, path: Path | None) -> Self:
         """Return the folder at this path, or at the default one. It need not exist."""
         return cls(state_root() / "operator" if path is None else path.expanduser().resolve())
 
     @classmethod
     def open(cls, path: Path | None) -> Self:
         """Return the folder of an operator that `init` has made."""
-        folder = cls.at(path)
+        folder = cls.from_path(path)
         if folder.path.exists():
             check_private(folder.path)
         if not (folder / "card").exists():
@@ -107,21 +107,21 @@ class Folder:
                 f"{folder.path} has no operator",
                 hint="make one with `grail operator init`, or name his folder with --home",
             )
-        folder.choices()
+        folder.read_config()
         return folder
 
     def __truediv__(self, name: str) -> Path:
         return self.path / name
 
-    def choices(self) -> Choices:
-        """Return the choices. Raises `TooNew`."""
+    def read_config(self) -> Choices:
+        """Return the contents of `operator.json`. Raises `TooNew`."""
         path = self / "operator.json"
         TooNew.check(path, (_read_json(path, _Versioned) or _Versioned()).format, FORMAT)
-        if (found := _read_json(path, Choices)) is None:
+        if (config := _read_json(path, Choices)) is None:
             raise InvalidInput(f"{path} is missing", hint="run `grail operator init` again")
-        return found
+        return config
 
-    def key(self) -> KeyPair:
+    def read_card_key(self) -> KeyPair:
         """Return the card key."""
         path = self / "card.key"
         try:
@@ -135,77 +135,77 @@ class Folder:
         except ValueError:
             raise InvalidInput(f"{path} is missing or damaged", hint="restore it") from None
 
-    def card(self) -> Card:
+    def read_card(self) -> Card:
         """Return the operator's card."""
-        return texts.read(Card, self / "card")
+        return texts.read_document(Card, self / "card")
 
-    def charter(self) -> Charter | None:
+    def read_charter(self) -> Charter | None:
         """Return the charter that the operator has accepted."""
-        return self._document(Charter)
+        return self._read_document(Charter)
 
-    def accepted(self) -> Charter:
-        """Like `charter`, but raise `InvalidInput` if there is none."""
-        if (charter := self.charter()) is None:
+    def require_charter(self) -> Charter:
+        """Like `read_charter`, but raise `InvalidInput` if there is none."""
+        if (charter := self.read_charter()) is None:
             raise InvalidInput(
-                f"{self.card().name} has no network yet",
+                f"{self.read_card().name} has no network yet",
                 hint="grail operator run CHARTER CARD..., or grail operator run INVITE",
             )
         return charter
 
-    def proposal(self) -> Proposal | None:
+    def read_proposal(self) -> Proposal | None:
         """Return the last proposal that the operator has agreed to."""
-        return self._document(Proposal)
+        return self._read_document(Proposal)
 
-    def _document(self, kind: type[D]) -> D | None:
+    def _read_document(self, kind: type[D]) -> D | None:
         path = self / kind.KIND
-        return texts.read(kind, path) if path.exists() else None
+        return texts.read_document(kind, path) if path.exists() else None
 
-    def keep(self, document: Document) -> None:
+    def save_document(self, document: Document) -> None:
         """Store the card, the charter or the proposal. Raises `Unavailable`."""
         write_private(self / document.KIND, f"{document.text()}\n".encode(), lasting=True)
 
-    def keep_json(self, name: str, value: object) -> None:
+    def save_json(self, name: str, value: object) -> None:
         """Store a value as JSON. Raises `Unavailable`."""
         write_private(self / name, msgspec.json.format(msgspec.json.encode(value)) + b"\n")
 
-    def report(self) -> Report:
+    def read_report(self) -> Report:
         """Return the running host's report."""
         return _read_json(self / "report.json", Report) or Report()
 
-    def settings(self) -> Settings:
+    def read_host_settings(self) -> Settings:
         """Return the settings of the host's last start."""
         return read_settings(self / "host.json")
 
-    def node_settings(self) -> NodeSettings:
+    def read_node_settings(self) -> NodeSettings:
         """Return the node of the running host, or else the one that `init` was given."""
-        found = self.settings().node if self.is_running() else self.choices().node
-        if found is None:
+        settings = self.read_host_settings().node if self.is_running() else self.read_config().node
+        if settings is None:
             raise InvalidInput(
                 "this operator has no Bitcoin node",
                 hint="run `grail operator init` again, with --node URL --cookie FILE",
             )
-        return found
+        return settings
 
-    def node(self) -> Node:
+    def make_node_client(self) -> Node:
         """Return a client of the operator's node."""
-        found = self.node_settings()
-        return Node(found.url, found.cookie)
+        settings = self.read_node_settings()
+        return Node(settings.url, settings.cookie)
 
     def is_locked(self) -> bool:
         """Whether `grail operator run` uses this folder. It may still be making its checks."""
-        with self._lock_file() as handle:
-            return not _locked(handle, fcntl.LOCK_SH)
+        with self._open_lock_file() as handle:
+            return not _try_lock_file(handle, fcntl.LOCK_SH)
 
     def is_running(self) -> bool:
         """Whether the operator's host has started."""
         return self.is_locked() and (self / "host.json").exists()
 
     @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
+    def hold_lock(self) -> Iterator[None]:
         """Hold the folder's lock. Raises `InvalidInput` if another process runs this operator."""
         deadline = time.monotonic() + LOCK_SECONDS  # `is_locked` holds the lock for a moment
-        with self._lock_file() as handle:
-            while not _locked(handle, fcntl.LOCK_EX):
+        with self._open_lock_file() as handle:
+            while not _try_lock_file(handle, fcntl.LOCK_EX):
                 if time.monotonic() > deadline:
                     raise InvalidInput(
                         f"the operator in {self.path} is running already", hint="stop it first"
@@ -216,7 +216,7 @@ class Folder:
             yield
 
     @contextlib.contextmanager
-    def _lock_file(self) -> Iterator[int]:
+    def _open_lock_file(self) -> Iterator[int]:
         path = self / "run.lock"
         try:
             handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
@@ -232,9 +232,9 @@ class _Versioned(msgspec.Struct):
     format: int = FORMAT
 
 
-def _locked(handle: int, kind: int) -> bool:
+def _try_lock_file(handle: int, mode: int) -> bool:
     try:
-        fcntl.flock(handle, kind | fcntl.LOCK_NB)
+        fcntl.flock(handle, mode | fcntl.LOCK_NB)
     except BlockingIOError:
         return False
     return True

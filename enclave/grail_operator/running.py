@@ -20,23 +20,23 @@ from grail.protocol.founding.charter import Charter, Invite
 from grail.protocol.founding.notice import MAX_NOTICE
 from grail.quorum import notices
 from grail.storage.private_files import private_folder, write_private
-from grail_host.process import HostProcess, Loop
+from grail_host.process import BackgroundLoop, HostProcess
 from grail_host.runtime.certificate import read_certificate
 from grail_host.runtime.settings import NodeSettings, Settings
 from grail_host.serving.access_checks import Callers
 from grail_operator import chartering, emulated
-from grail_operator.afresh import start_afresh
+from grail_operator.afresh import reset_enclave_store
 from grail_operator.board import Known
 from grail_operator.chartering import FounderInputs
-from grail_operator.exchange import Exchange
-from grail_operator.folder import Folder
+from grail_operator.exchange import NoticeExchange
+from grail_operator.folder import OperatorFolder
 
-MAX_SETTINGS = 1_000_000
+MAX_SETTINGS_BYTES = 1_000_000
 
 
 @dataclass(frozen=True)
-class Start:
-    """What `run` is told.
+class RunOptions:
+    """The options of `grail operator run`.
 
     - `network`: needed at the first start only
     - `inputs`: at later starts only its cards count, as the new URLs of members who have moved
@@ -51,91 +51,105 @@ class Start:
     afresh: bool = False
 
 
-def _overrides(path: Path | None) -> dict[str, Any]:
+def _read_setting_overrides(path: Path | None) -> dict[str, Any]:
     if path is None:
         return {}
     try:
-        return msgspec.json.decode(read_file(path, MAX_SETTINGS), type=dict[str, Any])
+        return msgspec.json.decode(read_file(path, MAX_SETTINGS_BYTES), type=dict[str, Any])
     except (msgspec.DecodeError, UnicodeDecodeError) as exc:
         raise InvalidInput(f"settings {path}: {exc}") from exc
 
 
-def _node(folder: Folder, start: Start) -> tuple[str, str]:
-    given = _overrides(start.settings).get("node")
+def _resolve_node_login(folder: OperatorFolder, options: RunOptions) -> tuple[str, str]:
+    override = _read_setting_overrides(options.settings).get("node")
     try:
-        node = folder.node_settings() if given is None else msgspec.convert(given, NodeSettings)
+        node = (
+            folder.read_node_settings()
+            if override is None
+            else msgspec.convert(override, NodeSettings)
+        )
     except msgspec.ValidationError as exc:
-        raise InvalidInput(f"settings {start.settings}: node: {exc}") from exc
+        raise InvalidInput(f"settings {options.settings}: node: {exc}") from exc
     return node.url, node.cookie
 
 
-async def prepare(folder: Folder, start: Start, say: Callable[[str], None]) -> Charter:
+async def accept_charter(
+    folder: OperatorFolder, options: RunOptions, notify: Callable[[str], None]
+) -> Charter:
     """Check the given charter or invite, and store the charter. Raises `GrailError`.
 
     Nothing changes unless all checks pass. The caller holds the folder's lock.
     """
-    last, given = folder.charter(), start.network
-    digest = given.charter if isinstance(given, Invite) else given and given.digest
-    if last is not None and digest not in (None, last.digest) and not start.afresh:
+    old_charter, document = folder.read_charter(), options.network
+    digest = document.charter if isinstance(document, Invite) else document and document.digest
+    if old_charter is not None and digest not in (None, old_charter.digest) and not options.afresh:
         raise InvalidInput(
-            f"this operator has accepted another charter, {last.fingerprint}",
+            f"this operator has accepted another charter, {old_charter.fingerprint}",
             hint="if he has no seat there, add --afresh; or name another folder with --home",
         )
-    if start.afresh and not folder.choices().emulated:
+    if options.afresh and not folder.read_config().emulated:
         raise InvalidInput(
             "--afresh cannot empty the store of an enclave on AWS Nitro",
             hint="make a new folder and a new stack, with a new database",
         )
-    shown, known = None, Known()
-    if given is not None and (last is None or digest != last.digest):
-        if isinstance(given, Charter):
-            shown = chartering.check_charter(folder, given, start.inputs)
+    summary, board_state = None, Known()
+    if document is not None and (old_charter is None or digest != old_charter.digest):
+        if isinstance(document, Charter):
+            summary = chartering.check_charter(folder, document, options.inputs)
         else:
-            node, progress = _node(folder, start), start.inputs.progress
-            shown, known = await chartering.check_invite(folder, given, node, progress=progress)
-    stays = shown is None
-    if start.afresh and (aside := await start_afresh(folder, _node(folder, start), stays=stays)):
-        say(f"the enclave's earlier store is now in {aside}")
-    if shown is not None:
-        known.keep(folder)
-        chartering.keep(folder, shown)
-        say(str(shown))
-    return folder.accepted()
+            node, progress = _resolve_node_login(folder, options), options.inputs.progress
+            summary, board_state = await chartering.check_invite(
+                folder, document, node, progress=progress
+            )
+    keeps_charter = summary is None
+    if options.afresh and (
+        backup_folder := await reset_enclave_store(
+            folder, _resolve_node_login(folder, options), keeps_charter=keeps_charter
+        )
+    ):
+        notify(f"the enclave's earlier store is now in {backup_folder}")
+    if summary is not None:
+        board_state.save(folder)
+        chartering.save_charter(folder, summary)
+        notify(str(summary))
+    return folder.require_charter()
 
 
-async def _checked(folder: Folder, start: Start, say: Callable[[str], None]) -> Charter:
-    charter = await prepare(folder, start, say)
-    async with Node(*_node(folder, start)) as node:
-        await chartering.check_chain(node, charter)
+async def _accept_charter_and_check_node(
+    folder: OperatorFolder, options: RunOptions, notify: Callable[[str], None]
+) -> Charter:
+    charter = await accept_charter(folder, options, notify)
+    async with Node(*_resolve_node_login(folder, options)) as node:
+        await chartering.check_node_chain(node, charter)
     return charter
 
 
-def _settings(folder: Folder, charter: Charter) -> dict[str, Any]:
-    choices = folder.choices()
+def _prepare_host_settings(folder: OperatorFolder, charter: Charter) -> dict[str, Any]:
+    config = folder.read_config()
     write_private(folder / "configuration.json", charter.configuration.encode())
     write_private(folder / "zkbtc.bundle", charter.bundles[0])
     return {
-        "port": choices.port,
+        "port": config.port,
         "token": "",
-        "node": choices.node,
+        "node": config.node,
         "configuration": str(folder / "configuration.json"),
         "bundles": [str(folder / "zkbtc.bundle")],
         **{name: str(private_folder(folder / name)) for name in ("journal", "apps", "files")},
         "public": {
-            "url": folder.card().url,
-            "address": choices.address,
+            "url": folder.read_card().url,
+            "address": config.address,
             "key": str(folder / "tls.key"),
             "certificate": str(folder / "tls.pem"),
         },
     }
 
 
-def check_certificate(folder: Folder, settings: Settings) -> None:
+def check_certificate(folder: OperatorFolder, settings: Settings) -> None:
     """Raise `InvalidInput` if the host would show another certificate than that on its card."""
     public = settings.public
     if public is None or not public.key:  # a proxy shows the certificate
         return
-    if read_certificate(Path(public.certificate)) != folder.card().certificate:
+    if read_certificate(Path(public.certificate)) != folder.read_card().certificate:
         raise InvalidInput(
             f"{public.certificate} is not the certificate on this operator's card, so no user and "
             "no peer would accept the host",
@@ -144,42 +158,52 @@ def check_certificate(folder: Folder, settings: Settings) -> None:
         )
 
 
-def run(folder: Folder, start: Start, say: Callable[[str], None]) -> None:
+def run_operator(
+    folder: OperatorFolder, options: RunOptions, notify: Callable[[str], None]
+) -> None:
     """Run the operator until a signal stops it. Raises `GrailError` if it cannot start."""
-    overrides, is_emulated = _overrides(start.settings), folder.choices().emulated
+    overrides, is_emulated = (
+        _read_setting_overrides(options.settings),
+        folder.read_config().emulated,
+    )
     if not is_emulated and not {"socket", "calls", "store", "key"} <= overrides.keys():
         raise InvalidInput(
             "an operator on AWS Nitro needs the settings socket, calls, store and key",
             hint="name their file with --settings (docs/nitro.md)",
         )
-    with folder.running(), contextlib.ExitStack() as stack:
-        charter = asyncio.run(_checked(folder, start, say))
-        settings, exchange = _settings(folder, charter), Exchange(folder, start.inputs.cards)
-        loops: list[Loop] = [exchange.fetch_keys]
+    with folder.hold_lock(), contextlib.ExitStack() as stack:
+        charter = asyncio.run(_accept_charter_and_check_node(folder, options, notify))
+        settings, exchange = (
+            _prepare_host_settings(folder, charter),
+            NoticeExchange(folder, options.inputs.cards),
+        )
+        loops: list[BackgroundLoop] = [exchange.fetch_keys]
         if is_emulated:
-            hardware = emulated.Hardware(folder, charter)
-            settings |= stack.enter_context(hardware.installed())
+            hardware = emulated.EmulatedHardware(folder, charter)
+            settings |= stack.enter_context(hardware.prepare_devices())
             loops.append(hardware.run)
         if isinstance(public := overrides.get("public"), dict):
             overrides["public"] = settings["public"] | public
-        folder.keep_json("host.json", settings | overrides)
-        used = folder.settings()
-        check_certificate(folder, used)
-        host = HostProcess(used, folder / "host.json", peers=exchange.peers)
-        route = host.api.route(
+        folder.save_json("host.json", settings | overrides)
+        host_settings = folder.read_host_settings()
+        check_certificate(folder, host_settings)
+        host = HostProcess(host_settings, folder / "host.json", peers=exchange.peers)
+        endpoint = host.api.make_cbor_endpoint(
             notices.ROUTE,
             "The notices of this operator and of the other members.",
-            exchange.answer,
+            exchange.handle_notices_request,
             callers=Callers.ANYBODY,
-            most=2 * MAX_NOTICE,
+            max_bytes=2 * MAX_NOTICE,
         )
-        say(f"{folder.card().name} starts. To see what is missing, run: grail operator status")
+        notify(
+            f"{folder.read_card().name} starts. To see what is missing, run: grail operator status"
+        )
         loops.append(partial(exchange.run, host.enclave, host.node))
-        loops.append(partial(exchange.settle, host.enclave, host.peers, host.host.copier))
+        loops.append(partial(exchange.watch_takeover, host.enclave, host.peers, host.host.copier))
         # The server raises the signal that stopped it again. The enclave must be stopped first.
         signal.signal(signal.SIGTERM, signal.default_int_handler)
-        if host.serve([route], loops):
+        if host.serve([endpoint], loops):
             raise Unavailable(
-                f"the host could not start at {used.address}, port {used.port}",
+                f"the host could not start at {host_settings.address}, port {host_settings.port}",
                 hint="the log above says why. For another port: grail operator init --listen",
             )

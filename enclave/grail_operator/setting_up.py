@@ -1,4 +1,4 @@
-"""`grail operator init`: makes an operator's folder and his card."""
+"""`grail operator init`: makes an operator's folder and card."""
 
 from __future__ import annotations
 
@@ -19,20 +19,20 @@ from grail.protocol.attestation.builds import read_build
 from grail.protocol.founding.card import Card, check_name, port_of
 from grail.protocol.requests.attesting import Image, check_images
 from grail.storage.private_files import create_private, private_folder, write_private
-from grail_host.runtime.certificate import new_identity, read_certificate
+from grail_host.runtime.certificate import generate_tls_identity, read_certificate
 from grail_host.runtime.settings import NodeSettings
 from grail_operator import emulated
 from grail_operator.board import Board, Known
-from grail_operator.folder import FORMAT, Choices, Folder
+from grail_operator.folder import FORMAT, Choices, OperatorFolder
 
-EVERYWHERE: Final = "0.0.0.0"  # noqa: S104 -- others must reach the host
+ALL_INTERFACES: Final = "0.0.0.0"  # noqa: S104 -- others must reach the host
 
 TLS_FILES: Final = ("tls.key", "tls.pem")
 
 
 @dataclass(frozen=True)
 class InitOptions:
-    """What `init` is told.
+    """The options of `grail operator init`.
 
     - `listen`: ADDRESS:PORT or PORT, if the host is not to listen at the port of its URL
     - `build`: the enclave's image file for AWS Nitro. Without it, the hardware is emulated
@@ -47,7 +47,7 @@ class InitOptions:
     zones: Sequence[str] = ()
 
 
-def image_of(path: Path) -> Image:
+def read_image_pcrs(path: Path) -> Image:
     """Return the build in an image file, or in a file of its PCRs. Raises `InvalidInput`."""
     pcrs = read_build(path).pcrs
     image = tuple(pcrs.get(index, b"") for index in range(3))
@@ -55,26 +55,28 @@ def image_of(path: Path) -> Image:
     return image
 
 
-def listening(url: str, listen: str | None) -> tuple[str, int]:
+def resolve_listen_address(url: str, listen: str | None) -> tuple[str, int]:
     """Return the address and the port at which the host of a URL listens. Raises `InvalidInput`."""
-    name = urlsplit(url).hostname or ""
-    address = "::" if ":" in name else EVERYWHERE
+    hostname = urlsplit(url).hostname or ""
+    address = "::" if ":" in hostname else ALL_INTERFACES
     with contextlib.suppress(ValueError):
-        if (own := ipaddress.ip_address("127.0.0.1" if name == "localhost" else name)).is_loopback:
-            address = str(own)
+        if (
+            ip := ipaddress.ip_address("127.0.0.1" if hostname == "localhost" else hostname)
+        ).is_loopback:
+            address = str(ip)
     if listen is None:
         return address, port_of(url)
-    given, _, port = listen.strip().rpartition(":")
+    address_text, _, port = listen.strip().rpartition(":")
     with contextlib.suppress(ValueError):
         if 0 < int(port) < 1 << 16:
-            return str(ipaddress.ip_address(given.strip("[]") or address)), int(port)
+            return str(ipaddress.ip_address(address_text.strip("[]") or address)), int(port)
     raise InvalidInput(
         f"--listen: got {listen[:60]!r}, expected PORT or ADDRESS:PORT", hint="such as 0.0.0.0:8443"
     )
 
 
-async def init(folder: Folder, options: InitOptions) -> tuple[Card, Chain | None]:
-    """Make the operator, or change his URL or node. Returns his card and his node's chain.
+async def init_operator(folder: OperatorFolder, options: InitOptions) -> tuple[Card, Chain | None]:
+    """Make the operator, or change its URL or node. Returns its card and its node's chain.
 
     The keys in a folder are never replaced, but a lost TLS key or certificate is made anew. Raises
     `InvalidInput`, `NodeUnfit` or `Unavailable`.
@@ -82,52 +84,61 @@ async def init(folder: Folder, options: InitOptions) -> tuple[Card, Chain | None
     url = options.url.strip().lower().rstrip("/")
     check_name(options.name)
     port_of(url)
-    address, port = listening(url, options.listen)
+    address, port = resolve_listen_address(url, options.listen)
     if options.node is None and options.build is None:
         raise InvalidInput("got no Bitcoin node", hint="add --node URL --cookie FILE")
-    build = None if options.build is None else image_of(options.build)
+    build = None if options.build is None else read_image_pcrs(options.build)
     private_folder(folder.path)
-    with folder.running():
-        last = _last_card(folder)
-        if last is not None and folder.charter() is not None:
-            _check_change(folder, last, options, url, build)
-            build = last.build
-        node, chain = await _node(folder, options)
+    with folder.hold_lock():
+        old_card = _find_existing_card(folder)
+        if old_card is not None and folder.read_charter() is not None:
+            _check_card_change(folder, old_card, options, url, build)
+            build = old_card.build
+        node, chain = await _check_node_and_save_login(folder, options)
         build = build or emulated.make_image(folder)
-        if last is None or not all((folder / name).exists() for name in TLS_FILES):
-            _make_keys(folder, urlsplit(url).hostname or "")
-        zones = tuple(options.zones) or (last.zones if last else ("unnamed",))
-        pinned = read_certificate(folder / "tls.pem")
+        if old_card is None or not all((folder / name).exists() for name in TLS_FILES):
+            _generate_key_files(folder, urlsplit(url).hostname or "")
+        zones = tuple(options.zones) or (old_card.zones if old_card else ("unnamed",))
+        certificate = read_certificate(folder / "tls.pem")
         card = Card.signed(
-            folder.key(), options.name, url, certificate=pinned, build=build, zones=zones
+            folder.read_card_key(),
+            options.name,
+            url,
+            certificate=certificate,
+            build=build,
+            zones=zones,
         )
-        if last is not None and card.fields()[:-1] == last.fields()[:-1]:
-            card = last  # a new signature would make it another card
-        had = _last_choices(folder)
-        was_chosen = had and last and (had.address, had.port) != listening(last.url, None)
-        if had and was_chosen and options.listen is None:
-            address, port = had.address, had.port
-        choices = Choices(FORMAT, address, port, emulated=options.build is None, node=node)
-        folder.keep_json("operator.json", choices)
-        folder.keep(card)  # last: a folder without it has no operator
+        if old_card is not None and card.fields()[:-1] == old_card.fields()[:-1]:
+            card = old_card  # a new signature would make it another card
+        old_config = _read_existing_config(folder)
+        has_custom_address = (
+            old_config
+            and old_card
+            and (old_config.address, old_config.port) != resolve_listen_address(old_card.url, None)
+        )
+        if old_config and has_custom_address and options.listen is None:
+            address, port = old_config.address, old_config.port
+        config = Choices(FORMAT, address, port, emulated=options.build is None, node=node)
+        folder.save_json("operator.json", config)
+        folder.save_document(card)  # last: a folder without it has no operator
     return card, chain
 
 
-def _last_choices(folder: Folder) -> Choices | None:
-    return folder.choices() if (folder / "operator.json").exists() else None
+def _read_existing_config(folder: OperatorFolder) -> Choices | None:
+    return folder.read_config() if (folder / "operator.json").exists() else None
 
 
-def _last_card(folder: Folder) -> Card | None:
+def _find_existing_card(folder: OperatorFolder) -> Card | None:
     """Return the operator's card, even if its file is lost. None if there is no operator yet.
 
     Raises `InvalidInput` if he has a charter and no copy of his card is left.
     """
     if (folder / "card").exists():
-        return folder.card()
-    if (charter := folder.charter()) is None:
+        return folder.read_card()
+    if (charter := folder.read_charter()) is None:
         return None
-    own, key = Known.load(folder).own, folder.key().public
-    cards = [own.card, *charter.cards] if own else list(charter.cards)
+    own_notice, key = Known.load(folder).own, folder.read_card_key().public
+    cards = [own_notice.card, *charter.cards] if own_notice else list(charter.cards)
     for card in cards:
         if card.key == key:
             return card
@@ -137,53 +148,57 @@ def _last_card(folder: Folder) -> Card | None:
     )
 
 
-def _check_change(
-    folder: Folder, last: Card, options: InitOptions, url: str, build: Image | None
+def _check_card_change(
+    folder: OperatorFolder, old_card: Card, options: InitOptions, url: str, build: Image | None
 ) -> None:
-    """Raise `InvalidInput` if the operator's network would no longer know him after this change."""
-    had = _last_choices(folder)
-    is_emulated = had.emulated if had else bool(folder.accepted().authority)
+    """Raise `InvalidInput` if the network would no longer know the operator after this change."""
+    old_config = _read_existing_config(folder)
+    is_emulated = old_config.emulated if old_config else bool(folder.require_charter().authority)
     changes = {
-        "name": options.name != last.name,
-        "zones": bool(options.zones) and tuple(options.zones) != last.zones,
-        "build": build not in (None, last.build) or is_emulated != (build is None),
+        "name": options.name != old_card.name,
+        "zones": bool(options.zones) and tuple(options.zones) != old_card.zones,
+        "build": build not in (None, old_card.build) or is_emulated != (build is None),
     }
-    for what, changed in changes.items():
-        if changed:
+    for field_name, has_changed in changes.items():
+        if has_changed:
             raise InvalidInput(
-                f"{last.name} has accepted a charter, so the {what} cannot change",
+                f"{old_card.name} has accepted a charter, so the {field_name} cannot change",
                 hint="for another operator, name another folder with --home",
             )
     has_tls = all((folder / name).exists() for name in TLS_FILES)
     is_same = (
-        url == last.url and has_tls and read_certificate(folder / "tls.pem") == last.certificate
+        url == old_card.url
+        and has_tls
+        and read_certificate(folder / "tls.pem") == old_card.certificate
     )
-    if not is_same and Board(folder.accepted(), last, Known.load(folder)).is_founding:
+    if not is_same and Board(folder.require_charter(), old_card, Known.load(folder)).is_founding:
         raise InvalidInput(
-            f"the charter has {last.name}'s card, so his URL and certificate cannot change before "
+            f"the charter has {old_card.name}'s card, so his URL and certificate cannot change before "
             "the deploy",
             hint="finish the founding, and change them then. Or make a new card in another folder "
             "(--home), and a new charter with it",
         )
 
 
-async def _node(folder: Folder, options: InitOptions) -> tuple[NodeSettings | None, Chain | None]:
+async def _check_node_and_save_login(
+    folder: OperatorFolder, options: InitOptions
+) -> tuple[NodeSettings | None, Chain | None]:
     """Examine the node. A login in its URL is stored only if the node is fit."""
     if options.node is None:
         return None, None
-    charter, trial = folder.charter(), folder / f"{LOGIN}.new"
-    expected = NodeChain(charter.policy.network.chain, charter.challenge) if charter else None
+    charter, temp_login = folder.read_charter(), folder / f"{LOGIN}.new"
+    expected_chain = NodeChain(charter.policy.network.chain, charter.challenge) if charter else None
     try:
-        async with Node(*move_login_to_file(options.node, options.cookie, trial)) as node:
-            found = await check_node_requirements(node, expected)
+        async with Node(*move_login_to_file(options.node, options.cookie, temp_login)) as node:
+            node_chain = await check_node_requirements(node, expected_chain)
     finally:
-        trial.unlink(missing_ok=True)
+        temp_login.unlink(missing_ok=True)
     url, cookie = move_login_to_file(options.node, options.cookie, folder / LOGIN)
-    return NodeSettings(url, str(cookie)), found.chain
+    return NodeSettings(url, str(cookie)), node_chain.chain
 
 
-def _make_keys(folder: Folder, host: str) -> None:
-    identity = new_identity(host)
+def _generate_key_files(folder: OperatorFolder, host: str) -> None:
+    identity = generate_tls_identity(host)
     with contextlib.suppress(FileExistsError):  # an earlier `init` has made it
         create_private(folder / "card.key", secrets.token_hex(32).encode())
     write_private(folder / "tls.key", identity.key, lasting=True)

@@ -16,12 +16,12 @@ from grail.protocol.roster.shown import RosterShown, Sight
 from grail.storage.private_files import read_private
 from grail.types import OutPoint, XOnlyKey
 from grail_host.founding import first_roster, handover, next_roster
-from grail_host.founding.progress import Missing, ask
+from grail_host.founding.progress import Blocker, call_enclave
 from grail_operator import wallet
 from grail_operator.board import Board
-from grail_operator.changes import own_enclave
-from grail_operator.folder import Folder, Report
-from grail_operator.readiness import Readiness, readiness_of
+from grail_operator.changes import connect_own_enclave
+from grail_operator.folder import OperatorFolder, Report
+from grail_operator.readiness import Readiness, probe_members
 
 INVITE_URLS: Final = 4
 """Number of hosts in an invite. One that answers is enough."""
@@ -29,13 +29,13 @@ INVITE_URLS: Final = 4
 UNHEARD_MILLISECONDS: Final = 10_000
 """Age of a link after which its member should have echoed one of this enclave's heartbeats."""
 
-MAX_NAMED: Final = 3
+MAX_NAMED_MEMBERS: Final = 3
 """Maximum number of members whose trouble a stage's text gives. The table has all of them."""
 
 
 @dataclass(frozen=True)
 class Stage:
-    """Where an operator stands. `name` is for programs; `waits` says that it is not his turn."""
+    """An operator's stage. `name` is for programs; `waits` says that others must act next."""
 
     name: str
     text: str
@@ -44,63 +44,65 @@ class Stage:
 
 
 @dataclass(frozen=True)
-class Facts:
+class StatusFacts:
     """What the folder, the enclave and the node say.
 
     - `depth`: the confirmations of a deploy or roster that the enclave does not have yet, or None
-    - `publishes`: whether this operator made the charter or the proposal that is at stake
+    - `is_publisher`: whether this operator made the charter or the proposal that is at stake
     - `readiness`: what the members' hosts answer. They are asked once the enclave has its share
     """
 
     board: Board
     report: Report
     enclave: Status
-    shown: RosterShown
+    roster_view: RosterShown
     has_share: bool = False
     depth: int | None = None
-    publishes: bool = False
+    is_publisher: bool = False
     readiness: Readiness | None = None
 
     def is_alive(self, sight: Sight) -> bool:
         """Whether the enclave has a heartbeat of this member that lets it sign."""
-        fresh = 1_000 * self.board.charter.attesting.fresh_seconds
-        is_fresh = sight.alive is not None and sight.alive <= fresh
-        return is_fresh and sight.key not in self.shown.guilty
+        max_age_ms = 1_000 * self.board.charter.attesting.fresh_seconds
+        is_fresh = sight.alive is not None and sight.alive <= max_age_ms
+        return is_fresh and sight.key not in self.roster_view.guilty
 
-    def trouble(self, key: XOnlyKey) -> str:
+    def describe_member_problem(self, key: XOnlyKey) -> str:
         """Why a member's host cannot serve a request, or "" if nothing is known against it."""
         is_member = key in self.enclave.keys
-        return self.readiness.trouble(key) if self.readiness and is_member else ""
+        return self.readiness.describe_problem(key) if self.readiness and is_member else ""
 
 
-def _lacking(name: str, missing: Missing) -> Stage:
-    return Stage("stuck" if missing.stuck else name, str(missing), missing.hint, not missing.stuck)
+def _make_blocked_stage(name: str, blocker: Blocker) -> Stage:
+    return Stage(
+        "stuck" if blocker.is_stuck else name, str(blocker), blocker.hint, not blocker.is_stuck
+    )
 
 
-def _agreed(facts: Facts, what: str, document: str) -> Stage:
-    if facts.publishes:
-        return Stage("agreed", f"{what}: it is your turn", "grail operator publish", waits=False)
-    return Stage("agreed", f"{what}, and the {document}'s maker publishes it")
+def _make_agreed_stage(facts: StatusFacts, summary: str, document: str) -> Stage:
+    if facts.is_publisher:
+        return Stage("agreed", f"{summary}: it is your turn", "grail operator publish", waits=False)
+    return Stage("agreed", f"{summary}, and the {document}'s maker publishes it")
 
 
-def stage_of(facts: Facts) -> Stage:
+def determine_stage(facts: StatusFacts) -> Stage:
     """Return where a running operator stands. Raises `StatementInvalid`."""
-    stage, alarm, trouble = _stage_of(facts), facts.enclave.alarm, facts.report.own
-    if trouble is not None and not trouble.stuck:
-        text = f"{stage.text}; the host's last step failed: {trouble.text}"
-        stage = replace(stage, text=text, hint=trouble.hint or stage.hint)
+    stage, alarm, error = _determine_base_stage(facts), facts.enclave.alarm, facts.report.own
+    if error is not None and not error.stuck:
+        text = f"{stage.text}; the host's last step failed: {error.text}"
+        stage = replace(stage, text=text, hint=error.hint or stage.hint)
     if alarm is None or facts.enclave.index is None:
         return stage
     text = f"a quorum signed the incorrect transaction {alarm}"
     hint = "the enclave signs only roster changes"
-    if facts.board.pending is None:
+    if facts.board.pending_proposal is None:
         return Stage("alarm", text, hint, waits=False)
     return Stage("alarm", f"{text}; {stage.text}", stage.hint or hint, stage.waits)
 
 
-def _coin_taken(board: Board) -> Stage | None:
+def _diagnose_spent_charter_coin(board: Board) -> Stage | None:
     """Return a founder's stage if the charter's coin is spent, but seemingly not by its deploy."""
-    if not board.is_founding or any(each.founded for each in board.statements):
+    if not board.is_founding or any(statement.founded for statement in board.statements):
         return None
     text = "the charter's coin is spent, but no founder here has accepted a first roster"
     hint = "ask the charter's maker for a new one, and run that with --afresh"
@@ -109,55 +111,66 @@ def _coin_taken(board: Board) -> Stage | None:
     return Stage("reading", text, f"if this lasts, {hint}")
 
 
-def _stage_of(facts: Facts) -> Stage:
-    board, enclave, trouble = facts.board, facts.enclave, facts.report.own
+def _determine_base_stage(facts: StatusFacts) -> Stage:
+    board, enclave, error = facts.board, facts.enclave, facts.report.own
     k = board.charter.policy.network.k
-    if facts.depth is not None and (taken := _coin_taken(board)):
-        return taken
+    if facts.depth is not None and (spent_stage := _diagnose_spent_charter_coin(board)):
+        return spent_stage
     if facts.depth is not None and facts.depth < k:
-        what = "deploy" if board.known.epoch is None else "next roster"
-        return Stage("published", f"the {what} has {facts.depth} of {k} confirmations")
-    if facts.depth is not None or enclave.epoch != board.known.epoch:
+        tx_name = "deploy" if board.state.epoch is None else "next roster"
+        return Stage("published", f"the {tx_name} has {facts.depth} of {k} confirmations")
+    if facts.depth is not None or enclave.epoch != board.state.epoch:
         hint = "if this lasts, the host's log says why the enclave refuses a roster"
         return Stage("reading", "the enclave reads the rosters from the chain", hint)
-    own, pending = board.known.own, board.pending
-    is_seen = pending is None or facts.report.proposal == pending.digest.hex()
-    if own is None or own.enclave != enclave.key or not is_seen:
+    own_notice, proposal = board.state.own, board.pending_proposal
+    is_seen = proposal is None or facts.report.proposal == proposal.digest.hex()
+    if own_notice is None or own_notice.enclave != enclave.key or not is_seen:
         return Stage("starting", "the host has not taken its next step yet")
-    if trouble is not None and trouble.stuck:
-        return Stage("stuck", trouble.text, trouble.hint, waits=False)
+    if error is not None and error.stuck:
+        return Stage("stuck", error.text, error.hint, waits=False)
     if enclave.epoch is None:
         owners = [card.name for card in board.charter.cards]
-        if missing := first_roster.missing(board.charter.policy, board.statements, owners):
-            return _lacking("founding", missing)
-        return _agreed(facts, "all founders have accepted the first roster", "charter")
-    now = _seated(facts) if enclave.index is not None else _unseated(facts)
-    if pending is None or now.waits:  # a proposal must not hide that the enclave cannot sign
-        return now
-    if missing := next_roster.missing(pending.last, pending.proposed, board.statements):
-        return _lacking("agreeing", missing)
-    return _agreed(facts, "a quorum has agreed to the next roster", "proposal")
+        if blocker := first_roster.find_founding_blocker(
+            board.charter.policy, board.statements, owners
+        ):
+            return _make_blocked_stage("founding", blocker)
+        return _make_agreed_stage(facts, "all founders have accepted the first roster", "charter")
+    stage = (
+        _determine_member_stage(facts)
+        if enclave.index is not None
+        else _determine_nonmember_stage(facts)
+    )
+    if proposal is None or stage.waits:  # a proposal must not hide that the enclave cannot sign
+        return stage
+    if blocker := next_roster.find_proposal_blocker(
+        proposal.last, proposal.proposed, board.statements
+    ):
+        return _make_blocked_stage("agreeing", blocker)
+    return _make_agreed_stage(facts, "a quorum has agreed to the next roster", "proposal")
 
 
-def _seated(facts: Facts) -> Stage:
+def _determine_member_stage(facts: StatusFacts) -> Stage:
     enclave = facts.enclave
     if not (facts.has_share and enclave.seats[-1].begun):
         return Stage("handover", "the enclave waits for its share of the group key")
-    if own := _own_fault(facts):
-        return own
-    alive = {sight.key for sight in facts.shown.sights if facts.is_alive(sight)}
-    lacking = {
-        key: why
+    if own_problem := _diagnose_own_host(facts):
+        return own_problem
+    alive_keys = {sight.key for sight in facts.roster_view.sights if facts.is_alive(sight)}
+    problems = {
+        key: reason
         for key in enclave.keys
-        if (why := facts.trouble(key) or ("" if key in alive else "no heartbeat"))
+        if (
+            reason := facts.describe_member_problem(key)
+            or ("" if key in alive_keys else "no heartbeat")
+        )
     }
-    ready, needed = len(enclave.keys) - len(lacking), enclave.quorum
-    counts = f"{ready} of {len(enclave.keys)} members are ready, and {needed} must sign"
-    if ready >= needed:
+    ready_count, quorum = len(enclave.keys) - len(problems), enclave.quorum
+    counts = f"{ready_count} of {len(enclave.keys)} members are ready, and {quorum} must sign"
+    if ready_count >= quorum:
         return Stage(
             "signing", f"the enclave signs in epoch {enclave.epoch}: {counts}", waits=False
         )
-    if _is_unheard(facts):
+    if _is_heartbeat_ignored(facts):
         text = "the enclave hears other members, but they ignore its heartbeats"
         hint = (
             "if its store is an older copy from a backup, stop and start the operator once for "
@@ -165,54 +178,54 @@ def _seated(facts: Facts) -> Stage:
         )
         return Stage("unheard", text, hint)
     names = {notice.enclave: notice.card.name for notice in facts.board.notices}
-    causes = sorted(f"{names.get(key, key)}: {why}" for key, why in lacking.items())
+    causes = sorted(f"{names.get(key, key)}: {reason}" for key, reason in problems.items())
     hint = (
         "ask them to run `grail operator status`. If one has a new URL, get his new card, and "
         "start again with it: grail operator run CARD..."
     )
-    return Stage("alone", "; ".join([f"no quorum: {counts}", *causes[:MAX_NAMED]]), hint)
+    return Stage("alone", "; ".join([f"no quorum: {counts}", *causes[:MAX_NAMED_MEMBERS]]), hint)
 
 
-def _own_fault(facts: Facts) -> Stage | None:
-    """Return the stage of a member whose own host or node keeps users from his enclave."""
-    found, key = facts.readiness, facts.enclave.key
-    if found is None or key not in found.probes:
+def _diagnose_own_host(facts: StatusFacts) -> Stage | None:
+    """Return the stage of a member whose own host or node keeps users from the enclave."""
+    readiness, key = facts.readiness, facts.enclave.key
+    if readiness is None or key not in readiness.probes:
         return None
-    if trouble := found.probes[key].trouble:
-        return Stage(
-            "unreachable", f"the host cannot serve users: {trouble}", "read the host's log"
-        )
-    if found.lag(key):
+    if error := readiness.probes[key].error:
+        return Stage("unreachable", f"the host cannot serve users: {error}", "read the host's log")
+    if readiness.count_blocks_behind(key):
         hint = "if this lasts, connect the node to the other operators' nodes (-addnode)"
-        return Stage("behind", f"{found.trouble(key)} the other members", hint)
-    if found.outside:
-        text = f"{facts.board.card.url} does not answer, and no member has called: {found.outside}"
+        return Stage("behind", f"{readiness.describe_problem(key)} the other members", hint)
+    if readiness.public_url_error:
+        text = f"{facts.board.card.url} does not answer, and no member has called: {readiness.public_url_error}"
         hint = "check the name, the router and the firewall. For another URL: grail operator init"
         return Stage("unreachable", text, hint)
     return None
 
 
-def _is_unheard(facts: Facts) -> bool:
+def _is_heartbeat_ignored(facts: StatusFacts) -> bool:
     """Whether members send heartbeats on working links, but none has ever echoed this enclave's.
 
     Enclaves of release 0.4.0 stay so after their store was restored from a backup.
     """
-    others = [sight for sight in facts.shown.sights if sight.key != facts.enclave.key]
+    others = [sight for sight in facts.roster_view.sights if sight.key != facts.enclave.key]
     return all(sight.alive is None for sight in others) and any(
         sight.linked and sight.height is not None and (sight.attested or 0) > UNHEARD_MILLISECONDS
         for sight in others
     )
 
 
-def _unseated(facts: Facts) -> Stage:
+def _determine_nonmember_stage(facts: StatusFacts) -> Stage:
     if not any(seat.index is not None for seat in facts.enclave.seats):
         hint = "give a member your card. He proposes, and you agree first"
         return Stage("outside", "the enclave has no seat", hint, waits=False)
     board, enclave = facts.board, facts.enclave
-    late = handover.late(enclave.epoch or 0, enclave.keys, enclave.quorum, board.statements)
-    if late and enclave.key in board.known.former:
-        names = sorted(notice.card.name for notice in board.notices if notice.enclave in late)
-        text = f"the enclave has left the roster, but {handover.LACKING}: {', '.join(names)}"
+    late_keys = handover.find_late_members(
+        enclave.epoch or 0, enclave.keys, enclave.quorum, board.statements
+    )
+    if late_keys and enclave.key in board.state.former:
+        names = sorted(notice.card.name for notice in board.notices if notice.enclave in late_keys)
+        text = f"the enclave has left the roster, but {handover.HANDOVER_PENDING_MESSAGE}: {', '.join(names)}"
         return Stage("leaving", text, "keep it running")
     text = "the enclave has left the roster, and the members need nothing more from it"
     return Stage("left", text, "you can stop it", waits=False)
@@ -257,109 +270,133 @@ class OperatorStatus(Renderable):
         }
 
 
-def _operators(facts: Facts) -> list[tuple[str, str, str]]:
-    board, troubles, state = facts.board, facts.report.others, facts.shown.state
-    heard = {notice.enclave: notice for notice in board.notices}
-    if board.known.epoch is None or state is None:
-        up = {notice.card.name for notice in board.notices}
+def _build_operator_rows(facts: StatusFacts) -> list[tuple[str, str, str]]:
+    board, errors, state = facts.board, facts.report.others, facts.roster_view.state
+    notices_by_key = {notice.enclave: notice for notice in board.notices}
+    if board.state.epoch is None or state is None:
+        responding_names = {notice.card.name for notice in board.notices}
         cards = board.charter.cards if board.is_founding else [n.card for n in board.notices]
         return [
-            (c.name, c.url, troubles.get(c.name) or ("answers" if c.name in up else "not heard"))
+            (
+                c.name,
+                c.url,
+                errors.get(c.name) or ("answers" if c.name in responding_names else "not heard"),
+            )
             for c in sorted(cards, key=lambda card: card.name)
         ]
-    sights, rows = {sight.key: sight for sight in facts.shown.sights}, []
-    for seat in (*state.seats, *(board.pending.joining if board.pending else ())):
-        sight, notice = sights.get(seat.key), heard.get(seat.key)
-        agreed = (
-            board.pending and notice and notice.statement.agreed == board.pending.proposed.digest
+    sights, rows = {sight.key: sight for sight in facts.roster_view.sights}, []
+    for seat in (*state.seats, *(board.pending_proposal.joining if board.pending_proposal else ())):
+        sight, notice = sights.get(seat.key), notices_by_key.get(seat.key)
+        has_agreed = (
+            board.pending_proposal
+            and notice
+            and notice.statement.agreed == board.pending_proposal.proposed.digest
         )
-        said = [
+        labels = [
             "newcomer" if seat not in state.seats else "member",
             "alive" if sight and facts.is_alive(sight) else "",
-            "has lied" if seat.key in facts.shown.guilty else "",
+            "has lied" if seat.key in facts.roster_view.guilty else "",
             "asks to leave" if sight and sight.leaving else "",
-            "has agreed" if agreed else "",
-            facts.trouble(seat.key) or troubles.get(seat.owner, ""),
+            "has agreed" if has_agreed else "",
+            facts.describe_member_problem(seat.key) or errors.get(seat.owner, ""),
         ]
-        rows.append((seat.owner, notice.card.url if notice else "", ", ".join(filter(None, said))))
+        rows.append(
+            (seat.owner, notice.card.url if notice else "", ", ".join(filter(None, labels)))
+        )
     return sorted(rows)
 
 
-def _invite(facts: Facts) -> str:
+def _format_invite(facts: StatusFacts) -> str:
     """Return the invite once this operator's enclave has accepted the deploy."""
     board = facts.board
-    urls = [notice.card.url for notice in board.notices if notice.enclave in board.known.members]
+    urls = [notice.card.url for notice in board.notices if notice.enclave in board.state.members]
     if facts.enclave.epoch is None or not urls:
         return ""
     return Invite(board.charter.digest, tuple(urls[:INVITE_URLS])).text()
 
 
-async def _depth(node: Node, spent: OutPoint, k: int) -> int | None:
+async def _count_spend_confirmations(node: Node, outpoint: OutPoint, k: int) -> int | None:
     """Return the confirmations, up to k, of a coin's spend. None if the coin is unspent."""
-    if await node.gettxout(spent) is not None:
+    if await node.gettxout(outpoint) is not None:
         return None
-    if await node.gettxout(spent, mempool=False) is not None:
+    if await node.gettxout(outpoint, mempool=False) is not None:
         return 0
     tip = await node.getblockcount()
     for depth in range(1, min(k, tip)):
         ((_, txs),) = await node.blocks(tip - depth + 1, tip - depth + 1)
-        if any(txin.outpoint == spent for tx in txs for txin in tx.inputs):
+        if any(txin.outpoint == outpoint for tx in txs for txin in tx.inputs):
             return depth
     return k
 
 
-async def _enclave_facts(folder: Folder, board: Board) -> Facts:
-    async with own_enclave(folder) as enclave:
+async def _fetch_enclave_facts(folder: OperatorFolder, board: Board) -> StatusFacts:
+    async with connect_own_enclave(folder) as enclave:
         status = await enclave.status()
-        shown = RosterShown.from_fields(await ask(enclave, ROSTER_VIEW))
-        facts = Facts(board, folder.report(), status, shown)
+        view = RosterShown.from_fields(await call_enclave(enclave, ROSTER_VIEW))
+        facts = StatusFacts(board, folder.read_report(), status, view)
         if status.epoch is not None and status.index is not None:
             terms = KeyTerms(status.keys, status.quorum)
             facts = replace(facts, has_share=await enclave.has_share(terms))
     return facts
 
 
-async def _with_chain(facts: Facts, folder: Folder, script: bytes) -> Facts:
+async def _add_chain_facts(
+    facts: StatusFacts, folder: OperatorFolder, script: bytes
+) -> StatusFacts:
     board, network = facts.board, facts.board.charter.policy.network
-    async with folder.node() as node:
-        depth = await _depth(node, facts.enclave.port or network.grail_outpoint, network.k)
+    async with folder.make_node_client() as node:
+        depth = await _count_spend_confirmations(
+            node, facts.enclave.port or network.grail_outpoint, network.k
+        )
         coin = await node.gettxout(network.grail_outpoint)
-    if board.pending is not None:
-        publishes = read_private(folder / "proposed") == board.pending.digest
+    if board.pending_proposal is not None:
+        is_publisher = read_private(folder / "proposed") == board.pending_proposal.digest
     else:
-        publishes = coin is not None and coin.script == script
-    return replace(facts, depth=depth, publishes=publishes)
+        is_publisher = coin is not None and coin.script == script
+    return replace(facts, depth=depth, is_publisher=is_publisher)
 
 
-async def look(folder: Folder) -> OperatorStatus:
+async def fetch_operator_status(folder: OperatorFolder) -> OperatorStatus:
     """Return the operator's status. Raises `InvalidInput` only for a damaged folder."""
-    name = folder.card().name
-    if folder.charter() is None:
+    name = folder.read_card().name
+    if folder.read_charter() is None:
         hint = "grail operator run CHARTER CARD..., or grail operator run INVITE"
         stage = Stage("new", "he has no network yet", hint, waits=False)
         stage = Stage("starting", "he checks the network") if folder.is_locked() else stage
-        return OperatorStatus(name, stage, address=wallet.address_of(folder))
+        return OperatorStatus(name, stage, address=wallet.find_address(folder))
     board = Board.load(folder)
-    account = wallet.account_of(folder, board.charter.policy.network.chain)
+    account = wallet.load_or_create_account(folder, board.charter.policy.network.chain)
     stage = Stage("stopped", "he is not running", "grail operator run", waits=False)
-    made = OperatorStatus(name, stage, charter=board.charter.fingerprint, address=account.address)
+    base_status = OperatorStatus(
+        name, stage, charter=board.charter.fingerprint, address=account.address
+    )
     if not folder.is_locked():
-        return made
+        return base_status
     try:
-        facts = await _enclave_facts(folder, board)
+        facts = await _fetch_enclave_facts(folder, board)
     except GrailError as exc:
         hint = "if this lasts, read the host's log. On a standby machine, this is normal"
-        return replace(made, stage=Stage("starting", str(exc), hint))
+        return replace(base_status, stage=Stage("starting", str(exc), hint))
     try:
-        facts = await _with_chain(facts, folder, account.script)
+        facts = await _add_chain_facts(facts, folder, account.script)
     except GrailError as exc:
         hint = "start the node, or name another one with `grail operator init`"
         stage = Stage("no-node", f"his Bitcoin node does not answer: {exc}", hint)
-        return replace(made, stage=stage, operators=_operators(facts), invite=_invite(facts))
+        return replace(
+            base_status,
+            stage=stage,
+            operators=_build_operator_rows(facts),
+            invite=_format_invite(facts),
+        )
     try:
         if facts.has_share:
-            facts = replace(facts, readiness=await readiness_of(folder, board, facts.enclave))
-        stage = stage_of(facts)
+            facts = replace(facts, readiness=await probe_members(folder, board, facts.enclave))
+        stage = determine_stage(facts)
     except GrailError as exc:
         stage = Stage("stuck", str(exc), exc.hint, waits=False)
-    return replace(made, stage=stage, operators=_operators(facts), invite=_invite(facts))
+    return replace(
+        base_status,
+        stage=stage,
+        operators=_build_operator_rows(facts),
+        invite=_format_invite(facts),
+    )

@@ -13,19 +13,19 @@ from grail.protocol.founding.text import MAX_TEXT, Document, kind_of
 D = TypeVar("D", bound=Document)
 
 
-def text_of(given: Path | str) -> str:
-    """Return the text in a file, or `given` if that is such a text. Raises `InvalidInput`."""
-    if kind_of(str(given)) is not None:
-        return str(given)
-    raw = read_file(Path(given), 2 * MAX_TEXT)
-    is_wide = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as PowerShell saves
-    return raw.decode("utf-16" if is_wide else "utf-8", errors="replace")
+def read_document_text(source: Path | str) -> str:
+    """Return a file's text, or `source` if that is a document itself. Raises `InvalidInput`."""
+    if kind_of(str(source)) is not None:
+        return str(source)
+    raw = read_file(Path(source), 2 * MAX_TEXT)
+    is_utf16 = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as PowerShell saves
+    return raw.decode("utf-16" if is_utf16 else "utf-8", errors="replace")
 
 
-def read(kind: type[D], given: Path | str, text: str | None = None) -> D:
+def read_document(kind: type[D], source: Path | str, text: str | None = None) -> D:
     """Read a document. `text` is its text, if it was read before. Errors name the file."""
-    text = text_of(given) if text is None else text
-    if kind_of(str(given)) is not None:
+    text = read_document_text(source) if text is None else text
+    if kind_of(str(source)) is not None:
         return kind.from_text(text)
-    with prefix_errors_with_path(Path(given), GrailError):
+    with prefix_errors_with_path(Path(source), GrailError):
         return kind.from_text(text)

@@ -23,18 +23,20 @@ from grail.wallet import fee_rates
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
 from grail_devnet.bootstrap.faucet import GRAIL_COIN, Faucet
-from grail_operator.folder import Folder
+from grail_operator.folder import OperatorFolder
 
-FILE: Final = f"{WALLETS}/operator.json"
+ACCOUNT_FILE: Final = f"{WALLETS}/operator.json"
 
-NETWORK: Final = tuple(f"wallet/{name}" for name in (FILE_NAME, CONFIGURATION_FILE, CHARTER_FILE))
+NETWORK_FILES: Final = tuple(
+    f"wallet/{name}" for name in (FILE_NAME, CONFIGURATION_FILE, CHARTER_FILE)
+)
 """The files in an operator's folder that tie the wallet to one network."""
 
 MAX_INPUTS: Final = 500
 """Number of coins in one withdrawal, the largest first."""
 
 
-class Paid(NamedTuple):
+class SweepResult(NamedTuple):
     """A withdrawal. `sats` arrive at the address."""
 
     txid: Txid
@@ -42,104 +44,108 @@ class Paid(NamedTuple):
     fee: int
 
 
-def store_of(folder: Folder) -> DiskStore:
+def open_wallet_store(folder: OperatorFolder) -> DiskStore:
     """Return the wallet's files."""
     return DiskStore.open(private_folder(folder / "wallet"))
 
 
-def account_of(folder: Folder, chain: Chain) -> Account:
+def load_or_create_account(folder: OperatorFolder, chain: Chain) -> Account:
     """Return the wallet's account, which is made at the first call."""
-    store = store_of(folder)
-    return Account.find(store, FILE, chain) or Account.create_in(store, FILE, chain)
+    store = open_wallet_store(folder)
+    return Account.find(store, ACCOUNT_FILE, chain) or Account.create_in(store, ACCOUNT_FILE, chain)
 
 
-def address_of(folder: Folder) -> str:
+def find_address(folder: OperatorFolder) -> str:
     """Return the wallet's address, or "" if the operator has never had a node."""
     for chain in CHAINS.values():
         with contextlib.suppress(InvalidInput):  # it was made for the other chain
-            if account := Account.find(store_of(folder), FILE, chain):
+            if account := Account.find(open_wallet_store(folder), ACCOUNT_FILE, chain):
                 return account.address
     return ""
 
 
-def funding_hint(account: Account) -> str:
+def format_funding_hint(account: Account) -> str:
     """Return how to give the wallet a coin."""
     return f"send {GRAIL_COIN:,} sats to {account.address}, and wait for a block"
 
 
-async def _plain_coins(node: Node, account: Account) -> list[Coin]:
+async def _fetch_plain_coins(node: Node, account: Account) -> list[Coin]:
     """Return the confirmed coins that are unspent and have no charms, the largest first."""
     coins = []
     for coin in (await Faucet(node, account).scan_mature_coins())[:MAX_INPUTS]:
         if await node.gettxout(coin.outpoint) is not None:
-            found = spell.readable(Tx.parse(await node.getrawtransaction(coin.outpoint.txid)))
-            outs = () if found is None else found.outs
+            tx_spell = spell.readable(Tx.parse(await node.getrawtransaction(coin.outpoint.txid)))
+            outs = () if tx_spell is None else tx_spell.outs
             if coin.outpoint.vout >= len(outs) or not outs[coin.outpoint.vout]:
                 coins.append(coin)
     return coins
 
 
-async def shortage_hint(node: Node, account: Account) -> str:
+async def build_shortage_hint(node: Node, account: Account) -> str:
     """Return what to do if a roster change finds too few sats. The node may know of more."""
-    sats = sum(coin.sats for coin in await _plain_coins(node, account))
+    sats = sum(coin.sats for coin in await _fetch_plain_coins(node, account))
     if sats < GRAIL_COIN // 2:
-        return funding_hint(account)
+        return format_funding_hint(account)
     return (
         f"the wallet has {sats:,} sats, but operators cannot check coins from before the founding. "
         f"Renew them, and wait for a block: grail operator withdraw {account.address}"
     )
 
 
-async def grail_coin(node: Node, account: Account) -> OutPoint:
+async def select_deploy_coin(node: Node, account: Account) -> OutPoint:
     """Return the wallet's largest coin, which the deploy will spend. Raises `InsufficientFunds`."""
-    for coin in await _plain_coins(node, account):
+    for coin in await _fetch_plain_coins(node, account):
         if coin.sats >= GRAIL_COIN // 2:
             return coin.outpoint
     raise InsufficientFunds(
         f"the operator's wallet has no confirmed coin of {GRAIL_COIN // 2:,} sats for the deploy",
-        hint=funding_hint(account),
+        hint=format_funding_hint(account),
     )
 
 
-async def withdraw(
-    folder: Folder, to: str, *, abandon: bool = False, fee_rate: int | None = None
-) -> Paid:
+async def withdraw_all(
+    folder: OperatorFolder, to: str, *, abandon: bool = False, fee_rate: int | None = None
+) -> SweepResult:
     """Pay the wallet's sats to an address. `abandon` also spends the coin that the charter names.
 
     Raises `InvalidInput`, `InsufficientFunds`, `NodeUnfit` or `Unavailable`.
     """
-    charter = folder.charter()
-    kept = None if charter is None or abandon else charter.policy.network.grail_outpoint
-    async with folder.node() as node:
+    charter = folder.read_charter()
+    reserved_coin = None if charter is None or abandon else charter.policy.network.grail_outpoint
+    async with folder.make_node_client() as node:
         chain = (await check_node_requirements(node, calls=("scantxoutset",))).chain
-        return await pay_all(node, account_of(folder, chain), to, kept, fee_rate)
+        return await sweep_plain_coins(
+            node, load_or_create_account(folder, chain), to, reserved_coin, fee_rate
+        )
 
 
-async def pay_all(
-    node: Node, account: Account, to: str, kept: OutPoint | None, fee_rate: int | None = None
-) -> Paid:
-    """Pay all plain coins but `kept` to an address. Raises `InvalidInput`, `InsufficientFunds`."""
+async def sweep_plain_coins(
+    node: Node, account: Account, to: str, exclude: OutPoint | None, fee_rate: int | None = None
+) -> SweepResult:
+    """Pay all plain coins but `exclude` to `to`. Raises `InvalidInput`, `InsufficientFunds`."""
     if user_input.parse_bip21_amount(to) is not None:
         raise InvalidInput("got a link with an amount", hint="give the address: it gets all sats")
     script = addresses.from_address(user_input.address(to), account.chain.hrp)
-    found = await _plain_coins(node, account)
-    coins = [coin for coin in found if coin.outpoint != kept]
-    if found and not coins:
+    plain_coins = await _fetch_plain_coins(node, account)
+    coins = [coin for coin in plain_coins if coin.outpoint != exclude]
+    if plain_coins and not coins:
         raise InvalidInput(
             "the wallet has only the charter's coin, which the deploy must spend",
             hint="publish first. If this network will never be founded, add --abandon",
         )
-    inputs, held = tuple(TxIn(coin.outpoint) for coin in coins), [coin.output for coin in coins]
+    inputs, prevouts = tuple(TxIn(coin.outpoint) for coin in coins), [coin.output for coin in coins]
     total = sum(coin.sats for coin in coins)
 
-    def signed(sats: int) -> Tx:
-        return account.sign_all(Tx(2, inputs, (TxOut(Sats(sats), script),)), held)
+    def build_signed_tx(sats: int) -> Tx:
+        return account.sign_all(Tx(2, inputs, (TxOut(Sats(sats), script),)), prevouts)
 
     rate = await fee_rates.resolve_fee_rate(node, fee_rate)
-    fee = rate * signed(total).vsize if coins else 0
+    fee = rate * build_signed_tx(total).vsize if coins else 0
     if total - fee < dust_limit(script):
         raise InsufficientFunds(
             f"the operator's wallet has {total:,} confirmed sats, too few for a payment",
             hint="if a transaction of it is new, wait for a block",
         )
-    return Paid(await node.sendrawtransaction(signed(total - fee).serialize()), total - fee, fee)
+    return SweepResult(
+        await node.sendrawtransaction(build_signed_tx(total - fee).serialize()), total - fee, fee
+    )

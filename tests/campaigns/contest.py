@@ -50,8 +50,8 @@ MOST = 600.0
 class Pauses:
     """What keeps rounds apart: a host's hold after a promise, and a coordinator's pause."""
 
-    hold: float = round_backoff.BASE
-    hold_cap: float = round_backoff.CAP
+    hold: float = round_backoff.BASE_DELAY
+    hold_cap: float = round_backoff.MAX_DELAY
     pause: float = Limits().base
     pause_cap: float = Limits().cap
 
@@ -91,7 +91,7 @@ class Hosts:
                 await self._holds[operator].wait(of.outpoints, opened.round)
                 said = acceptor.promise(opened, of, TIP, shown.promises)
                 if not isinstance(said, Blocker):
-                    self._holds[operator].promised(of.outpoints, opened.round)
+                    self._holds[operator].record_promise(of.outpoints, opened.round)
             elif frame.kind == frames.BALLOT:
                 promises, decisions, raw = taken(
                     tuple[Promises, Decisions, Request], body, "ballot"
@@ -166,8 +166,8 @@ def contest(rivals: int, pauses: Pauses, seed: int) -> tuple[float, float]:
                     group.start_soon(user, number)
 
     with (
-        patch.object(round_backoff, "BASE", pauses.hold),
-        patch.object(round_backoff, "CAP", pauses.hold_cap),
+        patch.object(round_backoff, "BASE_DELAY", pauses.hold),
+        patch.object(round_backoff, "MAX_DELAY", pauses.hold_cap),
         patch.object(coordinator, "sign_together", _locked),
     ):
         simulated(everybody)

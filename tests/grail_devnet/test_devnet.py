@@ -21,7 +21,7 @@ from grail.types import OutPoint, Txid, XOnlyKey
 from grail_devnet import devnet
 from grail_devnet.backend.processes import PROCESSES_FILE as PROCESSES
 from grail_devnet.devnet import Devnet
-from grail_host.runtime.peers import Cut
+from grail_host.runtime.peers import PartitionFile
 
 NAMES = [f"operator-{number:02}" for number in range(1, 7)]
 
@@ -64,10 +64,10 @@ def net(tmp_path: Path) -> Iterator[Devnet]:
 
 def reached(net: Devnet, name: str) -> set[str]:
     """The operators that one's host reaches."""
-    cut, found = Cut(net.folder.cut(name)), set()
+    cut, found = PartitionFile(net.folder.cut(name)), set()
     for other in net.file.operators:
         try:
-            cut.check(Host(other.url, ""))
+            cut.check_reachable(Host(other.url, ""))
         except Unavailable:
             continue
         found.add(other.name)

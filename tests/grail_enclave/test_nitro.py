@@ -105,10 +105,10 @@ def test_A13_it_asks_for_its_configuration_binds_it_and_answers(tmp_path: Path) 
 
 def test_a_host_logs_why_its_enclave_ended(tmp_path: Path, caplog) -> None:
     """Nobody can read an enclave's console, unless it runs in debug mode."""
-    from grail_host.storage.enclave_calls import EnclaveCalls
+    from grail_host.storage.enclave_calls import EnclaveCallServer
 
-    calls = EnclaveCalls(tmp_path / "h", "", None)  # type: ignore[arg-type]
+    calls = EnclaveCallServer(tmp_path / "h", "", None)  # type: ignore[arg-type]
     with caplog.at_level(logging.ERROR, "grail_host"):
-        assert calls._answer("ended", "the key service's key: a grant") == ["ok", None]
+        assert calls._dispatch_call("ended", "the key service's key: a grant") == ["ok", None]
     assert "the enclave ends: the key service's key: a grant" in caplog.text
-    assert calls._answer("configuration", None)[0] == "failed"
+    assert calls._dispatch_call("configuration", None)[0] == "failed"

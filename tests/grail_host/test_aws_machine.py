@@ -21,7 +21,7 @@ from grail_enclave.system.sockets import Vsock, address
 from grail_host import aws_machine
 from grail_host.runtime.settings import read_settings
 from grail_operator.cli import verbs
-from grail_operator.folder import Folder
+from grail_operator.folder import OperatorFolder
 
 UNITS = {"grail-node.service", "grail-host.service", "grail-enclave.service", "grail-check.timer"}
 FIRST_BOOT = "bash /cloud/user-data; cat /run/active"
@@ -80,8 +80,10 @@ def test_the_hosts_unit_runs_the_operator_of_the_bucket(booted):
     unit = (booted.folder / "etc/systemd/system/grail-host.service").read_text()
     given = parsed(re.search(".*grail operator .*", unit)[0])
     assert str(given["settings"]) == str(aws_machine.SETTINGS)
-    folder = Folder.open(booted.folder / str(given["home"])[1:])
-    assert folder.key().public == Folder.open(booted.bucket / "home").card().key
+    folder = OperatorFolder.open(booted.folder / str(given["home"])[1:])
+    assert (
+        folder.read_card_key().public == OperatorFolder.open(booted.bucket / "home").read_card().key
+    )
 
 
 def test_the_pages_commands_exist():
@@ -198,7 +200,7 @@ def steps(tmp_path, monkeypatch):
     cookie.chmod(0o600)
     transport = httpx.MockTransport(answer)
     monkeypatch.setattr(node, "Node", lambda *a, **k: real(*a, **k, transport=transport))
-    monkeypatch.setattr(aws_machine, "_tool", tool)
+    monkeypatch.setattr(aws_machine, "_run_command", tool)
     for name in ("SETTINGS", "CREDENTIALS", "PASSFILE"):
         monkeypatch.setattr(aws_machine, name, tmp_path / name)
     monkeypatch.setenv("GRAIL_STACK", "ann")
@@ -214,7 +216,7 @@ def reported(steps):
 
 
 def test_a_check_renews_the_secrets_and_reports_a_ready_machine(steps):
-    aws_machine.check()
+    aws_machine.report_readiness()
     assert reported(steps) == "1"
     assert aws_machine.PASSFILE.read_text() == "*:*:grail:grail:new\n"
     assert json.loads(aws_machine.CREDENTIALS.read_text()) == {"SessionToken": "new"}
@@ -235,7 +237,7 @@ def test_a_machine_that_could_not_take_over_says_so(steps, asked, answer, named)
     now = int(time.monotonic() * 1e6)
     steps[asked] = answer.format(now=now) if isinstance(answer, str) else answer
     with pytest.raises(Unavailable, match=named) as caught:
-        aws_machine.check()
+        aws_machine.report_readiness()
     assert reported(steps) == "0"
     assert "swordfish" not in str(caught.value)
 
@@ -250,17 +252,17 @@ def test_K8_a_new_machines_host_starts_only_when_its_node_has_the_chain(steps, m
 
     monkeypatch.setattr(aws_machine.time, "sleep", catch_up)
     monkeypatch.setattr(aws_machine.os, "execv", lambda _, command: events.append(command))
-    aws_machine.after_node(["grail", "operator", "run"])
+    aws_machine.exec_after_node_sync(["grail", "operator", "run"])
     assert events == ["waited", ["grail", "operator", "run"]]
 
 
 def test_a_zone_that_is_not_available_is_no_zone(steps):
     steps["--quiet"] = "not available\n"
     with pytest.raises(Unavailable, match="ec2-metadata"):
-        aws_machine.configure()
+        aws_machine.configure_machine()
 
 
 @pytest.mark.parametrize("text", ["", "alias/grail", f"{KEY},{KEY}"])
 def test_a_list_of_keys_has_only_arns(text):
     with pytest.raises(InvalidInput, match="kms-keys"):
-        aws_machine.listed_keys(text)
+        aws_machine.parse_key_arns(text)

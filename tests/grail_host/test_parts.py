@@ -53,7 +53,7 @@ def test_an_enclave_that_started_anew_is_shown_all_headers_again(host, world, mo
             running.enclave._headers = HeaderChain(world.network.chain, pinned)
             await running.follower.sync()
             assert running.enclave._headers.tip.height == pinned.height
-            monkeypatch.setattr(follower, "ASK_AGAIN", 0.0)
+            monkeypatch.setattr(follower, "STATUS_REFRESH_SECONDS", 0.0)
             await running.follower.sync()
             assert running.enclave._headers.tip.height == world.chain.height
 
@@ -179,7 +179,7 @@ def test_an_enclave_that_is_still_starting_is_no_reason_to_warn(tmp_path, monkey
     async def level(link: SocketClient) -> int:
         with pytest.raises(Unavailable) as caught:
             await link.ask_raw(b"x")
-        return enclave_client.level_of(caught.value)
+        return enclave_client.choose_log_level(caught.value)
 
     async def main() -> None:
         link = SocketClient(tmp_path / "s")
@@ -330,33 +330,33 @@ def test_S33_a_quota_refills_evenly_and_counts_each_requester_apart():
     now = [0.0]
     quota = Quota(60, 6_000, clock=lambda: now[0])
     for _ in range(60):
-        quota.take("a", 10)
+        quota.consume("a", 10)
     with pytest.raises(Refused, match="QuotaExceeded") as caught:
-        quota.take("a", 10)
+        quota.consume("a", 10)
     assert caught.value.hint == "wait 1 s"
-    quota.take("b", 6_000)
+    quota.consume("b", 6_000)
     with pytest.raises(Refused):
-        quota.take("b", 1)
+        quota.consume("b", 1)
     now[0] = 2.0
-    quota.take("a", 10)
-    quota.take("a", 10)
+    quota.consume("a", 10)
+    quota.consume("a", 10)
     with pytest.raises(Refused):
-        quota.take("a", 10)
+        quota.consume("a", 10)
     now[0] = 10**6
     for _ in range(60):
-        quota.take("a", 1)
+        quota.consume("a", 1)
     with pytest.raises(Refused):
-        quota.take("a", 1)
+        quota.consume("a", 1)
 
 
 def test_S33_a_quota_remembers_a_bounded_number():
     quota = Quota(2, 100, clock=lambda: 0.0)
     for number in range(MAX_REQUESTERS + 10):
-        quota.take(str(number), 1)
-    assert len(quota._left) == MAX_REQUESTERS
+        quota.consume(str(number), 1)
+    assert len(quota._buckets) == MAX_REQUESTERS
     with pytest.raises(Refused, match="QuotaExceeded"):
-        quota.take("a stranger whose first request is too large", 101)
-    assert len(quota._left) == MAX_REQUESTERS
+        quota.consume("a stranger whose first request is too large", 101)
+    assert len(quota._buckets) == MAX_REQUESTERS
 
 
 # Settings
@@ -440,8 +440,8 @@ def test_D4_it_listens_on_loopback_alone(tmp_path, world, monkeypatch):
 def test_a_request_passes_after_the_wait_that_its_refusal_names():
     now = 0.0
     quota = Quota(1, 100, lambda: now, seconds=0.3)
-    quota.take("a", 0)
+    quota.consume("a", 0)
     with pytest.raises(Refused) as caught:
-        quota.take("a", 0)
+        quota.consume("a", 0)
     now += int(caught.value.hint.split()[1])
-    quota.take("a", 0)
+    quota.consume("a", 0)

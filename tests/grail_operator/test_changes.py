@@ -21,18 +21,18 @@ def test_R19_a_newcomer_refuses_a_proposal_that_swaps_his_seat(tmp_path, monkeyp
     folder, own, other = folder_of(tmp_path, "eve", charter), key_of("1").public, key_of("2").public
     enclave = AsyncMock()
     enclave.status.return_value.configure_mock(epoch=0, key=own)
-    monkeypatch.setattr(changes, "own_enclave", lambda _: nullcontext(enclave))
-    monkeypatch.setattr(changes, "ask", AsyncMock())
-    monkeypatch.setattr(changes, "_newest", AsyncMock(return_value=last))
+    monkeypatch.setattr(changes, "connect_own_enclave", lambda _: nullcontext(enclave))
+    monkeypatch.setattr(changes, "call_enclave", AsyncMock())
+    monkeypatch.setattr(changes, "_fetch_current_roster", AsyncMock(return_value=last))
 
     def agree(eve, fay):
         new = sorted([card_of("eve").seat(eve), card_of("fay").seat(fay)])
         proposed = replace(last, epoch=1, seats=tuple(sorted([*seats, *new])), quorum=4)
         proposal = Proposal(charter.digest, last, proposed, tuple(card_of(s.owner) for s in new))
-        anyio.run(changes.agree, folder, proposal, [card_of("fay")], [])
+        anyio.run(changes.agree_to_proposal, folder, proposal, [card_of("fay")], [])
 
     with pytest.raises(InvalidInput):
         agree(eve=other, fay=own)
-    assert folder.proposal() is None
+    assert folder.read_proposal() is None
     agree(eve=own, fay=other)
-    assert folder.proposal() is not None
+    assert folder.read_proposal() is not None

@@ -12,20 +12,20 @@ from grail.protocol.attestation.root import AWS_ROOT
 from grail.protocol.founding.card import Card
 from grail_operator import consent, emulated, running, texts
 from grail_operator.chartering import FounderInputs
-from grail_operator.folder import Folder
-from grail_operator.setting_up import listening
+from grail_operator.folder import OperatorFolder
+from grail_operator.setting_up import resolve_listen_address
 
 ANN, BOB, CAT = CARDS = card_of("ann"), card_of("bob"), card_of("cat")
 
 
 def refusal(charter, cards=CARDS, builds=()):
     with pytest.raises(FoundingInvalid) as caught:
-        consent.check_founder(charter, ANN, cards, builds)
+        consent.check_charter_for_founder(charter, ANN, cards, builds)
     return caught.value
 
 
 def test_R19_a_swapped_card_is_refused_whoever_it_is():
-    consent.check_founder(charter_of(*CARDS), ANN, [BOB, CAT], ())
+    consent.check_charter_for_founder(charter_of(*CARDS), ANN, [BOB, CAT], ())
     impostor = card_of("cat", key="thief")
     error = refusal(charter_of(ANN, BOB, impostor))
     assert error.rule == "CardSwapped"
@@ -39,19 +39,19 @@ def test_R19_a_charter_has_exactly_the_cards_that_the_founder_was_given():
     assert refusal(charter_of(ANN, BOB)).rule == "CardMissing"
     assert refusal(charter_of(BOB, CAT)).rule == "CardMissing"
     with pytest.raises(InvalidInput):
-        consent.check_founder(charter_of(*CARDS, card_of("dan")), ANN, CARDS, ())
+        consent.check_charter_for_founder(charter_of(*CARDS, card_of("dan")), ANN, CARDS, ())
 
 
 def test_R21_another_build_is_refused_until_the_operator_names_it():
     cards = ANN, BOB, card_of("cat", build=OTHER_BUILD)
-    charter, digits = charter_of(*cards), consent.short(OTHER_BUILD)
+    charter, digits = charter_of(*cards), consent.format_build_id(OTHER_BUILD)
     error = refusal(charter, cards)
     assert (error.rule, error.got) == ("BuildWrong", digits)
-    assert refusal(charter, cards, ["f" * consent.DIGITS]).rule == "BuildWrong"
+    assert refusal(charter, cards, ["f" * consent.BUILD_ID_DIGITS]).rule == "BuildWrong"
     for too_few in ("", digits[:-1]):
         with pytest.raises(InvalidInput):
-            consent.check_founder(charter, ANN, cards, [too_few])
-    consent.check_founder(charter, ANN, cards, [digits.upper()])
+            consent.check_charter_for_founder(charter, ANN, cards, [too_few])
+    consent.check_charter_for_founder(charter, ANN, cards, [digits.upper()])
 
 
 def test_R21_a_charter_with_other_limits_is_refused():
@@ -67,7 +67,7 @@ def test_R21_a_charter_with_other_limits_is_refused():
 
 
 def emulated_charter(**changes):
-    authority, root = emulated.new_authority()
+    authority, root = emulated.generate_authority()
     terms = replace(charter_of(*CARDS).attesting, root=root)
     return replace(charter_of(*CARDS, attesting=terms, **changes), authority=authority)
 
@@ -75,14 +75,14 @@ def emulated_charter(**changes):
 def test_R21_emulated_hardware_and_nitro_do_not_mix():
     charter = emulated_charter()
     nitro = charter_of(*CARDS, attesting=replace(charter.attesting, root=AWS_ROOT))
-    emulated.authority_of(charter)
-    consent.check_nitro(nitro)
+    emulated.load_authority(charter)
+    consent.check_nitro_root(nitro)
     for check, wrong in (
-        (consent.check_nitro, charter),
-        (consent.check_nitro, replace(charter, authority=b"")),
-        (emulated.authority_of, nitro),
-        (emulated.authority_of, replace(nitro, authority=charter.authority)),
-        (emulated.authority_of, replace(charter, authority=b"[]")),
+        (consent.check_nitro_root, charter),
+        (consent.check_nitro_root, replace(charter, authority=b"")),
+        (emulated.load_authority, nitro),
+        (emulated.load_authority, replace(nitro, authority=charter.authority)),
+        (emulated.load_authority, replace(charter, authority=b"[]")),
     ):
         with pytest.raises(FoundingInvalid) as caught:
             check(wrong)
@@ -99,8 +99,8 @@ def test_Z9_a_founder_accepts_keys_that_others_can_forge_only_if_he_says_so(lack
 
 
 def prepare(folder, charter=None, cards=CARDS, **more):
-    start = running.Start(charter, FounderInputs(cards), **more)
-    return anyio.run(running.prepare, folder, start, print)
+    start = running.RunOptions(charter, FounderInputs(cards), **more)
+    return anyio.run(running.accept_charter, folder, start, print)
 
 
 def test_a_charter_is_stored_only_after_its_checks_and_is_not_replaced_by_another(tmp_path):
@@ -112,7 +112,7 @@ def test_a_charter_is_stored_only_after_its_checks_and_is_not_replaced_by_anothe
     assert prepare(folder, charter) == prepare(folder, charter, ()) == prepare(folder) == charter
     with pytest.raises(InvalidInput):
         prepare(folder, emulated_charter())
-    assert folder.charter() == charter
+    assert folder.read_charter() == charter
 
 
 def test_R21_a_charter_with_other_keys_for_the_token_is_refused(tmp_path):
@@ -126,13 +126,15 @@ def test_R21_a_charter_with_other_keys_for_the_token_is_refused(tmp_path):
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_a_card_is_read_as_any_shell_saves_it(tmp_path, encoding):
     (tmp_path / "card").write_text(f"{ANN.text()}\r\n", encoding)
-    assert texts.read(Card, tmp_path / "card") == texts.read(Card, ANN.text()) == ANN
+    assert (
+        texts.read_document(Card, tmp_path / "card") == texts.read_document(Card, ANN.text()) == ANN
+    )
 
 
 def test_an_empty_file_from_a_failed_command_is_named(tmp_path):
     (tmp_path / "bob.card").touch()
     with pytest.raises(DecodeError, match=r"bob\.card"):
-        texts.read(Card, tmp_path / "bob.card")
+        texts.read_document(Card, tmp_path / "bob.card")
 
 
 @pytest.mark.parametrize(
@@ -145,17 +147,17 @@ def test_an_empty_file_from_a_failed_command_is_named(tmp_path):
     ],
 )
 def test_D4_a_host_listens_beyond_its_machine_only_if_its_url_is_there(url, listen, expected):
-    assert listening(url, listen) == expected
+    assert resolve_listen_address(url, listen) == expected
 
 
 def test_one_process_runs_a_folder_and_a_newer_folder_is_left_alone(tmp_path, monkeypatch):
     folder = folder_of(tmp_path, "ann")
     monkeypatch.setattr("grail_operator.folder.LOCK_SECONDS", 0)
-    with folder.running():
+    with folder.hold_lock():
         assert folder.is_locked()
-        with pytest.raises(InvalidInput), folder.running():
+        with pytest.raises(InvalidInput), folder.hold_lock():
             pass
     assert not folder.is_locked()
-    folder.keep_json("operator.json", {"format": 2})
+    folder.save_json("operator.json", {"format": 2})
     with pytest.raises(TooNew):
-        Folder.open(folder.path)
+        OperatorFolder.open(folder.path)

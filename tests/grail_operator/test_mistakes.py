@@ -17,12 +17,12 @@ from grail.protocol.roster.shown import RosterShown, Sight
 from grail.protocol.roster.state import RosterState
 from grail.storage.private_files import private_folder
 from grail.wallet.account import Account
-from grail_host.runtime.certificate import new_identity
+from grail_host.runtime.certificate import generate_tls_identity
 from grail_operator import afresh, changes, emulated, running, setting_up, wallet
 from grail_operator.board import Board, Known
 from grail_operator.chartering import CharterShown
 from grail_operator.folder import Report, Trouble
-from grail_operator.status import Facts, stage_of
+from grail_operator.status import StatusFacts, determine_stage
 
 OLD, NEW = ("ann", "bob", "cat"), ("bob", "cat", "eve")
 NODE = "http://127.0.0.1:1", "cookie"
@@ -70,23 +70,23 @@ def proposal_of(charter):
 def test_afresh_is_refused_until_who_left_has_handed_over(charter):
     both, everybody = rosters(OLD, NEW), (*OLD, "eve")
     done = board_of(charter, everybody, 1, settled=1)
-    afresh.check_unseated(done, both, 2)
+    afresh.check_share_not_needed(done, both, 2)
     for board, final in ((board_of(charter, everybody, 1), 2), (done, 1)):
         with pytest.raises(InvalidInput):
-            afresh.check_unseated(board, both, final)
+            afresh.check_share_not_needed(board, both, final)
 
 
 def test_afresh_does_not_believe_a_node_that_is_behind(charter):
-    afresh.check_unseated(board_of(charter, ["eve"], 0), rosters(OLD), 1)
+    afresh.check_share_not_needed(board_of(charter, ["eve"], 0), rosters(OLD), 1)
     with pytest.raises(InvalidInput):
-        afresh.check_unseated(board_of(charter, ["eve"], 1), rosters(OLD), 1)
+        afresh.check_share_not_needed(board_of(charter, ["eve"], 1), rosters(OLD), 1)
 
 
 def test_afresh_leaves_the_store_of_an_operator_who_deleted_his_board(charter, tmp_path):
     folder = folder_of(tmp_path, "ann", charter)
-    store = private_folder(folder / emulated.STATE[0])
+    store = private_folder(folder / emulated.STATE_FOLDERS[0])
     with pytest.raises(InvalidInput):
-        anyio.run(lambda: afresh.start_afresh(folder, NODE, stays=True))
+        anyio.run(lambda: afresh.reset_enclave_store(folder, NODE, keeps_charter=True))
     assert store.exists()
 
 
@@ -96,16 +96,16 @@ def test_afresh_is_refused_while_a_roster_with_this_key_can_be_published(charter
     newcomer = board_of(charter, ("eve", *OLD), 0, agreed=proposal.proposed.digest)
     for board in (founder, replace(newcomer, proposal=proposal)):
         with pytest.raises(InvalidInput):
-            afresh.check_unpromised(board)
+            afresh.check_no_pending_seat(board)
     lost = notice_of(charter, card_of("cat"), enclave("an empty store"), 2)
     others = founder.known.others[0], lost
-    afresh.check_unpromised(replace(founder, known=replace(founder.known, others=others)))
+    afresh.check_no_pending_seat(replace(founder, known=replace(founder.known, others=others)))
 
 
 def test_a_stopped_operator_does_not_publish_what_he_last_heard(charter, tmp_path, monkeypatch):
     monkeypatch.setattr(Board, "load", lambda _: pytest.fail("the board may be outdated"))
     with pytest.raises(Unavailable):
-        anyio.run(changes.publish, folder_of(tmp_path, "ann", charter))
+        anyio.run(changes.publish_agreed_roster, folder_of(tmp_path, "ann", charter))
 
 
 @pytest.mark.parametrize("lost", ["card", "operator.json"])
@@ -114,16 +114,20 @@ def test_init_restores_a_lost_file_and_replaces_no_key_or_image(tmp_path, monkey
         return None, None
 
     images = [card_of("ann").build]  # a second image cannot be made
-    monkeypatch.setattr(setting_up, "_node", no_node)
+    monkeypatch.setattr(setting_up, "_check_node_and_save_login", no_node)
     monkeypatch.setattr(emulated, "make_image", lambda _: images.pop())
     folder = folder_of(tmp_path, "ann")
     (folder / "card").unlink()
     options = setting_up.InitOptions("ann", "https://ann.invalid", NODE[0], listen="9443")
-    card, _ = anyio.run(setting_up.init, folder, options)
-    folder.keep(replace(charter_of(card, card_of("bob")), authority=b"emulated"))
+    card, _ = anyio.run(setting_up.init_operator, folder, options)
+    folder.save_document(replace(charter_of(card, card_of("bob")), authority=b"emulated"))
     before = {path: path.read_bytes() for path in folder.path.iterdir()}
     (folder / lost).unlink()
-    anyio.run(setting_up.init, folder, replace(options, listen=None) if lost == "card" else options)
+    anyio.run(
+        setting_up.init_operator,
+        folder,
+        replace(options, listen=None) if lost == "card" else options,
+    )
     assert {path: path.read_bytes() for path in folder.path.iterdir()} == before
 
 
@@ -140,28 +144,30 @@ def facts_of(board, depth=None, alive=OLD, trouble=None, alarm=None):
     sights = tuple(Sight(key, 0, 0) for key in keys(alive))
     shown = RosterShown(0, None, bytes(32), (), sights)
     report = Report(trouble, proposal=board.proposal.digest.hex() if board.proposal else "")
-    return Facts(board, report, status, shown, has_share=True, depth=depth)
+    return StatusFacts(board, report, status, shown, has_share=True, depth=depth)
 
 
 def test_an_open_proposal_hides_no_alarm_no_lost_quorum_and_no_refusal(charter):
     board = replace(board_of(charter, OLD, 0), proposal=proposal_of(charter))
-    assert stage_of(facts_of(board)).name == "agreeing"
-    assert stage_of(facts_of(board, alarm="a txid")).name == "alarm"
-    assert stage_of(facts_of(board, alive=["ann"])).name == "alone"
-    assert "RosterInvalid" in stage_of(facts_of(board, trouble=Trouble("RosterInvalid"))).text
+    assert determine_stage(facts_of(board)).name == "agreeing"
+    assert determine_stage(facts_of(board, alarm="a txid")).name == "alarm"
+    assert determine_stage(facts_of(board, alive=["ann"])).name == "alone"
+    assert (
+        "RosterInvalid" in determine_stage(facts_of(board, trouble=Trouble("RosterInvalid"))).text
+    )
 
 
 def test_a_key_that_has_left_is_not_proposed_again():
     status = SimpleNamespace(seats=rosters(OLD, NEW))
-    changes.check_new_keys(status, [card_of("ann").seat(enclave("an empty store").public)])
+    changes.check_keys_never_seated(status, [card_of("ann").seat(enclave("an empty store").public)])
     with pytest.raises(InvalidInput):
-        changes.check_new_keys(status, [card_of("ann").seat(enclave("ann").public)])
+        changes.check_keys_never_seated(status, [card_of("ann").seat(enclave("ann").public)])
 
 
 def test_another_spend_of_the_charters_coin_is_not_called_the_deploy(charter):
-    assert stage_of(facts_of(board_of(charter, OLD, founded=True), 0)).name == "published"
-    assert stage_of(facts_of(board_of(charter, OLD), 0)).name == "stuck"
-    assert stage_of(facts_of(board_of(charter, ["ann"]), 0)).name == "reading"
+    assert determine_stage(facts_of(board_of(charter, OLD, founded=True), 0)).name == "published"
+    assert determine_stage(facts_of(board_of(charter, OLD), 0)).name == "stuck"
+    assert determine_stage(facts_of(board_of(charter, ["ann"]), 0)).name == "reading"
 
 
 def test_founders_are_warned_if_none_of_them_can_be_replaced(charter):
@@ -177,20 +183,22 @@ def test_a_withdrawal_pays_all_but_the_charters_coin_and_burns_no_token():
         alice = net.wallet("alice")
         alice.issue(10, name="TOK")
         alice.transfer("TOK", 5, account.address)
-        assert call(wallet.shortage_hint, node, account) == wallet.funding_hint(account)
+        assert call(wallet.build_shortage_hint, node, account) == wallet.format_funding_hint(
+            account
+        )
         for sats in (100_000, 30_000, 20_000):
             net.faucet(account.address, sats)
-        assert "150,000" in call(wallet.shortage_hint, node, account)
-        kept = call(wallet.grail_coin, node, account)
-        paid = call(wallet.pay_all, node, account, payee.address, kept)
+        assert "150,000" in call(wallet.build_shortage_hint, node, account)
+        kept = call(wallet.select_deploy_coin, node, account)
+        paid = call(wallet.sweep_plain_coins, node, account, payee.address, kept)
         assert paid.sats + paid.fee == 50_000
         assert 0 < paid.fee < 500
         with pytest.raises(InvalidInput):
-            call(wallet.pay_all, node, account, payee.address, kept)
-        rest = call(wallet.pay_all, node, account, payee.address, None)
+            call(wallet.sweep_plain_coins, node, account, payee.address, kept)
+        rest = call(wallet.sweep_plain_coins, node, account, payee.address, None)
         assert rest.sats + rest.fee == 100_000
         with pytest.raises(InsufficientFunds):
-            call(wallet.pay_all, node, account, payee.address, None)
+            call(wallet.sweep_plain_coins, node, account, payee.address, None)
         net.mine()
         got = call(wallet.Faucet(node, payee).scan_mature_coins)
         assert [coin.sats for coin in got] == [rest.sats, paid.sats]
@@ -202,24 +210,26 @@ def test_a_certificate_that_is_not_the_cards_is_refused_until_init_takes_it(tmp_
 
     def init(**changes):
         options = setting_up.InitOptions("ann", "https://ann.invalid", NODE[0])
-        return anyio.run(setting_up.init, folder, replace(options, **changes))[0]
+        return anyio.run(setting_up.init_operator, folder, replace(options, **changes))[0]
 
-    monkeypatch.setattr(setting_up, "_node", no_node)
+    monkeypatch.setattr(setting_up, "_check_node_and_save_login", no_node)
     monkeypatch.setattr(emulated, "make_image", lambda _: card_of("ann").build)
     folder = folder_of(tmp_path, "ann")
     (folder / "card").unlink()
-    folder.keep(replace(charter_of(first := init(), card_of("bob")), authority=b"emulated"))
+    folder.save_document(
+        replace(charter_of(first := init(), card_of("bob")), authority=b"emulated")
+    )
     used = SimpleNamespace(public=SimpleNamespace(key="tls.key", certificate=folder / "tls.pem"))
     running.check_certificate(folder, used)
     with pytest.raises(InvalidInput):
         init(url="https://moved.invalid")  # the founders know him by the charter's card
-    (folder / "tls.pem").write_bytes(new_identity().certificate_pem)
+    (folder / "tls.pem").write_bytes(generate_tls_identity().certificate_pem)
     for refused in (init, lambda: running.check_certificate(folder, used)):
         with pytest.raises(InvalidInput):
             refused()
-    Known(0).keep(folder)  # the deploy
+    Known(0).save(folder)  # the deploy
     renewed = init()
     running.check_certificate(folder, used)
     (folder / "tls.key").unlink()
     assert len({card.certificate for card in (first, renewed, init())}) == 3
-    assert folder.card().key == first.key
+    assert folder.read_card().key == first.key

@@ -13,16 +13,16 @@ from grail.errors import Unavailable
 from grail.protocol.requests.frames import STATUS, Frame, Reply, Status
 from grail.protocol.roster.shown import RosterShown, Sight
 from grail.quorum.transport import Host, HttpTransport
-from grail_host.runtime.certificate import new_identity
+from grail_host.runtime.certificate import generate_tls_identity
 from grail_operator import status
 from grail_operator.board import Board, Known
-from grail_operator.folder import Folder, Report
-from grail_operator.readiness import Probe, Readiness, probe
-from grail_operator.status import Facts, stage_of
+from grail_operator.folder import OperatorFolder, Report
+from grail_operator.readiness import Probe, Readiness, probe_host
+from grail_operator.status import StatusFacts, determine_stage
 
 NAMES = "ann", "bob", "cat", "dan"
 KEYS = {name: key_of(f"enclave of {name}") for name in NAMES}
-DOWN = Probe(trouble="node down")
+DOWN = Probe(error="node down")
 
 
 @pytest.fixture(scope="module")
@@ -42,7 +42,9 @@ def facts_of(board, outside="", sights=None, **probes):
     seen = (Sight(keys[0], 0, None), *(Sight(key, *(sights or (0, 0))) for key in keys[1:]))
     found = {key.public: probes.get(name, Probe(100)) for name, key in KEYS.items()}
     shown = RosterShown(3, None, bytes(32), (), seen)
-    return Facts(board, Report(), enclave, shown, True, readiness=Readiness(found, 1, outside))
+    return StatusFacts(
+        board, Report(), enclave, shown, True, readiness=Readiness(found, 1, outside)
+    )
 
 
 @pytest.mark.parametrize(
@@ -53,7 +55,7 @@ def facts_of(board, outside="", sights=None, **probes):
         ({"bob": Probe(10**6)}, "signing", "4 of 4"),  # one host may lie, or mine alone
         ({"bob": DOWN, "cat": Probe(90)}, "alone", "bob: node down; cat: his node is 10 blocks"),
         ({"ann": Probe(90)}, "behind", "10 blocks"),
-        ({"ann": Probe(trouble="wrong certificate")}, "unreachable", "wrong certificate"),
+        ({"ann": Probe(error="wrong certificate")}, "unreachable", "wrong certificate"),
         ({"outside": "ConnectError"}, "unreachable", "https://ann.invalid"),
         ({"sights": (None, None)}, "alone", "bob: no heartbeat"),
         ({"sights": (None, 500, False, 100, False, None, True)}, "alone", "no heartbeat"),
@@ -63,7 +65,7 @@ def facts_of(board, outside="", sights=None, **probes):
     ids=str,
 )
 def test_each_cause_has_its_stage_and_a_next_step(board, given, name, named):
-    stage = stage_of(facts_of(board, **given))
+    stage = determine_stage(facts_of(board, **given))
     assert stage.name == name
     assert named in f"{stage.text} {stage.hint}"
     assert bool(stage.hint) == stage.waits == (name != "signing")
@@ -76,11 +78,11 @@ def test_an_operator_whose_node_is_down_is_not_called_starting(board, tmp_path, 
     def node(_):
         raise Unavailable("node http://node.invalid: ConnectError")
 
-    monkeypatch.setattr(status, "_enclave_facts", enclave_facts)
-    monkeypatch.setattr(Folder, "node", node)
+    monkeypatch.setattr(status, "_fetch_enclave_facts", enclave_facts)
+    monkeypatch.setattr(OperatorFolder, "make_node_client", node)
     folder = folder_of(tmp_path, "ann", board.charter)
-    with folder.running():
-        stage = asyncio.run(status.look(folder)).stage
+    with folder.hold_lock():
+        stage = asyncio.run(status.fetch_operator_status(folder)).stage
     assert stage.name == "no-node"
     assert "http://node.invalid" in stage.text
 
@@ -94,11 +96,11 @@ def test_a_probe_needs_the_hosts_certificate_and_its_node(tmp_path):
     async def main():
         async with public_host(world, tmp_path) as host:
             seen = host.seen_by()
-            assert await probe(seen) == Probe(world.chain.height)
-            other = replace(seen, certificate=new_identity().certificate)
-            assert "certificate" in (await probe(other)).trouble
+            assert await probe_host(seen) == Probe(world.chain.height)
+            other = replace(seen, certificate=generate_tls_identity().certificate)
+            assert "certificate" in (await probe_host(other)).error
             host.process.node.getbestblockhash = down
-            told = (await probe(seen)).trouble  # as a stranger
+            told = (await probe_host(seen)).error  # as a stranger
             assert "node" in told
             assert "enclave" not in told
             assert "node.invalid" not in told
@@ -115,7 +117,7 @@ def test_a_member_whose_enclave_has_no_share_is_not_ready(monkeypatch):
             return Reply(replace(well, **changes).fields())
 
         monkeypatch.setattr(HttpTransport, "ask", ask)
-        return asyncio.run(probe(Host("http://bob.invalid"))).trouble
+        return asyncio.run(probe_host(Host("http://bob.invalid"))).error
 
     assert not trouble()
     assert "share" in trouble(seats=(replace(well.seats[-1], begun=False),))

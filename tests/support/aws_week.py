@@ -26,7 +26,7 @@ from grail.errors import Unavailable
 from grail.node.node import Node, NodeSync
 from grail_enclave.system.host_calls import ACCESS, OPEN, HostClient
 from grail_enclave.system.standby import wait_for_turn
-from grail_host.runtime.certificate import new_identity
+from grail_host.runtime.certificate import generate_tls_identity
 from grail_host.storage.record_store import open_store
 
 PROGRAMS, STORE, PASSWORD = sys.argv[1:]
@@ -40,7 +40,7 @@ def run(*command):
 
 
 def start_database():
-    identity = new_identity(STORE)
+    identity = generate_tls_identity(STORE)
     AUTHORITIES.write_bytes(identity.certificate_pem)
     Path("/tmp/password").write_text(PASSWORD)
     how = "-U", "grail", "-A", "scram-sha-256", "--pwfile=/tmp/password", "--no-sync"
@@ -129,7 +129,7 @@ with wait_for_turn(CALLS):
 
 with pytest.raises(Unavailable, match="no connection"):
     open_store(settings["store"].replace(STORE, "localhost"))  # the certificate has another name
-Path("/opt/grail/rds.pem").write_bytes(new_identity(STORE).certificate_pem)
+Path("/opt/grail/rds.pem").write_bytes(generate_tls_identity(STORE).certificate_pem)
 with pytest.raises(Unavailable, match="no connection"):
     open_store(settings["store"])  # another authority has signed it
 print("the week is over")

@@ -24,7 +24,7 @@ from skips import lacks
 
 from grail_devnet.image.eif_writer import encode_eif
 from grail_operator import setting_up
-from grail_operator.folder import Folder
+from grail_operator.folder import OperatorFolder
 
 ROOT = Path(__file__).resolve().parents[2]
 AWS = ROOT / "enclave" / "aws"
@@ -127,7 +127,7 @@ class Machine:
         options = setting_up.InitOptions(
             "ann", "https://ann.example.org", build=image, zones=[ZONE]
         )
-        asyncio.run(setting_up.init(Folder(self.bucket / "home"), options))
+        asyncio.run(setting_up.init_operator(OperatorFolder(self.bucket / "home"), options))
         (self.bucket / "home/charter").write_text("only the host reads it")
 
     def rotate(self, password, token):

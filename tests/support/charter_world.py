@@ -19,7 +19,7 @@ from grail.protocol.founding.statement import Statement
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.roster import notice_digest, vouch_digest
 from grail.storage.private_files import private_folder, write_private
-from grail_operator.folder import FORMAT, Choices, Folder
+from grail_operator.folder import FORMAT, Choices, OperatorFolder
 
 OTHER_BUILD = (b"\x0e" * 48, *IMAGE[1:])
 
@@ -66,12 +66,12 @@ def notice_of(
     return Notice(*said, vouch, key_of(key or card.name).sign(digest))
 
 
-def folder_of(root: Path, name: str, charter: Charter | None = None) -> Folder:
+def folder_of(root: Path, name: str, charter: Charter | None = None) -> OperatorFolder:
     """An operator's folder, without a node and an image."""
-    folder = Folder(private_folder(root / name))
+    folder = OperatorFolder(private_folder(root / name))
     write_private(folder / "card.key", secret_of(name).hex().encode())
-    folder.keep_json("operator.json", Choices(FORMAT, "127.0.0.1", 1, emulated=True))
-    folder.keep(card_of(name))
+    folder.save_json("operator.json", Choices(FORMAT, "127.0.0.1", 1, emulated=True))
+    folder.save_document(card_of(name))
     if charter is not None:
-        folder.keep(charter)
+        folder.save_document(charter)
     return folder

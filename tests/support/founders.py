@@ -119,7 +119,7 @@ class Founders:
     def step(self, place: int) -> bool:
         """One operator's step. Returns whether its statement changed."""
         given = self.lines[place], self.towns.configuration, self.said[place], self.others(place)
-        made = Statement.parse(anyio.run(first_roster.step, *given).serialize())
+        made = Statement.parse(anyio.run(first_roster.advance_founding, *given).serialize())
         changed, self.said[place] = made != self.said[place], made
         return changed
 
@@ -140,4 +140,6 @@ class Founders:
         raise AssertionError("the founding does not settle")
 
     def missing(self):
-        return first_roster.missing(self.towns.configuration, self.said, NAMES[: len(self.said)])
+        return first_roster.find_founding_blocker(
+            self.towns.configuration, self.said, NAMES[: len(self.said)]
+        )

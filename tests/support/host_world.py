@@ -32,7 +32,7 @@ from grail_host.chain.prechecks import Prechecks
 from grail_host.runtime.enclave_client import EnclaveClient, SocketClient
 from grail_host.runtime.peers import Connect, Peers
 from grail_host.serving.api import Api
-from grail_host.serving.application import application
+from grail_host.serving.application import create_asgi_app
 from grail_host.serving.files import FileService
 from grail_host.serving.quota import Quota
 from grail_host.serving.service import HostService
@@ -244,13 +244,13 @@ async def running(
     link = SocketClient(socket, seconds=5)
     follower = Follower(node, link)
     others = Peers(peers, connect)
-    finisher = Finisher(node, link, world.network, others, patience=0.01, journal=journal)
-    auditor = Auditor(node, link, rest=0)
+    finisher = Finisher(node, link, world.network, others, grace_seconds=0.01, journal=journal)
+    auditor = Auditor(node, link, part_pause=0)
     stored = stored_apps(world, node, link)
     service = HostService(link, follower, Prechecks(node), finisher, *stored, auditor=auditor)
     api = Api(service, quota or Quota(1_000, 10**9))
-    app = application(
-        api.endpoints(), port=PORT, token=TOKEN, tokens=[HOSTS_TOKEN], version="0.0.0"
+    app = create_asgi_app(
+        api.build_endpoints(), port=PORT, token=TOKEN, tokens=[HOSTS_TOKEN], version="0.0.0"
     )
     async with served(socket, enclave):
         try:

@@ -15,8 +15,8 @@ from host_world import TOKEN, FakeNode, served
 from grail.crypto.schnorr import KeyPair
 from grail.quorum.transport import Host
 from grail_host.process import HostProcess
-from grail_host.runtime.card_peers import CardPeers, Peer
-from grail_host.runtime.certificate import TlsIdentity, new_identity
+from grail_host.runtime.card_peers import CardPeer, CardPeers
+from grail_host.runtime.certificate import TlsIdentity, generate_tls_identity
 from grail_host.runtime.settings import NodeSettings, PublicSettings, Settings
 from grail_host.serving.public_server import PublicServer
 
@@ -24,7 +24,7 @@ NAME = "ann.example.org"
 ANN, BOB, EVE = (KeyPair(bytes([n]) * 32) for n in (1, 2, 3))
 """Card keys. The host is ann's, bob is her peer, and eve is not."""
 
-IDENTITY = new_identity(NAME)
+IDENTITY = generate_tls_identity(NAME)
 
 
 def settings_of(world: World, folder: Path, port: int, tls: TlsIdentity = IDENTITY, **public):
@@ -45,7 +45,9 @@ def settings_of(world: World, folder: Path, port: int, tls: TlsIdentity = IDENTI
     )
 
 
-def process_of(world: World, folder: Path, settings: Settings, peers: list[Peer]) -> HostProcess:
+def process_of(
+    world: World, folder: Path, settings: Settings, peers: list[CardPeer]
+) -> HostProcess:
     """Ann's host. It calls no peer, since the tests' peers have no hosts."""
     cards = CardPeers(ANN, world.network.id, lambda: peers)
     with patch("grail_host.process.Node", lambda *_: FakeNode(world).client(folder)):
@@ -62,7 +64,7 @@ class PublicHost:
     process: HostProcess
     server: PublicServer
     port: int
-    peers: list[Peer]
+    peers: list[CardPeer]
 
     @property
     def url(self) -> str:
@@ -72,8 +74,8 @@ class PublicHost:
         """The host for the operator with this card key, or for a wallet."""
         if caller is None:
             return Host(self.url, certificate=IDENTITY.certificate)
-        ann = Peer(ANN.public, self.url, IDENTITY.certificate)
-        return CardPeers(caller, self.world.network.id, list).host(ann)
+        ann = CardPeer(ANN.public, self.url, IDENTITY.certificate)
+        return CardPeers(caller, self.world.network.id, list).build_host(ann)
 
 
 @contextlib.asynccontextmanager
@@ -83,10 +85,10 @@ async def public_host(
     """Ann's host, listening at a free port of this machine."""
     with socket.create_server(("127.0.0.1", 0), backlog=1_024) as listener:
         port = listener.getsockname()[1]
-        peers = [Peer(BOB.public, "https://bob.invalid", b"")]
+        peers = [CardPeer(BOB.public, "https://bob.invalid", b"")]
         process = process_of(world, folder, settings_of(world, folder, port, tls, **public), peers)
         with patch("uvicorn.Config.configure_logging"):
-            server = process.server(endpoints(process), loops)
+            server = process.build_server(endpoints(process), loops)
         async with served(folder / "e.sock", world.enclave()):
             server.config.load()
             server.lifespan = server.config.lifespan_class(server.config)

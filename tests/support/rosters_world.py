@@ -34,7 +34,7 @@ from grail.wallet.coins import Coin
 from grail_enclave.enclave import Enclave
 from grail_enclave.group.membership import FIRST, terms_of
 from grail_enclave.state.records import Records
-from grail_host.group.key_handover import pass_key_on
+from grail_host.group.key_handover import hand_over_group_key
 from grail_host.runtime.members import Members
 
 
@@ -243,7 +243,7 @@ class Rosters(World):
         async def carry() -> float:
             began = anyio.current_time()
             ids = [self.began(epoch) for epoch in range(newest + 1)]
-            await pass_key_on(rosters, ids, keys.index(by) + 1)
+            await hand_over_group_key(rosters, ids, keys.index(by) + 1)
             return anyio.current_time() - began
 
         return simulated(carry)

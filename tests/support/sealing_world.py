@@ -26,7 +26,7 @@ from grail_enclave.sealed.sealed_start import Start, started
 from grail_enclave.system import entropy
 from grail_enclave.system.host_calls import HostClient
 from grail_host.runtime.settings import KeySettings
-from grail_host.storage.enclave_calls import EnclaveCalls
+from grail_host.storage.enclave_calls import EnclaveCallServer
 
 RECIPIENT = cache(new_recipient)
 """One key for what the service tells all enclaves of a run: to draw it takes most of a start."""
@@ -80,16 +80,16 @@ class Operator:
         return self.folder / "records.sqlite"
 
     @contextmanager
-    def host(self, place: str = "") -> Iterator[EnclaveCalls]:
+    def host(self, place: str = "") -> Iterator[EnclaveCallServer]:
         """The host, in a thread of its own: an enclave waits for it while it starts."""
         text = self.folder / "configuration.json"
         text.write_text(self.configuration.to_json())
         store, keys = place or str(self.store), lambda: (self.settings, *self.earlier)
-        calls = EnclaveCalls(self.folder / "h", store, keys, None, text)
+        calls = EnclaveCallServer(self.folder / "h", store, keys, None, text)
         ready, loop = threading.Event(), asyncio.new_event_loop()
 
         async def listen() -> None:
-            async with calls.listening():
+            async with calls.serve():
                 ready.set()
                 await asyncio.Event().wait()
 

@@ -233,9 +233,9 @@ def _preload_programs() -> dict[str, Callable[[list[str]], int]]:
 
     from grail.node.node import Node
     from grail_devnet.nsm.__main__ import main as nsm
-    from grail_host.__main__ import installed_version, main
+    from grail_host.__main__ import get_installed_version, main
 
-    installed_version()  # caches the version
+    get_installed_version()  # caches the version
     anyio.run(anyio.sleep, 0)  # imports anyio's asyncio backend
     Node("http://127.0.0.1:18443", Path())  # makes the TLS settings, but sends nothing
     return {"grail_host": main, NSM: nsm}

@@ -49,7 +49,7 @@ from grail_devnet.local.rule_switches import SWITCHABLE_RULES, build_shared_rule
 from grail_devnet.local.sharing_enclave import AuditedParts, SharingEnclave, ShownHeaders
 from grail_enclave.enclave import Enclave
 from grail_enclave.rules.rule import RequestRule
-from grail_host.chain.follower import frame_end
+from grail_host.chain.follower import compute_frame_end_height
 from grail_host.storage.journal import Journal
 
 if TYPE_CHECKING:
@@ -280,7 +280,7 @@ class LocalNetwork:
     async def _mine_in_batches(self, blocks: int, script: bytes) -> None:
         while blocks:
             height = await self.node.getblockcount()  # raises `Unavailable` if the node is off
-            batch_size = frame_end(height + 1, height + blocks) - height
+            batch_size = compute_frame_end_height(height + 1, height + blocks) - height
             self.line.use(partial(self._mine_and_advance_clock, script, batch_size))
             blocks -= batch_size
             await asyncio.sleep(0)  # lets Ctrl-C interrupt, and lets hosts read the new blocks

@@ -22,7 +22,7 @@ def working(operator: Operator) -> tuple[str, str]:
         return first_zone, nodes[first_zone]
     store = open_store(str(_get_state_folder(operator).store(operator.name)), durable=False)
     try:
-        zone = store.lease().zone or first_zone
+        zone = store.read_lease().zone or first_zone
     finally:
         store.close()
     return zone, nodes[zone]

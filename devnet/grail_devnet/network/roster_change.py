@@ -61,7 +61,7 @@ from grail_devnet.network.launcher import Launcher
 from grail_devnet.network.startup import READY_SECONDS, Plan, Progress, Started
 from grail_devnet.network.state import StateFolder
 from grail_host.founding import handover, next_roster
-from grail_host.founding.progress import ask
+from grail_host.founding.progress import call_enclave
 from grail_host.runtime.enclave_client import TransportClient
 from grail_host.runtime.peers import Peers
 
@@ -100,7 +100,7 @@ def _make_seat_statement(operator: Operator) -> Statement:
 
 
 async def _fetch_roster_view(operator: Operator) -> RosterShown:
-    return RosterShown.from_fields(await ask(_make_enclave_client(operator), ROSTER_VIEW))
+    return RosterShown.from_fields(await call_enclave(_make_enclave_client(operator), ROSTER_VIEW))
 
 
 def _connect_by_sockets(
@@ -152,7 +152,9 @@ class RosterChange:
                 f"{non_members[0]} is no longer in the roster", hint="end it with `retire`"
             )
         check_provable(len(state.keys) + add - len(leavers), quorum or state.quorum)
-        next_roster.check_numbers(state, self.configuration, add, len(leavers), quorum or None)
+        next_roster.check_churn_and_quorum(
+            state, self.configuration, add, len(leavers), quorum or None
+        )
 
     async def check_left(self, names: Collection[str]) -> None:
         """Make sure that the network no longer needs these operators.
@@ -206,11 +208,11 @@ class RosterChange:
         )
         statements = await self._gather_from_operators(
             [o for o in live_operators if o.key in state.keys],
-            lambda o: handover.settle(
+            lambda o: handover.complete_takeover(
                 _make_enclave_client(o), peers, _make_seat_statement(o), app_epochs.get(o.key, 0)
             ),
         )
-        if shortfall := handover.missing(state, statements.values()):
+        if shortfall := handover.find_handover_blocker(state, statements.values()):
             raise Unavailable(str(shortfall), hint=f"{shortfall.hint}; see: grail devnet status")
         keys = "\n".join(
             sorted(
@@ -321,7 +323,7 @@ class RosterChange:
         """
         if operator.key not in (await self.newest()).keys:
             raise InvalidInput(f"{operator.name} is no longer in the newest roster")
-        await next_roster.leave(_make_enclave_client(operator), leaving=leaving)
+        await next_roster.request_removal(_make_enclave_client(operator), leaving=leaving)
         deadline = time.monotonic() + FOLLOW_SECONDS
         while True:
             members = together(await self._fetch_roster_views(), {}).members
@@ -446,7 +448,7 @@ class RosterChange:
     ) -> Roster:
         """Make the next roster. New members sign it, and the old operators agree to it."""
         old_state, equivocators = await self._wait_for_roster()
-        state = next_roster.propose(
+        state = next_roster.propose_roster(
             old_state,
             self.configuration,
             add=[_make_seat_statement(operator).seat for operator in joined],
@@ -465,7 +467,7 @@ class RosterChange:
         async def request_agreement(operator: Operator) -> bool:
             statement, others = statements[operator.key], list(statements.values())
             try:
-                statement = await next_roster.agree(
+                statement = await next_roster.agree_to_roster(
                     _make_enclave_client(operator), old_state, state, statement, others
                 )
             except Refused as exc:
@@ -481,7 +483,7 @@ class RosterChange:
             await self._poll_until_ready(
                 old_members, [old_state], request_agreement, "linked with the newcomers"
             )
-        if shortfall := next_roster.missing(old_state, state, statements.values()):
+        if shortfall := next_roster.find_proposal_blocker(old_state, state, statements.values()):
             raise Unavailable(min(rejections, default=str(shortfall)))
         return state.roster
 

@@ -27,10 +27,10 @@ from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
 from grail_host.runtime.periodic import run_periodically
 from grail_host.storage.app_store import AppStore
-from grail_host.storage.file_store import keep_key
-from grail_host.storage.room import Claim, Room
+from grail_host.storage.file_store import store_proving_key
+from grail_host.storage.room import StorageArea, StorageClaim
 
-PAUSE = 2.0
+POLL_SECONDS = 2.0
 """Seconds between two calls of `look`."""
 
 FIRST_WAIT, LONGEST_WAIT = 10.0, 3_600.0
@@ -42,159 +42,185 @@ LONGEST_RETRY = 30.0
 
 ANSWER_SECONDS = 10.0
 
-MOST = 50
+MAX_ENTRIES_PER_POLL = 50
 """Maximum number of transactions whose apps one routine `look` asks for."""
 
 log = logging.getLogger("grail_host")
 
 
 class AppCopier:
-    """Completes a store. `epoch` is the newest roster for which this host has taken over."""
+    """Fetches a store's missing files. `epoch` is the last roster that has inherited all apps."""
 
     def __init__(
         self, store: AppStore, chain: ConfirmedApps, enclave: EnclaveClient, peers: Peers
     ) -> None:
         self._store, self.chain, self._enclave, self._peers = store, chain, enclave, peers
-        self._file = store.folder and store.folder / "epoch"
-        text = (self._file and read_private(self._file)) or b""
+        self._epoch_file = store.folder and store.folder / "epoch"
+        text = (self._epoch_file and read_private(self._epoch_file)) or b""
         self.epoch = int(text) if text.isdigit() else 0
-        self.trouble = ""
+        self.last_error = ""
         """Why the host has not taken over yet."""
         self.missing: set[bytes] = set()
         """The vks of confirmed bundles that no member has delivered. Wallets may have them."""
-        self._waits: dict[bytes, tuple[float, float]] = {}
+        self._backoffs: dict[bytes, tuple[float, float]] = {}
         self._denied: set[tuple[int, bytes]] = set()
-        self._retry = PAUSE
+        self._retry_seconds = POLL_SECONDS
 
     async def run(self) -> None:
-        """Call `look` at intervals until cancelled. Errors are logged."""
-        await run_periodically("stored apps", self.look, PAUSE, spread=0.5)
+        """Call `fetch_missing_files` at intervals until cancelled. Errors are logged."""
+        await run_periodically("stored apps", self.fetch_missing_files, POLL_SECONDS, spread=0.5)
 
-    async def look(self) -> float | None:
+    async def fetch_missing_files(self) -> float | None:
         """Read new blocks, and fetch what is due. Returns a longer pause if a handover is stuck."""
-        await self.chain.follow()
+        await self.chain.scan_new_blocks()
         status, now = await self._enclave.status(), time.monotonic()
-        first = now + FIRST_WAIT, FIRST_WAIT
-        self._waits = {name: self._waits.get(name, first) for name in self._store.wanted}
-        due = sorted((wait, name) for name, (at, wait) in self._waits.items() if at <= now)[:MOST]
-        for wait, name in due:
-            self._waits[name] = now + (longer := min(4 * wait, LONGEST_WAIT)), longer
-        if status.seats and due:
-            await self._copy(status, [name for _, name in due], Claim.CONFIRMED)
+        first_backoff = now + FIRST_WAIT, FIRST_WAIT
+        self._backoffs = {
+            name: self._backoffs.get(name, first_backoff) for name in self._store.wanted
+        }
+        due_entries = sorted(
+            (wait, name) for name, (retry_at, wait) in self._backoffs.items() if retry_at <= now
+        )[:MAX_ENTRIES_PER_POLL]
+        for wait, name in due_entries:
+            self._backoffs[name] = now + (next_wait := min(4 * wait, LONGEST_WAIT)), next_wait
+        if status.seats and due_entries:
+            await self._fetch_entries(
+                status, [name for _, name in due_entries], StorageClaim.CONFIRMED
+            )
         if not status.epoch or status.index is None or status.epoch == self.epoch:
             return None
         try:
-            await self.inherit(status)
+            await self.inherit_apps(status)
         except Unavailable as exc:
-            if str(exc) != self.trouble:
+            if str(exc) != self.last_error:
                 log.warning("%s", exc)
-            self.trouble, self._retry = str(exc), min(1.5 * self._retry, LONGEST_RETRY)
-            return self._retry
+            self.last_error, self._retry_seconds = (
+                str(exc),
+                min(1.5 * self._retry_seconds, LONGEST_RETRY),
+            )
+            return self._retry_seconds
         return None
 
-    async def inherit(self, status: Status) -> None:
+    async def inherit_apps(self, status: Status) -> None:
         """Copy all apps of the previous roster. Raises `Unavailable` if some may be missing."""
-        await self.chain.follow()
+        await self.chain.scan_new_blocks()
         epoch = status.seats[-1].epoch
         names = [name for name in self._store.wanted if (epoch, name) not in self._denied]
-        faults = await self._copy(status, names, Claim.URGENT)
-        self._denied |= {(epoch, name) for name in names if name not in faults}
-        if faults:
+        errors = await self._fetch_entries(status, names, StorageClaim.URGENT)
+        self._denied |= {(epoch, name) for name in names if name not in errors}
+        if errors:
             raise Unavailable(
                 f"the apps of the roster before epoch {epoch} are not all copied: "
-                f"{min(faults.values())}",
+                f"{min(errors.values())}",
                 hint="keep the operators that left running until this host has their apps",
             )
-        if self._file is not None:
-            write_private(self._file, str(epoch).encode())
-        self.epoch, self.trouble, self._denied, self._retry = epoch, "", set(), PAUSE
+        if self._epoch_file is not None:
+            write_private(self._epoch_file, str(epoch).encode())
+        self.epoch, self.last_error, self._denied, self._retry_seconds = (
+            epoch,
+            "",
+            set(),
+            POLL_SECONDS,
+        )
         log.info("has the apps of the roster before epoch %d", epoch)
 
-    async def _copy(self, status: Status, names: Sequence[bytes], claim: Claim) -> dict[bytes, str]:
-        """Fetch the files of these entries of `wanted`. Returns why some may still be had."""
-        before, faults = status.seats[-2:][0], dict[bytes, str]()
+    async def _fetch_entries(
+        self, status: Status, names: Sequence[bytes], claim: StorageClaim
+    ) -> dict[bytes, str]:
+        """Fetch the files of these wanted entries. Returns the errors of those worth a retry."""
+        previous_seat, errors = status.seats[-2:][0], dict[bytes, str]()
         keys = sorted({key for seat in status.seats[-2:] for key in seat.keys} - {status.key})
-        previous = {at for at, key in enumerate(keys) if key in before.keys}
-        denials = before.quorum - (status.key in before.keys)
+        previous_members = {index for index, key in enumerate(keys) if key in previous_seat.keys}
+        required_denials = previous_seat.quorum - (status.key in previous_seat.keys)
         async with self._peers.ranked(keys) as hosts:
-            members = _Members(self._store, cast(HostTransport, hosts), previous, denials, claim)
-            members.seconds = dict.fromkeys(range(len(keys)), 0.0)
+            members = _MemberDownloader(
+                self._store, cast(HostTransport, hosts), previous_members, required_denials, claim
+            )
+            members.seconds_by_host = dict.fromkeys(range(len(keys)), 0.0)
             for name in names:
-                if fault := await self._complete(name, members):
-                    faults[name] = fault
-        return faults
+                if error := await self._fetch_entry_files(name, members):
+                    errors[name] = error
+        return errors
 
-    async def _complete(self, entry: bytes, members: _Members) -> str:
-        store, tried, fault = self._store, set[tuple[Room, bytes]](), ""
-        named = store.wanted_vks(entry)
+    async def _fetch_entry_files(self, entry: bytes, members: _MemberDownloader) -> str:
+        store, tried, error = self._store, set[tuple[StorageArea, bytes]](), ""
+        vks = store.read_wanted_vks(entry)
 
-        def lacking() -> list[tuple[bytes, Room, bytes]]:
-            return [(vk, *file) for vk in store.confirm_family(named) for file in store.lacks(vk)]
+        def list_missing_files() -> list[tuple[bytes, StorageArea, bytes]]:
+            return [
+                (vk, *file)
+                for vk in store.confirm_family(vks)
+                for file in store.list_missing_files(vk)
+            ]
 
-        while left := await asyncio.to_thread(lacking):
-            if not (untried := [each for each in left if each[1:] not in tried]):
+        while missing_files := await asyncio.to_thread(list_missing_files):
+            if not (
+                untried := [
+                    missing_file for missing_file in missing_files if missing_file[1:] not in tried
+                ]
+            ):
                 break
-            for vk, room, name in untried:
-                tried.add((room, name))
+            for vk, area, name in untried:
+                tried.add((area, name))
                 try:
-                    await members.fetch(vk, room, name)
+                    await members.fetch_file(vk, area, name)
                 except (Refused, Unavailable) as exc:
-                    fault = str(exc)
-                if room is store.bundles and vk in room:
+                    error = str(exc)
+                if area is store.bundles and vk in area:
                     break  # it names further files, and may have filled the family
         else:
             store.wanted.remove(entry)
-        self.missing -= {*named}
-        self.missing |= {vk for vk in named if vk not in store.bundles}
-        return fault
+        self.missing -= {*vks}
+        self.missing |= {vk for vk in vks if vk not in store.bundles}
+        return error
 
 
 @dataclass
-class _Members:
-    """The other members during one attempt. The quickest is asked first, a faulty one not again."""
+class _MemberDownloader:
+    """Downloads files from other members, fastest first. A member that fails is dropped."""
 
     store: AppStore
     hosts: HostTransport
-    previous: set[int]
-    denials: int
-    claim: Claim
-    seconds: dict[int, float] = field(default_factory=dict)
-    _full: dict[Room, Refused] = field(default_factory=dict)
+    previous_members: set[int]
+    required_denials: int
+    claim: StorageClaim
+    seconds_by_host: dict[int, float] = field(default_factory=dict)
+    _quota_errors: dict[StorageArea, Refused] = field(default_factory=dict)
 
-    async def fetch(self, vk: bytes, room: Room, name: bytes) -> None:
+    async def fetch_file(self, vk: bytes, area: StorageArea, name: bytes) -> None:
         """Store a file, unless enough members deny having it. Raises `Refused` or `Unavailable`."""
-        if room in self._full:  # further downloads would be wasted
-            raise self._full[room]
-        denied = 0
-        for host in sorted(self.seconds, key=self.seconds.__getitem__):
-            begun, seconds = time.monotonic(), self.seconds.pop(host)
+        if area in self._quota_errors:  # further downloads would be wasted
+            raise self._quota_errors[area]
+        denials = 0
+        for host in sorted(self.seconds_by_host, key=self.seconds_by_host.__getitem__):
+            started_at, seconds = time.monotonic(), self.seconds_by_host.pop(host)
             try:
-                raw = await self._download(host, room, name)
+                raw = await self._download_file(host, area, name)
             except (GrailError, TimeoutError):
                 continue
-            self.seconds[host] = seconds + time.monotonic() - begun
+            self.seconds_by_host[host] = seconds + time.monotonic() - started_at
             if raw is None:
-                denied += host in self.previous
+                denials += host in self.previous_members
                 continue
             try:
-                return await self._store(vk, room, name, raw)
+                return await self._store_file(vk, area, name, raw)
             except Refused as exc:
-                self._full[room] = exc
+                self._quota_errors[area] = exc
                 raise
             except (InvalidInput, Incorrect):
-                if room is not self.store.descriptions:
+                if area is not self.store.descriptions:
                     return None  # the chain names junk: the file has the right hash
-            del self.seconds[host]
-        if denied < self.denials:
+            del self.seconds_by_host[host]
+        if denials < self.required_denials:
             raise Unavailable(
-                f"{denied} other members of that roster have answered, expected {self.denials}"
+                f"{denials} other members of that roster have answered, expected {self.required_denials}"
             )
         return None
 
-    async def _download(self, host: int, room: Room, name: bytes) -> bytes | None:
+    async def _download_file(self, host: int, area: StorageArea, name: bytes) -> bytes | None:
         async with asyncio.timeout(ANSWER_SECONDS):
-            if room is not self.store.keys:
-                part: apps.Part = "bundle" if room is self.store.bundles else "description"
+            if area is not self.store.keys:
+                part: apps.Part = "bundle" if area is self.store.bundles else "description"
                 raw = apps.read_answer(await self.hosts.post(host, apps.ASK, apps.ask(name, part)))
                 if raw is not None and part == "bundle" and vk_of(raw) != name:
                     raise Incorrect("the member sends another bundle")
@@ -203,10 +229,10 @@ class _Members:
                 return None
         return await files.download_file(name, self.hosts, cache=HashedFiles())
 
-    async def _store(self, vk: bytes, room: Room, name: bytes, raw: bytes) -> None:
-        if room is self.store.bundles:
-            await asyncio.to_thread(lambda: self.store.put(Bundle.parse(raw), self.claim))
-        elif room is self.store.descriptions:
-            await asyncio.to_thread(self.store.keep, vk, raw)
+    async def _store_file(self, vk: bytes, area: StorageArea, name: bytes, raw: bytes) -> None:
+        if area is self.store.bundles:
+            await asyncio.to_thread(lambda: self.store.put_bundle(Bundle.parse(raw), self.claim))
+        elif area is self.store.descriptions:
+            await asyncio.to_thread(self.store.put_description, vk, raw)
         else:
-            await asyncio.to_thread(keep_key, self.store, vk, name, raw)
+            await asyncio.to_thread(store_proving_key, self.store, vk, name, raw)

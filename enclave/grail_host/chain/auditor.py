@@ -1,4 +1,4 @@
-"""Has the enclave check afterwards the history of transactions that it accepted on trust.
+"""Audits the history of transactions that the enclave has accepted on trust.
 
 An anchor is a transaction that a quorum has signed. An enclave accepts an anchor without its
 history (protocol.md section 11). But an anchor can be incorrect: all enclaves may have the same
@@ -42,39 +42,39 @@ from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.off_loop import off_loop
 from grail_host.runtime.periodic import run_periodically
 
-PAUSE = 3.0
+POLL_SECONDS = 3.0
 """Seconds between two searches for anchors that have been confirmed."""
-REST = 0.2
+PART_PAUSE_SECONDS = 0.2
 """Seconds between two parts of a history, so that the enclave has time for other requests."""
-PART = 8
+TXS_PER_PART = 8
 """Number of transactions in one part. Checking them delays a vote by up to 16 ms."""
-TRIES = 8
+MAX_ATTEMPTS = 8
 """Number of attempts to check an anchor, with exponential back-off."""
 MAX_QUEUED = 1_024
 """Maximum number of anchors that wait for a check. The oldest anchor is dropped first."""
-MAX_WHOLE = 2_048
+MAX_AUDITED = 2_048
 """Maximum number of checked transactions to remember. An enclave remembers at least as many."""
-MAX_WALK = 50_000
+MAX_HISTORY_TXS = 50_000
 """Maximum number of transactions in the history of one anchor."""
 MAX_KEPT_BUNDLES = 256
 """Maximum number of apps' bundles in memory. A bundle has at most 64 KiB."""
-MAX_READ = 256
+MAX_SEEN_REQUESTS = 256
 """Maximum number of requests to remember, so that a repeated request is not parsed again."""
 
 log = logging.getLogger("grail_host")
 
 
 @dataclass
-class _Queued:
+class _QueuedAnchor:
     """An anchor that waits for its check. It was unconfirmed when `tip` was the newest block."""
 
     tip: BlockHash | None = None
     tries: int = 0
-    again_at: float = 0.0
+    retry_at: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
-class _Step:
+class _HistoryEntry:
     block: BlockHash
     parents: tuple[Txid, ...]
 
@@ -85,44 +85,48 @@ class Auditor:
 
     node: Node
     enclave: EnclaveClient
-    rest: float = REST
-    _queue: OrderedDict[Txid, _Queued] = field(init=False, default_factory=OrderedDict)
-    _whole: Bounded[Txid, Txid] = field(init=False, default_factory=lambda: Bounded(MAX_WHOLE))
+    part_pause: float = PART_PAUSE_SECONDS
+    _queue: OrderedDict[Txid, _QueuedAnchor] = field(init=False, default_factory=OrderedDict)
+    _audited: Bounded[Txid, Txid] = field(init=False, default_factory=lambda: Bounded(MAX_AUDITED))
     _bundles: Bounded[bytes, bytes] = field(
         init=False, default_factory=lambda: Bounded(MAX_KEPT_BUNDLES)
     )
-    _read: Bounded[bytes, None] = field(init=False, default_factory=lambda: Bounded(MAX_READ))
+    _seen_requests: Bounded[bytes, None] = field(
+        init=False, default_factory=lambda: Bounded(MAX_SEEN_REQUESTS)
+    )
     _blocks: dict[BlockHash, tuple[list[Txid], bytes]] = field(init=False, default_factory=dict)
     _alarm: Txid | None = field(init=False, default=None)
 
-    async def note(self, request: bytes) -> None:
-        """Queue what the enclave may have taken on trust for a request that it accepted."""
-        name = hashlib.sha256(request).digest()
-        if name in self._read:
+    async def queue_anchors(self, request: bytes) -> None:
+        """Queue the ancestors of an accepted request that the enclave may not have checked."""
+        digest = hashlib.sha256(request).digest()
+        if digest in self._seen_requests:
             return
-        self._read.put(name, None)
+        self._seen_requests.put(digest, None)
         try:
             parsed = await off_loop(len(request), SigningRequest.parse, request)
-            txids = await off_loop(len(request), _to_audit, parsed)
+            txids = await off_loop(len(request), _select_txids_to_audit, parsed)
         except InvalidInput:
             return
-        self.learn(parsed.bundles)
+        self.cache_bundles(parsed.bundles)
         for txid in txids:
-            if txid not in self._whole:
-                self._queue[txid] = self._queue.pop(txid, _Queued())
+            if txid not in self._audited:
+                self._queue[txid] = self._queue.pop(txid, _QueuedAnchor())
                 if len(self._queue) > MAX_QUEUED:
                     self._queue.popitem(last=False)
 
-    def learn(self, bundles: Iterable[bytes]) -> None:
+    def cache_bundles(self, bundles: Iterable[bytes]) -> None:
         """Store bundles. The enclave needs the bundles of all apps in a history."""
         for raw in bundles:
             self._bundles.put(vk_of(raw), raw)
 
     async def run(self) -> None:
-        """Call `look` at intervals until cancelled. Errors are logged."""
-        await run_periodically("full checks of anchors' ancestors", self.look, PAUSE, spread=0.5)
+        """Call `audit_queued_anchors` at intervals until cancelled. Errors are logged."""
+        await run_periodically(
+            "full checks of anchors' ancestors", self.audit_queued_anchors, POLL_SECONDS, spread=0.5
+        )
 
-    async def look(self) -> None:
+    async def audit_queued_anchors(self) -> None:
         """Check the queued anchors that are in a block.
 
         If the check of an anchor fails, the error is raised after the other anchors were checked.
@@ -130,119 +134,131 @@ class Auditor:
         """
         if not self._queue:
             return
-        tip, trouble = await self.node.getbestblockhash(), list[GrailError]()
-        for txid, queued in list(self._queue.items()):
-            if txid not in self._queue or queued.tip == tip or time.monotonic() < queued.again_at:
+        tip, errors = await self.node.getbestblockhash(), list[GrailError]()
+        for txid, anchor in list(self._queue.items()):
+            if txid not in self._queue or anchor.tip == tip or time.monotonic() < anchor.retry_at:
                 continue
             try:
-                done = txid in self._whole or await self._check(txid)
+                is_audited = txid in self._audited or await self._audit_anchor(txid)
             except GrailError as exc:
                 if isinstance(exc, Unavailable) and getattr(exc, "code", None) != NOT_FOUND:
                     # The node or the enclave is down, so the other anchors would fail too.
                     self._queue.move_to_end(txid)
                     raise
-                trouble.append(exc)
-                self._put_off(txid, queued, exc)
+                errors.append(exc)
+                self._schedule_retry(txid, anchor, exc)
             else:
-                queued.tip = tip
-                if done:
+                anchor.tip = tip
+                if is_audited:
                     self._queue.pop(txid, None)
-        if trouble:
-            raise trouble[0]
+        if errors:
+            raise errors[0]
 
-    def _put_off(self, txid: Txid, queued: _Queued, why: GrailError) -> None:
-        queued.tries += 1
-        queued.again_at = time.monotonic() + PAUSE * 2.0**queued.tries
-        if queued.tries < TRIES and not isinstance(why, TooLarge):
+    def _schedule_retry(self, txid: Txid, anchor: _QueuedAnchor, error: GrailError) -> None:
+        anchor.tries += 1
+        anchor.retry_at = time.monotonic() + POLL_SECONDS * 2.0**anchor.tries
+        if anchor.tries < MAX_ATTEMPTS and not isinstance(error, TooLarge):
             return
         self._queue.pop(txid, None)
         # An error of the node affects all anchors. `look` raises it, so it is logged only once.
-        level = logging.DEBUG if isinstance(why, NodeError) else logging.WARNING
-        log.log(level, "the history of %s is not checked in full: %s", txid, why)
+        level = logging.DEBUG if isinstance(error, NodeError) else logging.WARNING
+        log.log(level, "the history of %s is not checked in full: %s", txid, error)
 
-    async def _check(self, txid: Txid) -> bool:
+    async def _audit_anchor(self, txid: Txid) -> bool:
         """Check the history of an anchor. Returns False if no block contains the anchor yet."""
         try:
-            return await self._walk(txid)
+            return await self._collect_and_send_history(txid)
         except Refused as exc:
-            lost = exc.rule == "HistoryMissing" or exc.got in map(str, self._whole.values())
-            if not lost or not self._whole:
+            is_cache_lost = exc.rule == "HistoryMissing" or exc.got in map(
+                str, self._audited.values()
+            )
+            if not is_cache_lost or not self._audited:
                 raise
             log.info("the enclave has lost cached results; sending the whole history of %s", txid)
-        self._whole.clear()
-        return await self._walk(txid)
+        self._audited.clear()
+        return await self._collect_and_send_history(txid)
 
-    async def _walk(self, txid: Txid) -> bool:
+    async def _collect_and_send_history(self, txid: Txid) -> bool:
         self._blocks.clear()
-        steps = await self._back(txid)
-        if steps is None:
+        history = await self._collect_history(txid)
+        if history is None:
             return False
         try:
-            await self._show_all(txid, steps)
+            await self._send_history(txid, history)
         except Refused as exc:
             # The enclaves of earlier versions also demand the ancestors of change outputs.
             if exc.rule not in ("HistoryMissing", "HistoryInvalid"):
                 raise
             try:
-                more = await self._back(txid, of_change=True)
-                if more is None or more.keys() <= steps.keys():
+                full_history = await self._collect_history(txid, follow_change=True)
+                if full_history is None or full_history.keys() <= history.keys():
                     raise
-                await self._show_all(txid, more)
+                await self._send_history(txid, full_history)
             except (Refused, InvalidInput):
                 raise exc from None
         return True
 
-    async def _show_all(self, txid: Txid, steps: dict[Txid, _Step]) -> None:
-        order = parents_first([txid], lambda t: steps[t].parents if t in steps else None)
-        for first in range(0, len(order), PART):
-            if first:
-                await asyncio.sleep(self.rest)
-            await self._show(order[first : first + PART], steps)
+    async def _send_history(self, txid: Txid, history: dict[Txid, _HistoryEntry]) -> None:
+        order = parents_first(
+            [txid], lambda ancestor: history[ancestor].parents if ancestor in history else None
+        )
+        for start in range(0, len(order), TXS_PER_PART):
+            if start:
+                await asyncio.sleep(self.part_pause)
+            await self._send_history_part(order[start : start + TXS_PER_PART], history)
         log.info(
             "%d transactions of the history of %s were sent for a full check", len(order), txid
         )
 
-    async def _back(self, tip: Txid, *, of_change: bool = False) -> dict[Txid, _Step] | None:
+    async def _collect_history(
+        self, tip: Txid, *, follow_change: bool = False
+    ) -> dict[Txid, _HistoryEntry] | None:
         """The unchecked history of a transaction, or None if the transaction is unconfirmed.
 
-        Without `of_change`, it ends at change outputs: no spell lists them, so they have no charms.
+        Without `follow_change`, it ends at change outputs: no spell lists them, so they have no charms.
         """
-        steps: dict[Txid, _Step] = {}
-        listed: dict[Txid, int] = {}  # for each transaction, how many outputs need its history
+        history: dict[Txid, _HistoryEntry] = {}
+        output_counts: dict[
+            Txid, int
+        ] = {}  # for each transaction, how many outputs need its history
         stack, seen = [OutPoint(tip, 0)], {tip}
         while stack:
-            spent = stack.pop()
-            txid = spent.txid
-            if self._whole.get(txid) is not None:
+            outpoint = stack.pop()
+            txid = outpoint.txid
+            if self._audited.get(txid) is not None:
                 continue
-            if txid in steps or (txid in listed and spent.vout >= listed[txid]):
+            if txid in history or (txid in output_counts and outpoint.vout >= output_counts[txid]):
                 continue
             status = await self.node.transaction_status(txid)
             tx = Tx.parse(status.raw)
-            spelled = has_spell(tx) and not is_coinbase(tx)
-            needed = len(tx.outputs) if of_change else spell.listed(tx)
-            listed[txid] = needed if spelled else 0
-            if not spelled or (txid != tip and spent.vout >= listed[txid]):
+            carries_spell = has_spell(tx) and not is_coinbase(tx)
+            output_count = len(tx.outputs) if follow_change else spell.listed(tx)
+            output_counts[txid] = output_count if carries_spell else 0
+            if not carries_spell or (txid != tip and outpoint.vout >= output_counts[txid]):
                 continue
             if status.block is None or not status.confirmations:
                 if txid == tip:
                     return None
                 raise InvalidInput(f"transaction {txid} is in no block")
-            above = tuple(dict.fromkeys(txin.outpoint.txid for txin in tx.inputs))
-            steps[txid] = _Step(status.block, above)
+            parents = tuple(dict.fromkeys(txin.outpoint.txid for txin in tx.inputs))
+            history[txid] = _HistoryEntry(status.block, parents)
             stack += [txin.outpoint for txin in tx.inputs]
-            seen.update(above)
-            if len(seen) > MAX_WALK:
-                raise TooLarge(f"its history has more than {MAX_WALK} transactions")
-        return steps
+            seen.update(parents)
+            if len(seen) > MAX_HISTORY_TXS:
+                raise TooLarge(f"its history has more than {MAX_HISTORY_TXS} transactions")
+        return history
 
-    async def _show(self, judged: Sequence[Txid], steps: dict[Txid, _Step]) -> None:
+    async def _send_history_part(
+        self, txids: Sequence[Txid], history: dict[Txid, _HistoryEntry]
+    ) -> None:
         """Let the enclave check these transactions. Their parents are sent too."""
-        needed = dict.fromkeys(t for txid in judged for t in (*steps[txid].parents, txid))
-        txs = {txid: Tx.parse(await self.node.getrawtransaction(txid)) for txid in needed}
-        proofs = {txid: await self._inclusion(txid, steps[txid].block) for txid in judged}
-        bundles = self._named(txs[txid] for txid in judged)
-        for part in parts(judged, KnownChain(txs, proofs), bundles, PART):
+        needed_txids = dict.fromkeys(t for txid in txids for t in (*history[txid].parents, txid))
+        txs = {txid: Tx.parse(await self.node.getrawtransaction(txid)) for txid in needed_txids}
+        proofs = {
+            txid: await self._fetch_inclusion_proof(txid, history[txid].block) for txid in txids
+        }
+        bundles = self._get_cached_bundles(txs[txid] for txid in txids)
+        for part in parts(txids, KnownChain(txs, proofs), bundles, TXS_PER_PART):
             frame = Frame(HISTORY, part.fields())
             if len(frame.raw) > MAX_FRAME:
                 raise TooLarge(
@@ -252,13 +268,13 @@ class Auditor:
                 case [int(), None]:
                     for item in part.evidence:
                         if item.inclusion is not None:
-                            self._whole.put(item.tx.txid, item.tx.txid)
+                            self._audited.put(item.tx.txid, item.tx.txid)
                 case [int(), bytes() as alarm]:
-                    self._alarmed(Txid(alarm))
+                    self._handle_alarm(Txid(alarm))
                 case _:
                     raise DecodeError("history: expected a count, and a txid or null")
 
-    def _alarmed(self, txid: Txid) -> None:
+    def _handle_alarm(self, txid: Txid) -> None:
         """Log the alarm once, and forget which transactions were checked.
 
         After an alarm, this enclave signs only roster changes. A new one needs the whole history.
@@ -266,10 +282,10 @@ class Auditor:
         if txid != self._alarm:
             log.error("ALARM: a quorum signed %s, which a full check found incorrect", txid)
         self._alarm = txid
-        self._whole.clear()
+        self._audited.clear()
         self._queue.clear()
 
-    async def _inclusion(self, txid: Txid, block: BlockHash) -> Inclusion:
+    async def _fetch_inclusion_proof(self, txid: Txid, block: BlockHash) -> Inclusion:
         if block not in self._blocks:
             txids = await self.node.getblock_txids(block)
             coinbase = await self.node.getrawtransaction(txids[0], block)
@@ -277,19 +293,24 @@ class Auditor:
         txids, coinbase = self._blocks[block]
         return prove_inclusion(block, txids, txid, coinbase)
 
-    def _named(self, txs: Iterable[Tx]) -> list[bytes]:
+    def _get_cached_bundles(self, txs: Iterable[Tx]) -> list[bytes]:
         return [raw for vk in spell.vks(txs) if (raw := self._bundles.get(vk)) is not None]
 
 
-def _to_audit(request: SigningRequest) -> list[Txid]:
+def _select_txids_to_audit(request: SigningRequest) -> list[Txid]:
     """Return the transactions to audit for a request. Raises `InvalidInput`.
 
     These are the nearest anchors among its ancestors, and the parents whose tokens or app states it
     spends. The parents' histories include any anchor that the sender did not mark as one, because
     the enclave had it in its cache. The parents come last, so a full queue drops them last.
     """
-    above = {item.tx.txid: item for item in request.spelled_ancestors(past_anchors=False)}
+    ancestors = {item.tx.txid: item for item in request.spelled_ancestors(past_anchors=False)}
     spent = [txin.outpoint for txin in request.read_psbt().tx.inputs]
-    listed = {txid: spell.listed(above[txid].tx) for txid in above.keys() & {o.txid for o in spent}}
-    parents = [each.txid for each in spent if each.vout < listed.get(each.txid, 0)]
-    return [txid for txid, item in above.items() if item.prevouts is not None] + parents
+    output_counts = {
+        txid: spell.listed(ancestors[txid].tx)
+        for txid in ancestors.keys() & {o.txid for o in spent}
+    }
+    parents = [
+        outpoint.txid for outpoint in spent if outpoint.vout < output_counts.get(outpoint.txid, 0)
+    ]
+    return [txid for txid, item in ancestors.items() if item.prevouts is not None] + parents

@@ -1,4 +1,4 @@
-"""Reads each block for the apps that its spells name. The host keeps these apps for good."""
+"""Scans blocks for the apps that their spells name. The host keeps these apps permanently."""
 
 from __future__ import annotations
 
@@ -26,44 +26,44 @@ class ConfirmedApps:
         # Votes wait while blocks are parsed, and only those of regtest are small.
         self._reader = BlockReader(node, 100 if configuration.network.chain == REGTEST else 1)
         self._file = store.folder and store.folder / "last-block"
-        self._last: BlockHash | None = None
-        self._one_at_a_time = asyncio.Lock()
+        self._last_block: BlockHash | None = None
+        self._lock = asyncio.Lock()
         if self._file is not None:
             with contextlib.suppress(InvalidInput):  # then the chain is read again
-                self._last = BlockHash(read_private(self._file) or b"")
+                self._last_block = BlockHash(read_private(self._file) or b"")
 
-    async def follow(self) -> None:
+    async def scan_new_blocks(self) -> None:
         """Read the new blocks. Raises `Unavailable` or `NodeError`."""
-        async with self._one_at_a_time:
-            while await self._node.getbestblockhash() != self._last:
-                first, last = await self._next_height(), await self._node.getblockcount()
+        async with self._lock:
+            while await self._node.getbestblockhash() != self._last_block:
+                first, last = await self._find_next_height(), await self._node.getblockcount()
                 if first > last:
                     return
                 if idle := await self._node.idle_blocks(first, last):
-                    self._last = idle.hashes[-1]
+                    self._last_block = idle.hashes[-1]
                     continue
                 blocks = await self._reader.read(first, last)
-                if spelled := [tx for _, txs in blocks for tx in txs if has_spell(tx)]:
-                    await asyncio.to_thread(self._confirm, spelled)
-                if await self._next_height() == first:  # else a reorganisation came meanwhile
-                    self._last = blocks[-1][0]
+                if spell_txs := [tx for _, txs in blocks for tx in txs if has_spell(tx)]:
+                    await asyncio.to_thread(self._confirm_apps, spell_txs)
+                if await self._find_next_height() == first:  # else a reorganisation came meanwhile
+                    self._last_block = blocks[-1][0]
                     if self._file is not None:
-                        write_private(self._file, bytes(self._last))
+                        write_private(self._file, bytes(self._last_block))
 
     async def confirm_all(self) -> None:
-        """Like `follow`, and also keep the files that came after their block was read."""
-        await self.follow()
+        """Like `scan_new_blocks`, and also keep the files that arrived after their block."""
+        await self.scan_new_blocks()
 
-        def confirm() -> None:
+        def confirm_wanted_apps() -> None:
             for entry in self._store.wanted:
-                self._store.confirm_family(self._store.wanted_vks(entry))
+                self._store.confirm_family(self._store.read_wanted_vks(entry))
 
-        async with self._one_at_a_time:  # strangers' uploads must not take all threads
-            await asyncio.to_thread(confirm)
+        async with self._lock:  # strangers' uploads must not take all threads
+            await asyncio.to_thread(confirm_wanted_apps)
 
-    async def _next_height(self) -> int:
+    async def _find_next_height(self) -> int:
         """Return the height of the first block of the best chain that has not been read."""
-        block = self._last
+        block = self._last_block
         while block is not None:
             try:
                 header = await self._node.getblockheader_info(block)
@@ -76,8 +76,10 @@ class ConfirmedApps:
             block = header.previous
         return self._configuration.pinned.height
 
-    def _confirm(self, txs: Sequence[Tx]) -> None:
+    def _confirm_apps(self, txs: Sequence[Tx]) -> None:
         store, zkbtc = self._store, self._configuration.zkbtc_vk
-        for named in {frozenset(spell.vks([tx]) - {zkbtc}) for tx in txs}:
-            if lacking := {vk for vk in store.confirm_family(named) if store.lacks(vk)}:
-                store.want(min(lacking, named))
+        for vks in {frozenset(spell.vks([tx]) - {zkbtc}) for tx in txs}:
+            if missing_vks := {
+                vk for vk in store.confirm_family(vks) if store.list_missing_files(vk)
+            }:
+                store.mark_wanted(min(missing_vks, vks))

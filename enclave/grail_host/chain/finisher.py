@@ -28,7 +28,7 @@ from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
 from grail_host.storage.journal import Journal
 
-TRIES = 5
+MAX_ATTEMPTS = 5
 """Number of attempts to finish a transaction. After that, an input was probably spent elsewhere."""
 
 MAX_PENDING = 256
@@ -47,23 +47,23 @@ class Finisher:
         network: Network,
         peers: Peers,
         *,
-        patience: float,
-        keeper: Rebroadcaster | None = None,
+        grace_seconds: float,
+        rebroadcaster: Rebroadcaster | None = None,
         journal: Journal | None = None,
     ) -> None:
-        """`patience` is the number of seconds that a user has to publish the transaction."""
+        """`grace_seconds` is the time that a user has to publish the transaction."""
         self._node = node
         self._enclave = enclave
         self._network = network
         self._peers = peers
-        self._patience = patience
-        self._keeper = keeper
+        self._grace_seconds = grace_seconds
+        self._keeper = rebroadcaster
         self._journal = journal or Journal()
         self._pending: dict[Family, asyncio.Task[None]] = {}
         self._frames: dict[Family, Frame] = {}
 
     @property
-    def unfinished(self) -> int:
+    def pending_count(self) -> int:
         """The number of transactions that the host still waits for."""
         return len(self._pending)
 
@@ -74,7 +74,7 @@ class Finisher:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    def decided(self, frame: Frame) -> None:
+    def watch_decided_tx(self, frame: Frame) -> None:
         """Begin to wait for the transaction that the enclave locked with this `commit` frame.
 
         A later version of the same transaction, which pays a higher fee, replaces the earlier
@@ -83,56 +83,56 @@ class Finisher:
         vote = Vote.parse(frame.body[0][0])  # the enclave has checked that all votes agree
         family = vote.family
         if self._keeper is not None:
-            self._keeper.keep(family, vote.outpoints[0])
-        self._journal.keep(family, frame)
-        waits = family in self._frames
-        if not waits and not (self._peers.hosts and len(self._pending) < MAX_PENDING):
+            self._keeper.watch_tx(family, vote.outpoints[0])
+        self._journal.put(family, frame)
+        is_watched = family in self._frames
+        if not is_watched and not (self._peers.hosts and len(self._pending) < MAX_PENDING):
             return
         self._frames[family] = frame
-        if not waits:
-            task = self._pending[family] = asyncio.create_task(self._watch(family))
-            task.add_done_callback(lambda _: self._forget(family))
+        if not is_watched:
+            task = self._pending[family] = asyncio.create_task(self._finish_with_retries(family))
+            task.add_done_callback(lambda _: self._remove_pending(family))
 
-    def _forget(self, family: Family) -> None:
+    def _remove_pending(self, family: Family) -> None:
         """After the task has ended, let a later version of the transaction start a new task."""
         self._pending.pop(family, None)
         self._frames.pop(family, None)
 
-    def resume(self) -> None:
+    def resume_from_journal(self) -> None:
         """After a restart, wait again for the transactions in the journal."""
         for frame in self._journal.frames():
-            self.decided(frame)
+            self.watch_decided_tx(frame)
 
-    async def _watch(self, family: Family) -> None:
-        for attempt in range(TRIES):
-            wait = self._patience * 2.0**attempt
+    async def _finish_with_retries(self, family: Family) -> None:
+        for attempt in range(MAX_ATTEMPTS):
+            wait = self._grace_seconds * 2.0**attempt
             await asyncio.sleep(wait + random.SystemRandom().uniform(0, wait))
-            self._journal.write()
+            self._journal.flush()
             try:
-                if await self._done(family):
+                if await self._try_finish_tx(family):
                     break
             except GrailError as exc:
                 log.warning("could not finish a decided transaction: %s", exc)
 
-    async def _done(self, family: Family) -> bool:
+    async def _try_finish_tx(self, family: Family) -> bool:
         """Try to finish a transaction. Returns whether it needs no further attempt."""
         votes, request = read_sign(self._frames[family].body)
         for outpoint in votes[0].outpoints:
             if await self._node.gettxout(outpoint) is None:
                 # The node knows a spend, unless it lacks the parent, which may still arrive.
-                return await self._knows(outpoint.txid)
+                return await self._is_known_to_node(outpoint.txid)
         scope = (await self._enclave.status()).scope
         if votes[0].head.roster != scope.roster:
             return True  # the lock has lapsed with its epoch
         job = await asyncio.to_thread(SigningJob.read, self._network, request)
         try:
             async with self._peers.ranked(scope.keys) as transport:
-                done = await collect(
+                signing_result = await collect(
                     job,
                     self._network,
                     scope,
                     transport,
-                    publish=self._publish,
+                    publish=self._broadcast_tx,
                     decided=votes,
                     helping=True,
                 )
@@ -140,11 +140,11 @@ class Finisher:
             if exc.rule in ("OutpointTaken", "InputSpent", "LockLapsed"):
                 return True  # another transaction has spent the output, or may spend it
             raise
-        await self._publish(done.tx)
-        log.info("published %s, which its user had not published", done.tx.txid)
+        await self._broadcast_tx(signing_result.tx)
+        log.info("published %s, which its user had not published", signing_result.tx.txid)
         return False
 
-    async def _knows(self, txid: Txid) -> bool:
+    async def _is_known_to_node(self, txid: Txid) -> bool:
         try:
             await self._node.getrawtransaction(txid)
         except NodeError as exc:
@@ -153,7 +153,7 @@ class Finisher:
             return False
         return True
 
-    async def _publish(self, tx: Tx) -> None:
+    async def _broadcast_tx(self, tx: Tx) -> None:
         try:
             await self._node.sendrawtransaction(tx.serialize())
         except NodeError as exc:

@@ -20,12 +20,12 @@ from grail.types import BlockHash
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.periodic import run_periodically
 
-PAUSE = 1.0
+POLL_SECONDS = 1.0
 """Seconds between two polls of the node. A request for a vote also triggers a poll."""
 
-ASK_AGAIN = 1.0
+STATUS_REFRESH_SECONDS = 1.0
 """Seconds after which the host asks for the enclave's best header again, in case it restarted."""
-DEEPEST = 100
+MAX_FORK_DEPTH = 100
 """Maximum number of blocks to search back for a fork. No reorganisation has been that deep."""
 
 
@@ -33,7 +33,7 @@ class NodeBehind(Unavailable):
     """The node lacks a block that the enclave already has."""
 
 
-def frame_end(first: int, last: int) -> int:
+def compute_frame_end_height(first: int, last: int) -> int:
     """The last height in the frame (message to the enclave) whose headers begin at `first`.
 
     Frames end at fixed heights, so that all enclaves get equal frames. In `grail.local()`, where
@@ -48,43 +48,43 @@ class Follower:
     def __init__(self, node: Node, enclave: EnclaveClient) -> None:
         self._node = node
         self._enclave = enclave
-        self._shown: BlockHash | None = None
-        self._asked = 0.0
-        self._one_at_a_time = asyncio.Lock()
+        self._synced_tip: BlockHash | None = None
+        self._checked_at = 0.0
+        self._lock = asyncio.Lock()
 
     async def run(self) -> None:
         """Call `sync` at intervals until cancelled. Errors are logged."""
 
-        async def look() -> None:
+        async def sync_once() -> None:
             await self.sync()
 
-        await run_periodically("headers", look, PAUSE)
+        await run_periodically("headers", sync_once, POLL_SECONDS)
 
     async def sync(self) -> BlockHash:
-        """Show the enclave the headers that it lacks. Returns the node's best block.
+        """Send the enclave the headers that it lacks. Returns the node's best block.
 
         Raises `Unavailable`, `NodeError` or `Refused`.
         """
-        async with self._one_at_a_time:
+        async with self._lock:
             tip = await self._node.getbestblockhash()
             now = time.monotonic()
-            if tip != self._shown or now - self._asked >= ASK_AGAIN:
+            if tip != self._synced_tip or now - self._checked_at >= STATUS_REFRESH_SECONDS:
                 best = (await self._enclave.status()).best
                 if best.hash != tip:
-                    await self._show(best)
-                self._shown, self._asked = tip, now
+                    await self._send_missing_headers(best)
+                self._synced_tip, self._checked_at = tip, now
             return tip
 
-    async def _show(self, best: BestHeader) -> None:
-        first = await self._fork(best) + 1
+    async def _send_missing_headers(self, best: BestHeader) -> None:
+        first = await self._find_fork_height(best) + 1
         last = await self._node.getblockcount()
         while first <= last:
-            until = frame_end(first, last)
-            headers = await self._node.headers(first, until)
+            end_height = compute_frame_end_height(first, last)
+            headers = await self._node.headers(first, end_height)
             (await self._enclave.ask(Frame(HEADERS, headers))).unwrap()
-            first = until + 1
+            first = end_height + 1
 
-    async def _fork(self, best: BestHeader) -> int:
+    async def _find_fork_height(self, best: BestHeader) -> int:
         """The height of the last header that the enclave's best chain shares with the node's."""
         block = best.hash
         while True:
@@ -93,19 +93,19 @@ class Follower:
             except NodeError as exc:
                 if exc.code != NOT_FOUND:
                     raise
-                return await self._tried(best)
+                return await self._probe_fork_height(best)
             if info.confirmations >= 0 or info.previous is None:
                 return info.height
             block = info.previous
 
-    async def _tried(self, best: BestHeader) -> int:
+    async def _probe_fork_height(self, best: BestHeader) -> int:
         """Find the height of the fork when the node does not know the enclave's best block.
 
         The enclave accepts a header only if it has the parent, so the node's headers are tried one
         by one, backwards.
         """
         if await self._node.getblockcount() >= best.height:
-            for height in range(best.height, max(best.height - DEEPEST, 0), -1):
+            for height in range(best.height, max(best.height - MAX_FORK_DEPTH, 0), -1):
                 reply = await self._enclave.ask(
                     Frame(HEADERS, await self._node.headers(height, height))
                 )

@@ -30,22 +30,22 @@ from grail.types import OutPoint, Txid
 from grail_host.chain.missed_parents import MissedParents
 from grail_host.runtime.off_loop import off_loop
 
-REMEMBERED = 64
+MAX_CACHED_REQUESTS = 64
 """Number of checked requests to remember. The same request arrives again in later steps."""
 
 
-LOOKED_AT = 16
+LOOKUP_BATCH_SIZE = 16
 """Maximum number of outputs to look up at once, so that invented inputs cause little work."""
 
 MAX_TRACED = 256
 """Maximum number of inputs to look up for the ancestors of a transaction that the node lacks."""
 
-NETWORK = bytes(32)
+DUMMY_NETWORK_ID = bytes(32)
 """A dummy network id for `family_of`. Any id works: the results are only compared to each other."""
 
 
 @dataclass(frozen=True, slots=True)
-class Asked:
+class RequestedTx:
     """The transaction of a request, its fee, and its virtual size with all signatures.
 
     `ancestors` are the earlier transactions that the request shows, unless it proves their blocks.
@@ -58,12 +58,12 @@ class Asked:
 
 
 class Prechecks:
-    """Checks signing requests, which may have up to `most` unconfirmed ancestors."""
+    """Checks signing requests, which may have up to `max_unconfirmed` unconfirmed ancestors."""
 
-    def __init__(self, node: Node, most: int = Configuration.max_unconfirmed) -> None:
+    def __init__(self, node: Node, max_unconfirmed: int = Configuration.max_unconfirmed) -> None:
         self._node = node
-        self._most = most
-        self._valid: Bounded[bytes, Asked | None] = Bounded(REMEMBERED)
+        self._max_unconfirmed = max_unconfirmed
+        self._parsed_requests: Bounded[bytes, RequestedTx | None] = Bounded(MAX_CACHED_REQUESTS)
 
     async def check(self, request: bytes) -> None:
         """Raise `Refused` if the transaction of a request cannot confirm or cannot be signed.
@@ -79,123 +79,140 @@ class Prechecks:
         all its ancestors together, which makes miners include the whole chain.
         """
         key = hashlib.sha256(request).digest()
-        if key not in self._valid:
-            self._valid.put(key, await off_loop(len(request), readable, request))
-        asked = self._valid.get(key)
-        if asked is None:
+        if key not in self._parsed_requests:
+            self._parsed_requests.put(
+                key, await off_loop(len(request), parse_requested_tx, request)
+            )
+        candidate = self._parsed_requests.get(key)
+        if candidate is None:
             return
         try:
-            confirmed = await self._unspent(asked)
+            confirmed_parents = await self._check_inputs_unspent(candidate)
         except Refused as exc:
-            missed = MissedParents(self._node, asked.ancestors, MAX_TRACED)
-            if exc.rule != "InputSpent" or not await missed.submit(asked.tx):
+            missed_parents = MissedParents(self._node, candidate.ancestors, MAX_TRACED)
+            if exc.rule != "InputSpent" or not await missed_parents.submit_ancestors(candidate.tx):
                 raise
-            confirmed = await self._unspent(asked)
-        await self._pays(asked, confirmed)
+            confirmed_parents = await self._check_inputs_unspent(candidate)
+        await self._check_fee(candidate, confirmed_parents)
 
-    async def cluster(self, body: bytes) -> bytes:
-        """Show a caller the rival that `check` has named, with its unconfirmed relatives."""
+    async def fetch_mempool_cluster(self, body: bytes) -> bytes:
+        """Return the conflicting transaction that `check` named, with its unconfirmed relatives."""
         return await clusters.serve_cluster_request(self._node, body)
 
-    def spent(self, request: bytes) -> tuple[OutPoint, ...]:
+    def get_spent_outpoints(self, request: bytes) -> tuple[OutPoint, ...]:
         """The outpoints that a checked request spends. Empty if the request could not be read."""
-        asked = self._valid.get(hashlib.sha256(request).digest())
-        return () if asked is None else tuple(txin.outpoint for txin in asked.tx.inputs)
+        candidate = self._parsed_requests.get(hashlib.sha256(request).digest())
+        return () if candidate is None else tuple(txin.outpoint for txin in candidate.tx.inputs)
 
-    async def _unspent(self, asked: Asked) -> set[Txid]:
+    async def _check_inputs_unspent(self, candidate: RequestedTx) -> set[Txid]:
         """Raise `Refused` if another transaction spends an input. Returns the confirmed parents."""
-        tx, confirmed = asked.tx, set[Txid]()
-        found: list[Coin | None] = []
+        tx, confirmed_parents = candidate.tx, set[Txid]()
+        coins: list[Coin | None] = []
         unknown: list[OutPoint] = []
         locks_a_coin = False
         for index, txin in enumerate(tx.inputs):
-            if index == len(found):
-                some = [each.outpoint for each in tx.inputs[index : index + LOOKED_AT]]
-                found += await self._node.gettxouts(some)
-            if (coin := found[index]) is not None:
+            if index == len(coins):
+                batch = [
+                    batch_input.outpoint
+                    for batch_input in tx.inputs[index : index + LOOKUP_BATCH_SIZE]
+                ]
+                coins += await self._node.gettxouts(batch)
+            if (coin := coins[index]) is not None:
                 if coin.confirmations:
-                    confirmed.add(txin.outpoint.txid)
-            elif (other := await self._spender(txin.outpoint)) is None:
-                if await self._node.has(tx, LOOKED_AT):
-                    return confirmed  # the transaction itself is in a block
+                    confirmed_parents.add(txin.outpoint.txid)
+            elif (spender := await self._fetch_mempool_spender(txin.outpoint)) is None:
+                if await self._node.has(tx, LOOKUP_BATCH_SIZE):
+                    return confirmed_parents  # the transaction itself is in a block
                 if txin.witness:
-                    raise _spent(txin.outpoint)
+                    raise _make_input_spent_error(txin.outpoint)
                 unknown.append(txin.outpoint)
                 continue
-            elif not _same_family(other, tx):  # a version with another fee is no rival (threat G9)
-                raise _spent(txin.outpoint) if txin.witness else _taken(txin.outpoint, other)
+            elif not _is_same_family(
+                spender, tx
+            ):  # a version with another fee is no rival (threat G9)
+                raise (
+                    _make_input_spent_error(txin.outpoint)
+                    if txin.witness
+                    else _make_outpoint_taken_error(txin.outpoint, spender)
+                )
             locks_a_coin = locks_a_coin or not txin.witness
-        if unknown and (locks_a_coin or not await self._may_confirm(asked, unknown)):
-            raise _spent(unknown[0])
-        return confirmed
+        if unknown and (locks_a_coin or not await self._can_parents_confirm(candidate, unknown)):
+            raise _make_input_spent_error(unknown[0])
+        return confirmed_parents
 
-    async def _may_confirm(self, asked: Asked, outpoints: Collection[OutPoint]) -> bool:
+    async def _can_parents_confirm(
+        self, candidate: RequestedTx, outpoints: Collection[OutPoint]
+    ) -> bool:
         """Whether the parents of these outputs can still confirm, although this node lacks them.
 
         Other hosts may then have the parents, and refuse all their rivals. If this host refused the
         child, nobody could raise the parents' fee, and nobody could spend their coins (threat S23).
         """
-        queue, seen, traced = [each.txid for each in outpoints], set[Txid](), 0
+        queue, seen, lookups = [outpoint.txid for outpoint in outpoints], set[Txid](), 0
         while queue:
             if (txid := queue.pop()) in seen:
                 continue
             seen.add(txid)
-            parent = asked.ancestors.get(txid)
-            if parent is None or (traced := traced + len(parent.inputs)) > MAX_TRACED:
+            parent = candidate.ancestors.get(txid)
+            if parent is None or (lookups := lookups + len(parent.inputs)) > MAX_TRACED:
                 return False
             spent = [txin.outpoint for txin in parent.inputs]
             for outpoint, coin in zip(spent, await self._node.gettxouts(spent), strict=True):
                 if coin is not None:
                     continue
-                if (other := await self._spender(outpoint)) is None:
+                if (spender := await self._fetch_mempool_spender(outpoint)) is None:
                     queue.append(outpoint.txid)
-                elif _same_family(other, parent):
+                elif _is_same_family(spender, parent):
                     return False  # a version with a higher fee has replaced the parent
         return True
 
-    async def _pays(self, asked: Asked, confirmed: Collection[Txid]) -> None:
-        least = -((await self._node.getmempoolinfo()).least * asked.vsize // -1_000)
-        if asked.fee < least and not await self._node.has(asked.tx, LOOKED_AT):
+    async def _check_fee(self, candidate: RequestedTx, confirmed_parents: Collection[Txid]) -> None:
+        min_fee = -((await self._node.getmempoolinfo()).least * candidate.vsize // -1_000)
+        if candidate.fee < min_fee and not await self._node.has(candidate.tx, LOOKUP_BATCH_SIZE):
             raise Refused(
                 "FeeTooLow",
                 "the node's mempool takes only transactions with a higher fee now",
-                got=f"{asked.fee} sats for {asked.vsize} vB",
-                expected=f"at least {least} sats",
+                got=f"{candidate.fee} sats for {candidate.vsize} vB",
+                expected=f"at least {min_fee} sats",
                 hint="build the transaction again with a higher fee",
             )
-        parents = {txin.outpoint.txid for txin in asked.tx.inputs if not txin.witness}
-        due = await self._price_of_last_place(parents.difference(confirmed))
-        if asked.fee < due and not await self._node.has(asked.tx, LOOKED_AT):
+        parents = {txin.outpoint.txid for txin in candidate.tx.inputs if not txin.witness}
+        chain_fee = await self._compute_chain_filling_fee(parents.difference(confirmed_parents))
+        if candidate.fee < chain_fee and not await self._node.has(candidate.tx, LOOKUP_BATCH_SIZE):
             raise Refused(
                 "FeeTooLow",
                 "the last transaction in an unconfirmed chain has to pay as much as all others",
-                got=f"{asked.fee} sats",
-                expected=f"at least {due} sats",
+                got=f"{candidate.fee} sats",
+                expected=f"at least {chain_fee} sats",
                 hint="wait for a block, or build the transaction again with a higher fee",
             )
 
-    async def _price_of_last_place(self, parents: Collection[Txid]) -> int:
-        """The fee that a child of all these transactions owes. It is 0 if it leaves a place free.
+    async def _compute_chain_filling_fee(self, parents: Collection[Txid]) -> int:
+        """Return the fee that a child of these parents owes: 0 unless it fills their chain.
 
         A child of several parents joins their chains, so this counts the union of their ancestors.
         """
-        found: dict[Txid, MempoolEntry] = {}
+        entries: dict[Txid, MempoolEntry] = {}
         for parent in parents:
-            if (entry := await self._waiting(parent)) is not None:
-                found[parent] = entry
-        if sum(entry.ancestors for entry in found.values()) < self._most:
+            if (entry := await self._fetch_mempool_entry(parent)) is not None:
+                entries[parent] = entry
+        if sum(entry.ancestors for entry in entries.values()) < self._max_unconfirmed:
             return 0
-        if len(found) == 1:
-            return next(iter(found.values())).ancestor_fees
-        queue = [txid for entry in found.values() for txid in entry.depends]
-        while queue and len(found) <= self._most:  # the enclave refuses more
+        if len(entries) == 1:
+            return next(iter(entries.values())).ancestor_fees
+        queue = [txid for entry in entries.values() for txid in entry.depends]
+        while queue and len(entries) <= self._max_unconfirmed:  # the enclave refuses more
             txid = queue.pop()
-            if txid not in found and (entry := await self._waiting(txid)) is not None:
-                found[txid] = entry
+            if txid not in entries and (entry := await self._fetch_mempool_entry(txid)) is not None:
+                entries[txid] = entry
                 queue += entry.depends
-        return sum(entry.fee for entry in found.values()) if len(found) >= self._most else 0
+        return (
+            sum(entry.fee for entry in entries.values())
+            if len(entries) >= self._max_unconfirmed
+            else 0
+        )
 
-    async def _spender(self, outpoint: OutPoint) -> Tx | None:
+    async def _fetch_mempool_spender(self, outpoint: OutPoint) -> Tx | None:
         """The transaction in the mempool that spends an output, if there is one."""
         txid = (await self._node.spenders([outpoint])).get(outpoint)
         try:
@@ -205,7 +222,7 @@ class Prechecks:
                 raise
             return None  # it has just left the mempool
 
-    async def _waiting(self, txid: Txid) -> MempoolEntry | None:
+    async def _fetch_mempool_entry(self, txid: Txid) -> MempoolEntry | None:
         try:
             return await self._node.getmempoolentry(txid)
         except NodeError as exc:
@@ -214,11 +231,11 @@ class Prechecks:
             return None
 
 
-def _same_family(one: Tx, other: Tx) -> bool:
-    return family_of(NETWORK, one) == family_of(NETWORK, other)
+def _is_same_family(first: Tx, second: Tx) -> bool:
+    return family_of(DUMMY_NETWORK_ID, first) == family_of(DUMMY_NETWORK_ID, second)
 
 
-def _spent(outpoint: OutPoint) -> Refused:
+def _make_input_spent_error(outpoint: OutPoint) -> Refused:
     return Refused(
         "InputSpent",
         f"the node does not know {outpoint} as unspent",
@@ -227,17 +244,17 @@ def _spent(outpoint: OutPoint) -> Refused:
     )
 
 
-def _taken(outpoint: OutPoint, by: Tx) -> Refused:
+def _make_outpoint_taken_error(outpoint: OutPoint, conflicting_tx: Tx) -> Refused:
     return Refused(
         "OutpointTaken",
-        f"{by.txid} spends {outpoint}, and waits for a block",
-        got=str(by.txid),
+        f"{conflicting_tx.txid} spends {outpoint}, and waits for a block",
+        got=str(conflicting_tx.txid),
         expected="an output that no transaction in the mempool spends",
     )
 
 
 @lru_cache(maxsize=4)  # the hosts of a network in one process read the same requests
-def readable(request: bytes) -> Asked | None:
+def parse_requested_tx(request: bytes) -> RequestedTx | None:
     """Read the transaction of a request.
 
     Returns None if the request cannot be read: the host passes it on, and the enclave refuses it.
@@ -251,9 +268,9 @@ def readable(request: bytes) -> Asked | None:
         ancestors = {item.tx.txid: item.tx for item in parsed.evidence if item.inclusion is None}
     except InvalidInput:
         return None
-    for known in psbt.inputs:
-        if known.non_witness_utxo is not None:
-            ancestors.setdefault(known.non_witness_utxo.txid, known.non_witness_utxo)
+    for psbt_input in psbt.inputs:
+        if psbt_input.non_witness_utxo is not None:
+            ancestors.setdefault(psbt_input.non_witness_utxo.txid, psbt_input.non_witness_utxo)
     try:
         quorum_roots(psbt, prevouts)
     except (Incorrect, InvalidInput) as exc:
@@ -270,4 +287,4 @@ def readable(request: bytes) -> Asked | None:
         raise Refused(exc.rule, exc.detail, got=exc.got, expected=exc.expected) from exc
     fee = sum(out.sats for out in prevouts) - sum(out.sats for out in tx.outputs)
     vsize = vsize_with(tx, [txin.witness or KEY_PATH for txin in tx.inputs])
-    return Asked(tx, fee, vsize, ancestors)
+    return RequestedTx(tx, fee, vsize, ancestors)

@@ -24,13 +24,13 @@ from grail.types import OutPoint, Txid
 from grail_host.runtime.periodic import run_periodically
 from grail_host.storage.journal import Journal
 
-PAUSE = 2.0
+POLL_SECONDS = 2.0
 """Seconds between two calls of `look`, plus a random part."""
 
-LONGEST_PAUSE = 60.0
+MAX_BACKOFF_SECONDS = 60.0
 """Maximum number of seconds between two attempts to publish a transaction that the node refuses."""
 
-MAX_KEPT = 1_024
+MAX_WATCHED = 1_024
 """Maximum number of transactions in memory. The oldest is dropped first."""
 
 GIVEN_UP = 144
@@ -40,7 +40,7 @@ log = logging.getLogger("grail_host")
 
 
 @dataclass
-class _Kept:
+class _WatchedTx:
     """A signed transaction, which spends `outpoint`.
 
     - `tx`: None until the transaction was seen in the mempool.
@@ -55,7 +55,7 @@ class _Kept:
     since: int | None = None
     spent_at: int | None = None
     tries: int = 0
-    again_at: float = 0.0
+    retry_at: float = 0.0
 
 
 @dataclass
@@ -68,66 +68,77 @@ class Rebroadcaster:
     node: Node
     network: Network
     journal: Journal = field(default_factory=Journal)
-    _kept: OrderedDict[Family, _Kept] = field(init=False, default_factory=OrderedDict)
+    _watched: OrderedDict[Family, _WatchedTx] = field(init=False, default_factory=OrderedDict)
 
-    def keep(self, family: Family, outpoint: OutPoint) -> None:
+    def watch_tx(self, family: Family, outpoint: OutPoint) -> None:
         """Begin to watch a signed transaction, which spends this guarded output."""
-        self._kept.setdefault(family, _Kept(outpoint))
-        if len(self._kept) > MAX_KEPT:
-            self._drop(next(iter(self._kept)))
+        self._watched.setdefault(family, _WatchedTx(outpoint))
+        if len(self._watched) > MAX_WATCHED:
+            self._stop_watching(next(iter(self._watched)))
 
     async def run(self) -> None:
-        """Call `look` at intervals until cancelled. Errors are logged."""
-        await asyncio.sleep(PAUSE)  # nothing is signed yet when a host starts
-        await run_periodically("rebroadcasting signed transactions", self.look, PAUSE, spread=0.5)
+        """Call `rebroadcast_lost_txs` at intervals until cancelled. Errors are logged."""
+        await asyncio.sleep(POLL_SECONDS)  # nothing is signed yet when a host starts
+        await run_periodically(
+            "rebroadcasting signed transactions",
+            self.rebroadcast_lost_txs,
+            POLL_SECONDS,
+            spread=0.5,
+        )
 
-    async def look(self) -> None:
+    async def rebroadcast_lost_txs(self) -> None:
         """Publish transactions that the node has lost. Raises `Unavailable` or `NodeError`."""
-        watched = list(self._kept.items())
-        if not watched:
+        entries = list(self._watched.items())
+        if not entries:
             return
-        outpoints = [kept.outpoint for _, kept in watched]
+        outpoints = [entry.outpoint for _, entry in entries]
         height, spenders = await self.node.getblockcount(), await self.node.spenders(outpoints)
-        coins, lost = await self.node.gettxouts(outpoints), set[Txid]()
-        for (family, kept), coin in zip(watched, coins, strict=True):
-            kept.since = kept.since or height
-            waits = kept.outpoint in spenders
-            free = coin is not None or (not waits and kept.outpoint.txid in lost)
-            kept.spent_at = None if waits or free else kept.spent_at or height
-            final = kept.spent_at is not None and height >= kept.spent_at + self.network.k
-            if final or height > kept.since + GIVEN_UP:
-                self._drop(family)
-            elif waits:
-                await self._fetch(family, kept, spenders[kept.outpoint])
-            elif free and kept.tx is not None:
-                lost.add(kept.tx.txid)
-                await self._publish(kept, kept.tx)
+        coins, lost_txids = await self.node.gettxouts(outpoints), set[Txid]()
+        for (family, entry), coin in zip(entries, coins, strict=True):
+            entry.since = entry.since or height
+            is_in_mempool = entry.outpoint in spenders
+            is_unspent = coin is not None or (
+                not is_in_mempool and entry.outpoint.txid in lost_txids
+            )
+            entry.spent_at = None if is_in_mempool or is_unspent else entry.spent_at or height
+            is_final = entry.spent_at is not None and height >= entry.spent_at + self.network.k
+            if is_final or height > entry.since + GIVEN_UP:
+                self._stop_watching(family)
+            elif is_in_mempool:
+                await self._cache_mempool_version(family, entry, spenders[entry.outpoint])
+            elif is_unspent and entry.tx is not None:
+                lost_txids.add(entry.tx.txid)
+                await self._rebroadcast_tx(entry, entry.tx)
 
-    def _drop(self, family: Family) -> None:
-        self._kept.pop(family, None)
+    def _stop_watching(self, family: Family) -> None:
+        self._watched.pop(family, None)
         self.journal.drop(family)
 
-    async def _fetch(self, family: Family, kept: _Kept, spender: Txid) -> None:
-        """Keep the version of a transaction that is in the mempool, unless it is a rival."""
-        if spender != kept.seen:
+    async def _cache_mempool_version(
+        self, family: Family, entry: _WatchedTx, spender: Txid
+    ) -> None:
+        """Cache the mempool's version of a transaction, but not a conflicting transaction."""
+        if spender != entry.seen:
             tx = Tx.parse(await self.node.getrawtransaction(spender))
-            kept.seen = spender
+            entry.seen = spender
             if family_of(self.network.id, tx) == family:
-                kept.tx = tx
+                entry.tx = tx
                 log.info(
                     "transaction %s is in the mempool; it will be sent again if it is lost", tx.txid
                 )
 
-    async def _publish(self, kept: _Kept, tx: Tx) -> None:
+    async def _rebroadcast_tx(self, entry: _WatchedTx, tx: Tx) -> None:
         now = time.monotonic()
-        if now < kept.again_at or await self.node.spenders([txin.outpoint for txin in tx.inputs]):
+        if now < entry.retry_at or await self.node.spenders([txin.outpoint for txin in tx.inputs]):
             return
         try:
             await self.node.sendrawtransaction(tx.serialize())
         except NodeError as exc:
-            kept.again_at = now + min(PAUSE * 2.0 ** min(kept.tries, 20), LONGEST_PAUSE)
-            kept.tries += 1
+            entry.retry_at = now + min(
+                POLL_SECONDS * 2.0 ** min(entry.tries, 20), MAX_BACKOFF_SECONDS
+            )
+            entry.tries += 1
             log.info("the node refuses to take transaction %s again: %s", tx.txid, exc)
         else:
-            kept.tries, kept.again_at = 0, 0.0
+            entry.tries, entry.retry_at = 0, 0.0
             log.info("published %s again", tx.txid)

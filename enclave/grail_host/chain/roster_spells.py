@@ -29,28 +29,28 @@ from grail_host.chain.follower import Follower
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.periodic import run_periodically
 
-PAUSE = 2.0
+POLL_SECONDS = 2.0
 """Seconds between two calls of `look`."""
 
-BATCH = 100
+BLOCKS_PER_BATCH = 100
 """Maximum number of blocks in one request to the node."""
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
+class RosterTx:
     """A transaction that creates or spends the Grail NFT.
 
-    `port` is the transaction's output that holds the NFT.
+    `nft_outpoint` is the transaction's output that holds the NFT.
     """
 
     tx: Tx
     block: BlockHash
     height: int
-    port: OutPoint
+    nft_outpoint: OutPoint
 
 
 class RosterSpellWatcher:
-    """Shows the transactions of the Grail NFT to the enclave, in their order."""
+    """Sends the transactions of the Grail NFT to the enclave, in their order."""
 
     def __init__(
         self,
@@ -65,127 +65,142 @@ class RosterSpellWatcher:
         self._follower = follower
         self._configuration = configuration
         self._bundles = tuple(bundles)
-        self._found: list[Found] = []
-        self._from = 0
-        self._unwanted: OutPoint | None = None
+        self._roster_txs: list[RosterTx] = []
+        self._scan_height = 0
+        self._rejected_outpoint: OutPoint | None = None
         self._members: tuple[XOnlyKey, ...] = ()
-        self._looked: tuple[BlockHash, OutPoint | None] | None = None
-        self._reader = BlockReader(node, BATCH)
+        self._last_synced: tuple[BlockHash, OutPoint | None] | None = None
+        self._reader = BlockReader(node, BLOCKS_PER_BATCH)
 
     async def run(self) -> None:
-        """Call `look` at intervals until cancelled. Errors are logged."""
-        await run_periodically("the Grail NFT's spends", self.look, PAUSE)
+        """Call `sync_rosters` at intervals until cancelled. Errors are logged."""
+        await run_periodically("the Grail NFT's spends", self.sync_rosters, POLL_SECONDS)
 
-    async def look(self) -> None:
-        """Show the enclave new transactions. Raises `Unavailable` or `Refused`."""
+    async def sync_rosters(self) -> None:
+        """Send the enclave new roster transactions. Raises `Unavailable` or `Refused`."""
         status = await self._enclave.status()
         if status.keys != self._members:  # a founder refuses the deploy until it accepts the roster
-            self._members, self._unwanted, self._looked = status.keys, None, None
+            self._members, self._rejected_outpoint, self._last_synced = status.keys, None, None
         tip = await self._node.getbestblockhash()
-        if self._looked == (tip, status.port):
+        if self._last_synced == (tip, status.port):
             return  # there is no new block
         if status.port and await self._node.gettxout(status.port, mempool=False) is not None:
-            self._looked = tip, status.port  # the NFT is unspent, so there is no new roster
+            self._last_synced = tip, status.port  # the NFT is unspent, so there is no new roster
             return
-        await self._undo()
-        self._looked = tip, await self._show()
+        await self._drop_reorged_txs()
+        self._last_synced = tip, await self._send_final_roster_txs()
 
-    async def _show(self) -> OutPoint | None:
-        """Show all new transactions. Returns the NFT's newest output that the enclave knows."""
+    async def _send_final_roster_txs(self) -> OutPoint | None:
+        """Send all new transactions. Returns the NFT's newest output that the enclave knows."""
         while True:
             status = await self._enclave.status()
-            found = await self._after(status)
-            if found is None or found.port == self._unwanted:
+            roster_tx = await self._find_first_unrecorded_tx(status)
+            if roster_tx is None or roster_tx.nft_outpoint == self._rejected_outpoint:
                 return status.port
-            depth = await self._node.getblockcount() - found.height + 1
+            depth = await self._node.getblockcount() - roster_tx.height + 1
             if depth < self._configuration.network.k:
                 return status.port
             await self._follower.sync()
-            known = await self._known(found, status.seats)
-            record = assemble_record(found.tx, self._bundles, known)
+            evidence = await self._fetch_evidence(roster_tx, status.seats)
+            record = assemble_record(roster_tx.tx, self._bundles, evidence)
             try:
                 (await self._enclave.ask(Frame(RECORD, record.fields()))).unwrap()
             except Refused as exc:
                 if exc.rule == "RosterInvalid":
-                    self._unwanted = found.port  # a retry would get the same refusal
+                    self._rejected_outpoint = (
+                        roster_tx.nft_outpoint
+                    )  # a retry would get the same refusal
                 raise
 
-    async def _undo(self) -> None:
+    async def _drop_reorged_txs(self) -> None:
         """Forget transactions whose blocks were removed by a reorganisation."""
-        for count, each in enumerate(self._found):
+        for index, roster_tx in enumerate(self._roster_txs):
             tip = await self._node.getblockcount()
-            if each.height > tip or await self._node.getblockhash(each.height) != each.block:
-                del self._found[count:]
-                self._from, self._unwanted = 0, None
+            if (
+                roster_tx.height > tip
+                or await self._node.getblockhash(roster_tx.height) != roster_tx.block
+            ):
+                del self._roster_txs[index:]
+                self._scan_height, self._rejected_outpoint = 0, None
                 return
 
-    async def _after(self, status: Status) -> Found | None:
+    async def _find_first_unrecorded_tx(self, status: Status) -> RosterTx | None:
         """The first transaction that the enclave does not have on record, or None."""
-        ports = [each.port for each in self._found]
-        shown = ports.index(status.port) + 1 if status.port in ports else 0
-        if shown < len(self._found):
-            return self._found[shown]
-        while (found := await self._next()) is not None:
-            self._found.append(found)
-            self._from = found.height
-            if found.port == status.port:
+        outpoints = [entry.nft_outpoint for entry in self._roster_txs]
+        recorded_count = outpoints.index(status.port) + 1 if status.port in outpoints else 0
+        if recorded_count < len(self._roster_txs):
+            return self._roster_txs[recorded_count]
+        while (roster_tx := await self._scan_for_nft_spend()) is not None:
+            self._roster_txs.append(roster_tx)
+            self._scan_height = roster_tx.height
+            if roster_tx.nft_outpoint == status.port:
                 continue
-            if status.port is None or status.port in [each.port for each in self._found]:
-                return found
+            if status.port is None or status.port in [
+                entry.nft_outpoint for entry in self._roster_txs
+            ]:
+                return roster_tx
         return None
 
-    async def _next(self) -> Found | None:
+    async def _scan_for_nft_spend(self) -> RosterTx | None:
         """The transaction that spends the NFT's newest known output, or None if it is unspent."""
-        at = self._found[-1].port if self._found else self._configuration.network.grail_outpoint
-        if await self._node.gettxout(at, mempool=False) is not None:
+        outpoint = (
+            self._roster_txs[-1].nft_outpoint
+            if self._roster_txs
+            else self._configuration.network.grail_outpoint
+        )
+        if await self._node.gettxout(outpoint, mempool=False) is not None:
             return None
-        self._from = max(self._from, self._configuration.pinned.height + 1)
-        last = await self._node.getblockcount()
-        while self._from <= last:
-            for block, txs in await self._reader.read(self._from, last):
+        self._scan_height = max(self._scan_height, self._configuration.pinned.height + 1)
+        tip_height = await self._node.getblockcount()
+        while self._scan_height <= tip_height:
+            for block, txs in await self._reader.read(self._scan_height, tip_height):
                 for tx in txs:
-                    if any(txin.outpoint == at for txin in tx.inputs):
+                    if any(txin.outpoint == outpoint for txin in tx.inputs):
                         height = (await self._node.getblockheader_info(block)).height
-                        return self._read(tx, block, height)
-                self._from += 1
+                        return self._parse_roster_tx(tx, block, height)
+                self._scan_height += 1
         # No block has the spend, so a reorganisation has removed it. Search again from the last
         # transaction found.
-        self._from = self._found[-1].height if self._found else 0
+        self._scan_height = self._roster_txs[-1].height if self._roster_txs else 0
         return None
 
-    def _read(self, tx: Tx, block: BlockHash, height: int) -> Found:
+    def _parse_roster_tx(self, tx: Tx, block: BlockHash, height: int) -> RosterTx:
         """Find the output that holds the NFT. Raises `Unavailable` if there is none."""
         nft = Contract.parse(self._configuration.zkbtc).nft
         try:
-            read = spell.parse(tx)
+            tx_spell = spell.parse(tx)
         except SpellIncorrect:
-            read = None
-        outs = () if read is None else read.outs
-        ports = [index for index, held in enumerate(outs) if nft in held]
-        if len(ports) != 1:
+            tx_spell = None
+        outs = () if tx_spell is None else tx_spell.outs
+        nft_vouts = [index for index, charms in enumerate(outs) if nft in charms]
+        if len(nft_vouts) != 1:
             raise Unavailable(
-                f"transaction {tx.txid} has {len(ports)} outputs with the Grail NFT, expected 1"
+                f"transaction {tx.txid} has {len(nft_vouts)} outputs with the Grail NFT, expected 1"
             )
-        return Found(tx, block, height, OutPoint(tx.txid, ports[0]))
+        return RosterTx(tx, block, height, OutPoint(tx.txid, nft_vouts[0]))
 
-    async def _known(self, found: Found, seats: Sequence[EpochSeat]) -> KnownChain:
+    async def _fetch_evidence(self, roster_tx: RosterTx, seats: Sequence[EpochSeat]) -> KnownChain:
         """The evidence that the enclave needs for a transaction, from the operator's own node."""
-        record = record_of(self._configuration, seats)
-        txs = {found.tx.txid: found.tx}
-        inclusions = {found.tx.txid: await self._node.inclusion(found.tx.txid, found.block)}
+        record = build_roster_record(self._configuration, seats)
+        txs = {roster_tx.tx.txid: roster_tx.tx}
+        inclusions = {
+            roster_tx.tx.txid: await self._node.inclusion(roster_tx.tx.txid, roster_tx.block)
+        }
         while True:
-            known = KnownChain(txs, inclusions, record, self._configuration.network, of_change=True)
-            absent = missing(Psbt.of(found.tx), known)
-            if not absent:
-                return known
-            for txid in absent:
+            evidence = KnownChain(
+                txs, inclusions, record, self._configuration.network, of_change=True
+            )
+            missing_txids = missing(Psbt.of(roster_tx.tx), evidence)
+            if not missing_txids:
+                return evidence
+            for txid in missing_txids:
                 status = await self._node.transaction_status(txid)
                 txs[txid] = Tx.parse(await self._node.getrawtransaction(txid, status.block))
                 if status.block is not None:
                     inclusions[txid] = await self._node.inclusion(txid, status.block)
 
 
-def record_of(configuration: Configuration, seats: Sequence[EpochSeat]) -> Record:
+def build_roster_record(configuration: Configuration, seats: Sequence[EpochSeat]) -> Record:
     """Return the record of the rosters that an enclave knows."""
     epochs = tuple(
         Epoch(Roster(seat.epoch, seat.keys, seat.quorum, seat.internal_key), seat.start)

@@ -1,6 +1,6 @@
 """One operator's steps to found a network: the key generation, and the first roster.
 
-There is no coordinator. Each operator calls `step()` with the statements of the other founders,
+There is no coordinator. Each operator calls `advance_founding()` with the statements of the other founders,
 stores the result, and only then publishes it. See docs/protocol.md, section 11.
 
 A key generation lives in the memory of the enclaves. If one of them loses its place in it, its
@@ -38,15 +38,15 @@ from grail.protocol.roster.state import RosterState
 from grail.types import XOnlyKey
 from grail.wire import read
 from grail_host.founding.progress import (
-    Missing,
+    Blocker,
     StartAfresh,
     StatementInvalid,
-    ask,
-    for_key,
-    owners_of,
-    sights,
-    unlinked,
-    without_link,
+    call_enclave,
+    fetch_link_status,
+    find_missing_links,
+    list_owners,
+    request_links,
+    reset_if_key_changed,
 )
 from grail_host.runtime.enclave_client import EnclaveClient
 
@@ -62,7 +62,7 @@ STAGES: Final = {
 }
 """The fields of a statement in the order of the steps, and what to say while some lack them."""
 
-AFRESH: Final = (
+START_AFRESH_HINT: Final = (
     "unless the network's deploy is published, each of them starts its enclave with an empty store"
 )
 
@@ -75,84 +75,115 @@ class _Founders:
     statements: tuple[Statement, ...]
 
     @classmethod
-    def of(cls, configuration: Configuration, given: Iterable[Statement]) -> _Founders | None:
+    def from_statements(
+        cls, configuration: Configuration, statements: Iterable[Statement]
+    ) -> _Founders | None:
         """Return None while a founder is missing. Raises `InvalidInput` or `StatementInvalid`."""
-        ranked = tuple(sorted(given, key=lambda each: each.seat.key))
-        if len(ranked) > configuration.operators:
+        sorted_statements = tuple(sorted(statements, key=lambda statement: statement.seat.key))
+        if len(sorted_statements) > configuration.operators:
             raise InvalidInput(
-                f"got statements of {len(ranked)} founders, expected {configuration.operators}"
+                f"got statements of {len(sorted_statements)} founders, expected {configuration.operators}"
             )
-        keys = Counter(each.seat.key for each in ranked)
-        if twice := owners_of(each for each in ranked if keys[each.seat.key] > 1):
-            raise StatementInvalid(twice, "these founders name the same key")
-        if high := owners_of(each for each in ranked if each.attempt > MAX_ATTEMPT):
-            raise StatementInvalid(high, f"the number of the attempt is above {MAX_ATTEMPT}")
-        return cls(configuration, ranked) if len(ranked) == configuration.operators else None
+        key_counts = Counter(statement.seat.key for statement in sorted_statements)
+        if duplicate_owners := list_owners(
+            statement for statement in sorted_statements if key_counts[statement.seat.key] > 1
+        ):
+            raise StatementInvalid(duplicate_owners, "these founders name the same key")
+        if owners_over_limit := list_owners(
+            statement for statement in sorted_statements if statement.attempt > MAX_ATTEMPT
+        ):
+            raise StatementInvalid(
+                owners_over_limit, f"the number of the attempt is above {MAX_ATTEMPT}"
+            )
+        return (
+            cls(configuration, sorted_statements)
+            if len(sorted_statements) == configuration.operators
+            else None
+        )
 
     @cached_property
     def keys(self) -> tuple[XOnlyKey, ...]:
-        return tuple(each.seat.key for each in self.statements)
+        return tuple(statement.seat.key for statement in self.statements)
 
     @cached_property
     def attempt(self) -> int:
         """The highest number of an attempt with these keys, or 0."""
-        return max((each.attempt for each in self.statements if each.keys == self.keys), default=0)
+        return max(
+            (statement.attempt for statement in self.statements if statement.keys == self.keys),
+            default=0,
+        )
 
     @property
     def terms(self) -> KeyTerms:
         return KeyTerms(self.keys, self.configuration.quorum)
 
-    def having(self, own: Statement) -> _Founders:
+    def with_statement(self, replacement: Statement) -> _Founders:
         """Return the founders, with a newer statement of one of them."""
-        made = (own if each.seat.key == own.seat.key else each for each in self.statements)
-        return _Founders(self.configuration, tuple(made))
-
-    def lacking(self, stage: str) -> list[Statement]:
-        """Return the founders that have not passed a stage of the newest attempt."""
-        now = self.keys, self.attempt
-        return [s for s in self.statements if (s.keys, s.attempt) != now or not getattr(s, stage)]
-
-    def stuck(self) -> Missing | None:
-        """Return the founders whose enclaves cannot follow into the newest attempt, or None."""
-        owners = owners_of(
-            each
-            for each in self.statements
-            if (each.signature and (each.keys, each.attempt) != (self.keys, self.attempt))
-            or (each.restarted and each.keys != self.keys)
+        statements = (
+            replacement if statement.seat.key == replacement.seat.key else statement
+            for statement in self.statements
         )
-        what = "a founder has a new key or has begun again, and these enclaves cannot follow"
-        return Missing(what, owners, AFRESH, stuck=True) if owners else None
+        return _Founders(self.configuration, tuple(statements))
 
-    def blame(self, wrong: Callable[[Statement], bool], message: str) -> None:
-        """Raise `StatementInvalid` if `wrong` is true for some founders."""
-        if owners := owners_of(filter(wrong, self.statements)):
+    def list_pending_at_stage(self, stage: str) -> list[Statement]:
+        """Return the founders that have not passed a stage of the newest attempt."""
+        current_attempt = self.keys, self.attempt
+        return [
+            s
+            for s in self.statements
+            if (s.keys, s.attempt) != current_attempt or not getattr(s, stage)
+        ]
+
+    def find_stuck_founders(self) -> Blocker | None:
+        """Return the founders whose enclaves cannot follow into the newest attempt, or None."""
+        owners = list_owners(
+            statement
+            for statement in self.statements
+            if (
+                statement.signature
+                and (statement.keys, statement.attempt) != (self.keys, self.attempt)
+            )
+            or (statement.restarted and statement.keys != self.keys)
+        )
+        reason = "a founder has a new key or has begun again, and these enclaves cannot follow"
+        return Blocker(reason, owners, START_AFRESH_HINT, is_stuck=True) if owners else None
+
+    def reject_invalid_statements(
+        self, is_invalid: Callable[[Statement], bool], message: str
+    ) -> None:
+        """Raise `StatementInvalid` if `is_invalid` is true for some founders."""
+        if owners := list_owners(filter(is_invalid, self.statements)):
             raise StatementInvalid(owners, message)
 
-    def text(self, group: bytes) -> RosterState | None:
-        """Return the first roster's text. A network without attestation has none."""
+    def build_roster_state(self, group: bytes) -> RosterState | None:
+        """Return the first roster's `RosterState`. A network without attestation has none."""
         attesting, seats = self.configuration.attesting, tuple(s.seat for s in self.statements)
         if attesting is None:
             return None
         key = GroupKey.parse(group).key
         return RosterState(0, seats, self.configuration.quorum, key, attesting.images)
 
-    def roster(self, group: bytes) -> Roster:
-        state = self.text(group)
+    def build_roster(self, group: bytes) -> Roster:
+        state = self.build_roster_state(group)
         if state is None:
             return Roster(0, self.keys, self.configuration.quorum, GroupKey.parse(group).key)
         return state.roster
 
     def check_signatures(self, group: bytes) -> None:
         """Raise `StatementInvalid` unless all have signed the roster with this group key."""
-        policy, made = self.configuration, hashlib.sha256(group).digest()
-        digest = first_roster_digest(policy.network.id, policy.digest, self.roster(group), made)
-        self.blame(
-            lambda each: not _signed(each.seat.key, digest, each.signature),
+        configuration, group_digest = self.configuration, hashlib.sha256(group).digest()
+        digest = first_roster_digest(
+            configuration.network.id, configuration.digest, self.build_roster(group), group_digest
+        )
+        self.reject_invalid_statements(
+            lambda statement: (
+                not _is_valid_signature(statement.seat.key, digest, statement.signature)
+            ),
             "the signature is not for this first roster",
         )
 
 
-def _signed(key: XOnlyKey, digest: bytes, signature: bytes) -> bool:
+def _is_valid_signature(key: XOnlyKey, digest: bytes, signature: bytes) -> bool:
     try:
         schnorr.verify(key, digest, signature)
     except GrailError:
@@ -160,51 +191,59 @@ def _signed(key: XOnlyKey, digest: bytes, signature: bytes) -> bool:
     return True
 
 
-def missing(
+def find_founding_blocker(
     configuration: Configuration, statements: Collection[Statement], owners: Collection[str] = ()
-) -> Missing | None:
+) -> Blocker | None:
     """Return what the founding waits for, or None if all have accepted the first roster.
 
     `statements` are the founders' newest ones, and `owners` are all founders. The result has no
     meaning once the deploy is published. Raises `InvalidInput` or `StatementInvalid`.
     """
-    founders = _Founders.of(configuration, statements)
+    founders = _Founders.from_statements(configuration, statements)
     if founders is None:
-        silent = tuple(sorted(set(owners) - set(owners_of(statements))))
-        return Missing("enclaves' keys are missing", silent, "each of them starts its operator")
-    seats = [each.seat for each in statements]
-    if found := founders.stuck() or without_link(statements, seats):
-        return found
-    if not founders.lacking("founded"):
+        silent_owners = tuple(sorted(set(owners) - set(list_owners(statements))))
+        return Blocker(
+            "enclaves' keys are missing", silent_owners, "each of them starts its operator"
+        )
+    seats = [statement.seat for statement in statements]
+    if blocker := founders.find_stuck_founders() or find_missing_links(statements, seats):
+        return blocker
+    if not founders.list_pending_at_stage("founded"):
         return None
-    stage = next(stage for stage in STAGES if founders.lacking(stage))
-    return Missing(STAGES[stage], owners_of(founders.lacking(stage)))
+    stage = next(stage for stage in STAGES if founders.list_pending_at_stage(stage))
+    return Blocker(STAGES[stage], list_owners(founders.list_pending_at_stage(stage)))
 
 
-def roster_of(configuration: Configuration, statements: Collection[Statement]) -> Roster | None:
+def build_accepted_roster(
+    configuration: Configuration, statements: Collection[Statement]
+) -> Roster | None:
     """Return the first roster once all founders have accepted it, else None.
 
     The deploy must wait for that: a founder's enclave refuses a deploy whose roster it has not
     accepted. Raises `InvalidInput`, or `StatementInvalid` for a wrong group key or signature.
     """
-    founders = _Founders.of(configuration, statements)
-    if founders is None or founders.lacking("founded"):
+    founders = _Founders.from_statements(configuration, statements)
+    if founders is None or founders.list_pending_at_stage("founded"):
         return None
-    ((group, _),) = Counter(each.group for each in statements).most_common(1)
-    founders.blame(lambda each: each.group != group, "the group key differs from the others'")
+    ((group, _),) = Counter(statement.group for statement in statements).most_common(1)
+    founders.reject_invalid_statements(
+        lambda statement: statement.group != group, "the group key differs from the others'"
+    )
     founders.check_signatures(group)
-    return founders.roster(group)
+    return founders.build_roster(group)
 
 
-def founded(configuration: Configuration, statements: Collection[Statement]) -> RosterState | None:
-    """Like `roster_of()`, but return the roster's text. A network without attestation has none."""
-    founders = _Founders.of(configuration, statements)
-    if founders is None or roster_of(configuration, statements) is None:
+def build_accepted_roster_state(
+    configuration: Configuration, statements: Collection[Statement]
+) -> RosterState | None:
+    """Like `build_accepted_roster()`, but return the `RosterState`. None without attestation."""
+    founders = _Founders.from_statements(configuration, statements)
+    if founders is None or build_accepted_roster(configuration, statements) is None:
         return None
-    return founders.text(founders.statements[0].group)
+    return founders.build_roster_state(founders.statements[0].group)
 
 
-async def step(
+async def advance_founding(
     enclave: EnclaveClient,
     configuration: Configuration,
     own: Statement,
@@ -218,63 +257,82 @@ async def step(
     """
     # Usually the enclave is where `own` says. Only if it refuses, or has nothing to do, ask it.
     with suppress(GrailError):
-        founders = _Founders.of(configuration, [own, *others])
-        if founders is not None and own.keys == founders.keys and not founders.stuck():
-            made = await _go_on(enclave, founders, own)
-            if made != own:
-                return made
+        founders = _Founders.from_statements(configuration, [own, *others])
+        if (
+            founders is not None
+            and own.keys == founders.keys
+            and not founders.find_stuck_founders()
+        ):
+            new_statement = await _run_ready_steps(enclave, founders, own)
+            if new_statement != own:
+                return new_statement
     status = await enclave.status()
-    made = for_key(own, status.key)
-    if made != own or own.founded or status.epoch is not None:
-        return made
-    founders = _Founders.of(configuration, [own, *others])
+    new_statement = reset_if_key_changed(own, status.key)
+    if new_statement != own or own.founded or status.epoch is not None:
+        return new_statement
+    founders = _Founders.from_statements(configuration, [own, *others])
     if founders is None:
         return own
-    if stuck := founders.stuck():
-        raise StartAfresh(stuck.owners, stuck.what, hint=stuck.hint)
+    if blocker := founders.find_stuck_founders():
+        raise StartAfresh(blocker.owners, blocker.reason, hint=blocker.hint)
     if configuration.attesting is not None:
-        seen = await sights(enclave)
-        if own.keys and status.key not in seen and not own.restarted:
+        link_status = await fetch_link_status(enclave)
+        if own.keys and status.key not in link_status and not own.restarted:
             return replace(own, restarted=True)  # to be stored before the enclave is asked again
-        made = replace(own, unlinked=await unlinked(enclave, status.key, founders.keys, seen))
-    return await _go_on(enclave, founders, made)
+        new_statement = replace(
+            own, unlinked=await request_links(enclave, status.key, founders.keys, link_status)
+        )
+    return await _run_ready_steps(enclave, founders, new_statement)
 
 
-async def _go_on(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Statement:
+async def _run_ready_steps(
+    enclave: EnclaveClient, founders: _Founders, own: Statement
+) -> Statement:
     """Take all steps that are possible now."""
-    made = own
+    statement = own
     try:
         # A lost group key would mean a new attempt. So it is stored before the enclave signs.
-        while not made.unlinked and made.group in (b"", own.group):
-            before, made = made, await _advance(enclave, founders.having(made), made)
-            if made == before:
+        while not statement.unlinked and statement.group in (b"", own.group):
+            previous, statement = (
+                statement,
+                await _run_next_step(enclave, founders.with_statement(statement), statement),
+            )
+            if statement == previous:
                 break
     except GrailError:
-        if made == own:  # otherwise keep the progress: the next call meets the error again
+        if statement == own:  # otherwise keep the progress: the next call meets the error again
             raise
-    return made
+    return statement
 
 
-async def _advance(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Statement:
+async def _run_next_step(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Statement:
     """Take the next step if there is one, and return the statement after it."""
     if own.keys != founders.keys:
         # If others have dealt for these keys, this operator has lost its statement.
-        dealt = any(each.parts and each.keys == founders.keys for each in founders.statements)
-        return await _begin(enclave, founders, own, max(own.attempt + 1, founders.attempt + dealt))
+        has_dealt = any(
+            statement.parts and statement.keys == founders.keys for statement in founders.statements
+        )
+        return await _begin_key_generation(
+            enclave, founders, own, max(own.attempt + 1, founders.attempt + has_dealt)
+        )
     if own.attempt < founders.attempt:
-        return await _begin(enclave, founders, own, founders.attempt)
-    for needed, made, take in (
-        ("first_signature", own.parts, _deal),
-        ("parts", own.group, _finish),
-        ("group", own.signature, _sign),
-        ("signature", own.founded, _accept),
+        return await _begin_key_generation(enclave, founders, own, founders.attempt)
+    for required_stage, output, run_step in (
+        ("first_signature", own.parts, _deal_key_parts),
+        ("parts", own.group, _finish_key_generation),
+        ("group", own.signature, _sign_first_roster),
+        ("signature", own.founded, _accept_first_roster),
     ):
-        if not made:
-            return own if founders.lacking(needed) else await take(enclave, founders, own)
+        if not output:
+            return (
+                own
+                if founders.list_pending_at_stage(required_stage)
+                else await run_step(enclave, founders, own)
+            )
     return own
 
 
-async def _begin(
+async def _begin_key_generation(
     enclave: EnclaveClient, founders: _Founders, own: Statement, attempt: int
 ) -> Statement:
     if attempt > MAX_ATTEMPT:  # the others would blame this founder for such a number
@@ -282,101 +340,138 @@ async def _begin(
             "the key generation has no attempt left: one of the founders has skipped numbers",
             hint="find out who, and make a new charter without that founder",
         )
-    answer = await _unless_fixed(enclave, own, frames.KEY_BEGIN, founders.terms.fields())
-    said = SignedFirst.from_fields(answer)
+    answer = await _call_uncommitted_enclave(
+        enclave, own, frames.KEY_BEGIN, founders.terms.fields()
+    )
+    first_message = SignedFirst.from_fields(answer)
     return Statement(
-        own.seat, founders.keys, attempt, said.first, said.signature, restarted=own.restarted
+        own.seat,
+        founders.keys,
+        attempt,
+        first_message.first,
+        first_message.signature,
+        restarted=own.restarted,
     )
 
 
-async def _deal(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Statement:
-    policy, terms = founders.configuration, founders.terms
-    firsts = [SignedFirst(s.first, s.first_signature).fields() for s in founders.statements]
+async def _deal_key_parts(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Statement:
+    configuration, terms = founders.configuration, founders.terms
+    first_messages = [SignedFirst(s.first, s.first_signature).fields() for s in founders.statements]
     try:
-        return replace(own, parts=read_packets(await ask(enclave, frames.KEY_DEAL, firsts)))
+        return replace(
+            own, parts=read_packets(await call_enclave(enclave, frames.KEY_DEAL, first_messages))
+        )
     except Refused as exc:
-        _blame_seats(founders, exc, "the first message is invalid")
-        founders.blame(
-            lambda each: (
-                not _signed(
-                    each.seat.key,
-                    terms.first_digest(policy.network.id, policy.digest, each.first),
-                    each.first_signature,
+        _raise_for_invalid_seats(founders, exc, "the first message is invalid")
+        founders.reject_invalid_statements(
+            lambda statement: (
+                not _is_valid_signature(
+                    statement.seat.key,
+                    terms.first_digest(
+                        configuration.network.id, configuration.digest, statement.first
+                    ),
+                    statement.first_signature,
                 )
             ),
             "the first message is not signed for this key generation",
         )
-    return await _begin(enclave, founders, own, own.attempt + 1)  # the enclave is at another step
+    return await _begin_key_generation(
+        enclave, founders, own, own.attempt + 1
+    )  # the enclave is at another step
 
 
-async def _finish(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Statement:
+async def _finish_key_generation(
+    enclave: EnclaveClient, founders: _Founders, own: Statement
+) -> Statement:
     terms, count = founders.terms, len(founders.keys)
-    founders.blame(lambda each: len(each.parts) != count, f"expected {count} parts of the key")
+    founders.reject_invalid_statements(
+        lambda statement: len(statement.parts) != count, f"expected {count} parts of the key"
+    )
     seat = terms.seat(own.seat.key)
-    parts = [each.parts[seat - 1] for each in founders.statements]
+    parts = [statement.parts[seat - 1] for statement in founders.statements]
     try:
-        return replace(own, group=read(bytes, await ask(enclave, frames.KEY_FINISH, parts), "key"))
+        return replace(
+            own, group=read(bytes, await call_enclave(enclave, frames.KEY_FINISH, parts), "key")
+        )
     except Refused as exc:
-        _blame_seats(founders, exc, "the part of the key does not match the first message")
-    firsts = [each.first for each in founders.statements]
-    session = session_digest(founders.configuration.network.id, firsts)
+        _raise_for_invalid_seats(
+            founders, exc, "the part of the key does not match the first message"
+        )
+    first_messages = [statement.first for statement in founders.statements]
+    session = session_digest(founders.configuration.network.id, first_messages)
 
-    def unsigned(each: Statement, receiver: int = seat) -> bool:
-        sender, part = terms.seat(each.seat.key), each.parts[receiver - 1]
+    def has_unsigned_part(statement: Statement, receiver: int = seat) -> bool:
+        sender, part = terms.seat(statement.seat.key), statement.parts[receiver - 1]
         digest = packet_digest(session, sender, receiver, part[64:])
-        return sender != receiver and not _signed(each.seat.key, digest, part[:64])
+        return sender != receiver and not _is_valid_signature(statement.seat.key, digest, part[:64])
 
-    if not unsigned(own, seat % count + 1):  # so these are the first messages that it dealt for
-        founders.blame(
-            unsigned,
+    if not has_unsigned_part(
+        own, seat % count + 1
+    ):  # so these are the first messages that it dealt for
+        founders.reject_invalid_statements(
+            has_unsigned_part,
             "the part of the key is not signed for the first messages here: it is forged, or "
             "some founder showed different first messages to different founders",
         )
-    return await _begin(enclave, founders, own, own.attempt + 1)  # the enclave is at another step
+    return await _begin_key_generation(
+        enclave, founders, own, own.attempt + 1
+    )  # the enclave is at another step
 
 
-def _blame_seats(founders: _Founders, refusal: Refused, message: str) -> None:
-    """Raise `StatementInvalid` if the enclave names seats. Raise any refusal but KeyInvalid."""
-    if refusal.rule != "KeyInvalid":
-        raise refusal
-    if named := re.match(r"seat ([\d, ]+):", refusal.got):
-        seats = {int(seat) for seat in named[1].split(",")}
-        founders.blame(lambda each: founders.terms.seat(each.seat.key) in seats, message)
+def _raise_for_invalid_seats(founders: _Founders, rejection: Refused, message: str) -> None:
+    """Raise `StatementInvalid` if the enclave names seats. Re-raise all but KeyInvalid."""
+    if rejection.rule != "KeyInvalid":
+        raise rejection
+    if match := re.match(r"seat ([\d, ]+):", rejection.got):
+        seats = {int(seat) for seat in match[1].split(",")}
+        founders.reject_invalid_statements(
+            lambda statement: founders.terms.seat(statement.seat.key) in seats, message
+        )
 
 
-async def _sign(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Statement:
-    founders.blame(lambda each: each.group != own.group, "the group key differs from the one here")
-    roster = await _say(enclave, founders, own)
-    signature = await _unless_fixed(enclave, own, frames.FIRST_ROSTER_SIGN, roster_fields(roster))
+async def _sign_first_roster(
+    enclave: EnclaveClient, founders: _Founders, own: Statement
+) -> Statement:
+    founders.reject_invalid_statements(
+        lambda statement: statement.group != own.group, "the group key differs from the one here"
+    )
+    roster = await _send_roster_state(enclave, founders, own)
+    signature = await _call_uncommitted_enclave(
+        enclave, own, frames.FIRST_ROSTER_SIGN, roster_fields(roster)
+    )
     return replace(own, signature=read(bytes, signature, "signature"))
 
 
-async def _accept(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Statement:
-    signatures = tuple(each.signature for each in founders.statements)
-    first = FirstRoster(await _say(enclave, founders, own), signatures)
+async def _accept_first_roster(
+    enclave: EnclaveClient, founders: _Founders, own: Statement
+) -> Statement:
+    signatures = tuple(statement.signature for statement in founders.statements)
+    signed_roster = FirstRoster(await _send_roster_state(enclave, founders, own), signatures)
     try:
-        await ask(enclave, frames.FIRST_ROSTER_ACCEPT, first.fields())
+        await call_enclave(enclave, frames.FIRST_ROSTER_ACCEPT, signed_roster.fields())
     except Refused:
         founders.check_signatures(own.group)
         raise
     return replace(own, founded=True, restarted=False)
 
 
-async def _say(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Roster:
-    """Give the enclave the first roster's text, which it forgets at a restart until it accepts."""
-    state = founders.text(own.group)
+async def _send_roster_state(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Roster:
+    """Send the enclave the first `RosterState`. It survives a restart only once accepted."""
+    state = founders.build_roster_state(own.group)
     if state is None:
-        return founders.roster(own.group)
-    await ask(enclave, frames.ROSTER_SAY, state.serialize())
+        return founders.build_roster(own.group)
+    await call_enclave(enclave, frames.ROSTER_SAY, state.serialize())
     return state.roster
 
 
-async def _unless_fixed(enclave: EnclaveClient, own: Statement, kind: str, body: object) -> object:
-    """Like `ask()`, but raise `StartAfresh` if the enclave is bound to another first roster."""
+async def _call_uncommitted_enclave(
+    enclave: EnclaveClient, own: Statement, kind: str, body: object
+) -> object:
+    """Like `call_enclave()`, but raise `StartAfresh` if it has signed another first roster."""
     try:
-        return await ask(enclave, kind, body)
+        return await call_enclave(enclave, kind, body)
     except Refused as exc:
         if exc.rule != "RosterFixed":
             raise
         what = "this enclave has signed another first roster"
-        raise StartAfresh([own.seat.owner], what, hint=AFRESH) from exc
+        raise StartAfresh([own.seat.owner], what, hint=START_AFRESH_HINT) from exc

@@ -12,15 +12,17 @@ from dataclasses import replace
 from grail.protocol.founding.statement import Statement
 from grail.protocol.roster.state import RosterState
 from grail.types import XOnlyKey
-from grail_host.founding.progress import Missing, for_key
+from grail_host.founding.progress import Blocker, reset_if_key_changed
 from grail_host.group.keystore_copier import EntryCopier
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
 
-LACKING = "members still fetch their share of the key, apps, or users' stored secrets"
+HANDOVER_PENDING_MESSAGE = (
+    "members still fetch their share of the key, apps, or users' stored secrets"
+)
 
 
-async def settle(
+async def complete_takeover(
     enclave: EnclaveClient, peers: Peers, own: Statement, apps_epoch: int
 ) -> Statement:
     """Return a member's statement, which names the newest roster once the member has taken over.
@@ -30,25 +32,31 @@ async def settle(
     Its host must also have that roster's apps: `apps_epoch` is the host's `AppCopier.epoch`.
     """
     status = await enclave.status()
-    own = for_key(own, status.key)
+    own = reset_if_key_changed(own, status.key)
     if not status.epoch or status.index is None or own.settled == status.epoch:
         return own
     if not status.seats[-1].begun or apps_epoch < status.epoch:
         return own
-    await EntryCopier(enclave, peers).inherit(status)
+    await EntryCopier(enclave, peers).inherit_entries(status)
     return replace(own, settled=status.epoch)
 
 
-def late(
+def find_late_members(
     epoch: int, keys: Collection[XOnlyKey], quorum: int, statements: Collection[Statement]
 ) -> set[XOnlyKey]:
     """Return the members of a roster that have not taken over, or none once a quorum has."""
-    found = set(keys) - {each.seat.key for each in statements if each.settled >= epoch}
-    return found if epoch and len(keys) - len(found) < quorum else set()
+    late_keys = set(keys) - {
+        statement.seat.key for statement in statements if statement.settled >= epoch
+    }
+    return late_keys if epoch and len(keys) - len(late_keys) < quorum else set()
 
 
-def missing(newest: RosterState, statements: Collection[Statement]) -> Missing | None:
-    """Like `late()`, but name the members' owners."""
-    keys = late(newest.epoch, newest.keys, newest.quorum, statements)
+def find_handover_blocker(newest: RosterState, statements: Collection[Statement]) -> Blocker | None:
+    """Like `find_late_members()`, but name the members' owners."""
+    keys = find_late_members(newest.epoch, newest.keys, newest.quorum, statements)
     owners = tuple(sorted({seat.owner for seat in newest.seats if seat.key in keys}))
-    return Missing(LACKING, owners, "keep the operators that left running") if owners else None
+    return (
+        Blocker(HANDOVER_PENDING_MESSAGE, owners, "keep the operators that left running")
+        if owners
+        else None
+    )

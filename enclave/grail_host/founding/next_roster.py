@@ -23,22 +23,22 @@ from grail.protocol.rounds.messages import MAX_OPERATORS
 from grail.types import XOnlyKey
 from grail.wire import read
 from grail_host.founding.progress import (
-    Missing,
+    Blocker,
     StatementInvalid,
-    ask,
-    for_key,
-    owners_of,
-    sights,
-    unlinked,
-    without_link,
+    call_enclave,
+    fetch_link_status,
+    find_missing_links,
+    list_owners,
+    request_links,
+    reset_if_key_changed,
 )
 from grail_host.runtime.enclave_client import EnclaveClient
 
 
-def check_numbers(
+def check_churn_and_quorum(
     last: RosterState, configuration: Configuration, add: int, remove: int, quorum: int | None
 ) -> None:
-    """Raise `InvalidInput` unless so many operators may come and go, and leave this quorum.
+    """Raise `InvalidInput` unless this many may join and leave, and the quorum is allowed.
 
     None stands for the quorum of `last`.
     """
@@ -48,24 +48,28 @@ def check_numbers(
         )
     quorum = last.quorum if quorum is None else quorum
     churn = 0 if configuration.attesting is None else configuration.attesting.churn
-    for what, count in (("come", add), ("go", remove)):
+    for direction, count in (("come", add), ("go", remove)):
         if count < 0 or (churn and count > churn):
             raise InvalidInput(
-                f"{count} operators cannot {what} in one step",
+                f"{count} operators cannot {direction} in one step",
                 hint=f"choose a number from 0 to {churn or 'any'}",
             )
     size = len(last.keys) + add - remove
-    least = max(2 * size // 3 + 1, configuration.quorum)
-    if not least <= quorum <= size <= MAX_OPERATORS:
-        fitting = f"{least} to {size}" if least <= size else f"keep at least {least} operators"
+    min_quorum = max(2 * size // 3 + 1, configuration.quorum)
+    if not min_quorum <= quorum <= size <= MAX_OPERATORS:
+        allowed_range = (
+            f"{min_quorum} to {size}"
+            if min_quorum <= size
+            else f"keep at least {min_quorum} operators"
+        )
         raise InvalidInput(
             f"quorum {quorum} of {size} operators is not allowed",
             hint=f"more than two thirds of at most {MAX_OPERATORS} must sign, and no fewer than in "
-            f"the first roster: {fitting}",
+            f"the first roster: {allowed_range}",
         )
 
 
-def propose(
+def propose_roster(
     last: RosterState,
     configuration: Configuration,
     *,
@@ -91,13 +95,19 @@ def propose(
             raise InvalidInput(
                 f"the key of {seat.owner} has a seat already", hint="a newcomer needs a new key"
             )
-    stay = [seat for seat in last.seats if not {seat.owner, seat.key} & set(remove)]
-    signs = last.quorum if quorum is None else quorum
-    gone = len(last.seats) - len(stay)
-    check_numbers(last, configuration, len(add), gone, quorum if images is None else signs)
+    remaining_seats = [seat for seat in last.seats if not {seat.owner, seat.key} & set(remove)]
+    new_quorum = last.quorum if quorum is None else quorum
+    removed_count = len(last.seats) - len(remaining_seats)
+    check_churn_and_quorum(
+        last, configuration, len(add), removed_count, quorum if images is None else new_quorum
+    )
     builds = last.images if images is None else tuple(sorted(set(images)))
     state = RosterState(
-        last.epoch + 1, tuple(sorted([*stay, *add])), signs, last.internal_key, builds
+        last.epoch + 1,
+        tuple(sorted([*remaining_seats, *add])),
+        new_quorum,
+        last.internal_key,
+        builds,
     )
     try:
         check_follows(last, state, configuration.attesting)
@@ -107,12 +117,12 @@ def propose(
     return state
 
 
-def newcomers(last: RosterState, proposed: RosterState) -> tuple[Seat, ...]:
+def list_new_seats(last: RosterState, proposed: RosterState) -> tuple[Seat, ...]:
     """Return the seats of the proposed roster whose keys are not in the last one."""
     return tuple(seat for seat in proposed.seats if seat.key not in last.keys)
 
 
-def check_seat(proposed: RosterState, own: Seat) -> None:
+def check_seat_owner(proposed: RosterState, own: Seat) -> None:
     """Raise `InvalidInput` if the proposed roster has this newcomer's key in another's seat."""
     for seat in proposed.seats:
         if seat.key == own.key and seat.owner != own.owner:
@@ -122,43 +132,55 @@ def check_seat(proposed: RosterState, own: Seat) -> None:
             )
 
 
-def missing(
+def find_proposal_blocker(
     last: RosterState, proposed: RosterState, statements: Collection[Statement]
-) -> Missing | None:
+) -> Blocker | None:
     """Return who has yet to agree, or None if the proposed roster can be published."""
-    said = {each.seat.key: each for each in statements}
-    agreed = {key for key, each in said.items() if each.agreed == proposed.digest}
-    new = newcomers(last, proposed)
-    others = [each for each in statements if each.seat.key not in (*last.keys, *proposed.keys)]
-    if gone := {seat.owner for seat in new if seat.key not in said} & set(owners_of(others)):
-        what = "these newcomers have a new key since the proposal"
-        return Missing(what, tuple(sorted(gone)), "make a new proposal", stuck=True)
-    if silent := {seat.owner for seat in new if seat.key not in agreed}:
-        return Missing("newcomers have not agreed", tuple(sorted(silent)), "they agree first")
-    fresh = {seat.key for seat in new}
-    willing = [
-        said[key]
-        for key in last.keys
-        if key in agreed or (key in said and fresh & set(said[key].unlinked))
+    by_key = {statement.seat.key: statement for statement in statements}
+    agreed_keys = {key for key, statement in by_key.items() if statement.agreed == proposed.digest}
+    new_seats = list_new_seats(last, proposed)
+    outsiders = [
+        statement
+        for statement in statements
+        if statement.seat.key not in (*last.keys, *proposed.keys)
     ]
-    if sum(not each.unlinked for each in willing) >= last.quorum:
+    if rekeyed_owners := {seat.owner for seat in new_seats if seat.key not in by_key} & set(
+        list_owners(outsiders)
+    ):
+        reason = "these newcomers have a new key since the proposal"
+        return Blocker(reason, tuple(sorted(rekeyed_owners)), "make a new proposal", is_stuck=True)
+    if silent_owners := {seat.owner for seat in new_seats if seat.key not in agreed_keys}:
+        return Blocker(
+            "newcomers have not agreed", tuple(sorted(silent_owners)), "they agree first"
+        )
+    new_keys = {seat.key for seat in new_seats}
+    supporters = [
+        by_key[key]
+        for key in last.keys
+        if key in agreed_keys or (key in by_key and new_keys & set(by_key[key].unlinked))
+    ]
+    if sum(not statement.unlinked for statement in supporters) >= last.quorum:
         return None
-    if restarted := owners_of(said[seat.key] for seat in new if said[seat.key].restarted):
-        return Missing(
+    if restarted_owners := list_owners(
+        by_key[seat.key] for seat in new_seats if by_key[seat.key].restarted
+    ):
+        return Blocker(
             "these newcomers have restarted, and too few members are linked with them",
-            restarted,
+            restarted_owners,
             "members that had agreed before the restart link again within a minute. If too few do, "
             "each of these newcomers starts with an empty store, and somebody proposes anew",
-            stuck=len(agreed & set(last.keys)) < last.quorum,
+            is_stuck=len(agreed_keys & set(last.keys)) < last.quorum,
         )
-    if len(willing) >= last.quorum and (links := without_link(willing, new)):
-        return links
-    late = {seat.owner for seat in last.seats if said.get(seat.key) not in willing}
-    what = f"{len(willing)} members have agreed, and {last.quorum} must; not yet"
-    return Missing(what, tuple(sorted(late)))
+    if len(supporters) >= last.quorum and (
+        link_blocker := find_missing_links(supporters, new_seats)
+    ):
+        return link_blocker
+    late_owners = {seat.owner for seat in last.seats if by_key.get(seat.key) not in supporters}
+    reason = f"{len(supporters)} members have agreed, and {last.quorum} must; not yet"
+    return Blocker(reason, tuple(sorted(late_owners)))
 
 
-async def agree(
+async def agree_to_roster(
     enclave: EnclaveClient,
     last: RosterState,
     proposed: RosterState,
@@ -173,7 +195,7 @@ async def agree(
     outdated or for other keys, `StatementInvalid`, and the enclave's `Refused` or `Unavailable`.
     """
     status = await enclave.status()
-    own, key = for_key(own, status.key), status.key
+    own, key = reset_if_key_changed(own, status.key), status.key
     if status.epoch is None or status.epoch < last.epoch:
         raise Unavailable(f"the enclave has not seen the roster of epoch {last.epoch} on the chain")
     if status.epoch > last.epoch:
@@ -185,75 +207,88 @@ async def agree(
             hint="a newcomer's enclave draws a new key at each start until it has agreed: "
             "make a new proposal",
         )
-    new, seen = [seat.key for seat in newcomers(last, proposed)], await sights(enclave)
-    if key in new:
-        check_seat(proposed, own.seat)
-        if own.next_signature and key not in seen and not own.restarted:
+    new_keys, link_status = (
+        [seat.key for seat in list_new_seats(last, proposed)],
+        await fetch_link_status(enclave),
+    )
+    if key in new_keys:
+        check_seat_owner(proposed, own.seat)
+        if own.next_signature and key not in link_status and not own.restarted:
             return replace(own, restarted=True)  # to be stored before the enclave is asked again
-        await unlinked(enclave, key, [key], seen)
-        await _say(enclave, last, proposed)
-        signature = await ask(enclave, frames.NEXT_ROSTER_SIGN, next_roster_fields(proposed.roster))
+        await request_links(enclave, key, [key], link_status)
+        await _send_roster_states(enclave, last, proposed)
+        signature = await call_enclave(
+            enclave, frames.NEXT_ROSTER_SIGN, next_roster_fields(proposed.roster)
+        )
         return replace(
             own, agreed=proposed.digest, next_signature=read(bytes, signature, "signature")
         )
-    signed = {s.seat.key: s for s in others if s.seat.key in new and s.agreed == proposed.digest}
-    if len(signed) < len(new) and own.agreed != proposed.digest:
+    newcomer_statements = {
+        s.seat.key: s for s in others if s.seat.key in new_keys and s.agreed == proposed.digest
+    }
+    if len(newcomer_statements) < len(new_keys) and own.agreed != proposed.digest:
         return own
-    lacked = await unlinked(enclave, key, new, seen)
-    if own.agreed != proposed.digest and any(signed[each].restarted for each in lacked):
-        return replace(own, unlinked=lacked)  # this enclave may never link with that newcomer
+    unlinked_keys = await request_links(enclave, key, new_keys, link_status)
+    if own.agreed != proposed.digest and any(
+        newcomer_statements[new_key].restarted for new_key in unlinked_keys
+    ):
+        return replace(
+            own, unlinked=unlinked_keys
+        )  # this enclave may never link with that newcomer
     if own.agreed != proposed.digest:  # the enclave stores its operator's choice
-        await _say(enclave, last, proposed)
+        await _send_roster_states(enclave, last, proposed)
         try:
-            await _agree(enclave, status, proposed, signed.values())
+            await _send_member_agreement(enclave, status, proposed, newcomer_statements.values())
         except Refused:
-            if lacked:  # it must reach a quorum of the next roster, which may need the newcomers
-                return replace(own, unlinked=lacked)
+            if (
+                unlinked_keys
+            ):  # it must reach a quorum of the next roster, which may need the newcomers
+                return replace(own, unlinked=unlinked_keys)
             raise
-    return replace(own, agreed=proposed.digest, next_signature=b"", unlinked=lacked)
+    return replace(own, agreed=proposed.digest, next_signature=b"", unlinked=unlinked_keys)
 
 
-async def _say(enclave: EnclaveClient, *states: RosterState) -> None:
+async def _send_roster_states(enclave: EnclaveClient, *states: RosterState) -> None:
     for state in states:
-        await ask(enclave, frames.ROSTER_SAY, state.serialize())
+        await call_enclave(enclave, frames.ROSTER_SAY, state.serialize())
 
 
 async def _check_published(enclave: EnclaveClient, proposed: RosterState) -> None:
     """Raise `InvalidInput` unless the chain has this roster for its epoch."""
     try:
-        await _say(enclave, proposed)
+        await _send_roster_states(enclave, proposed)
     except Refused as exc:
         raise InvalidInput(
             f"the chain has another roster of epoch {proposed.epoch}", hint="make a new proposal"
         ) from exc
 
 
-async def _agree(
+async def _send_member_agreement(
     enclave: EnclaveClient,
     status: frames.Status,
     proposed: RosterState,
-    signed: Collection[Statement],
+    newcomer_statements: Collection[Statement],
 ) -> None:
     assert status.roster is not None
     digest = next_roster_digest(
         status.network, status.configuration, status.roster, proposed.roster
     )
-    for each in signed:
+    for statement in newcomer_statements:
         try:
-            schnorr.verify(each.seat.key, digest, each.next_signature)
+            schnorr.verify(statement.seat.key, digest, statement.next_signature)
         except GrailError as exc:
             message = "the signature is not for the proposed roster"
-            raise StatementInvalid([each.seat.owner], message) from exc
-    signatures = {each.seat.key: each.next_signature for each in signed}
-    gathered = NextRoster.gathered(proposed.roster, signatures)
-    await ask(enclave, frames.NEXT_ROSTER_AGREE, gathered.fields())
+            raise StatementInvalid([statement.seat.owner], message) from exc
+    signatures = {statement.seat.key: statement.next_signature for statement in newcomer_statements}
+    signed_roster = NextRoster.gathered(proposed.roster, signatures)
+    await call_enclave(enclave, frames.NEXT_ROSTER_AGREE, signed_roster.fields())
 
 
-async def leave(enclave: EnclaveClient, *, leaving: bool = True) -> None:
+async def request_removal(enclave: EnclaveClient, *, leaving: bool = True) -> None:
     """Have a member's heartbeats ask for its removal, or withdraw that request.
 
     The enclave forgets the request when it restarts. Raises `InvalidInput` if it has no seat.
     """
     if (await enclave.status()).index is None:
         raise InvalidInput("this operator is not in the newest roster")
-    await ask(enclave, frames.ROSTER_LEAVE, leaving)
+    await call_enclave(enclave, frames.ROSTER_LEAVE, leaving)

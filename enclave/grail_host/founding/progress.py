@@ -16,19 +16,19 @@ from grail_host.runtime.enclave_client import EnclaveClient
 
 
 @dataclass(frozen=True, slots=True)
-class Missing:
-    """The next thing that is needed (`what`), and the owners from whom it is needed.
+class Blocker:
+    """Why the next step must wait (`reason`), and the owners for whom it waits.
 
-    `stuck` says that waiting will not help. `hint` then says what to do.
+    `is_stuck` says that waiting will not help. `hint` then says what to do.
     """
 
-    what: str
+    reason: str
     owners: tuple[str, ...]
     hint: str = ""
-    stuck: bool = False
+    is_stuck: bool = False
 
     def __str__(self) -> str:
-        return f"{self.what}: {', '.join(self.owners)}"
+        return f"{self.reason}: {', '.join(self.owners)}"
 
 
 class StatementInvalid(Incorrect):
@@ -48,58 +48,63 @@ class StartAfresh(Unavailable):
         super().__init__(f"{message}: {', '.join(owners)}", hint=hint)
 
 
-def owners_of(statements: Iterable[Statement]) -> tuple[str, ...]:
+def list_owners(statements: Iterable[Statement]) -> tuple[str, ...]:
     """Return the owners of these statements, sorted."""
-    return tuple(sorted({each.seat.owner for each in statements}))
+    return tuple(sorted({statement.seat.owner for statement in statements}))
 
 
-def for_key(own: Statement, key: XOnlyKey) -> Statement:
-    """Return the statement of the enclave that has this key now. A new key has said nothing."""
-    seat = own.seat
-    return own if seat.key == key else Statement(Seat(key, seat.owner, seat.account, seat.zone))
+def reset_if_key_changed(statement: Statement, key: XOnlyKey) -> Statement:
+    """Return the statement if it is for this enclave key, or else an empty one for that key."""
+    seat = statement.seat
+    return (
+        statement if seat.key == key else Statement(Seat(key, seat.owner, seat.account, seat.zone))
+    )
 
 
-def without_link(statements: Iterable[Statement], known: Iterable[Seat]) -> Missing | None:
+def find_missing_links(statements: Iterable[Statement], seats: Iterable[Seat]) -> Blocker | None:
     """Return the links that these operators lack, or None if they lack none."""
-    names = {seat.key: seat.owner for seat in known}
+    names = {seat.key: seat.owner for seat in seats}
     pairs = {
-        tuple(sorted((each.seat.owner, names[key])))
-        for each in statements
-        for key in each.unlinked
+        tuple(sorted((statement.seat.owner, names[key])))
+        for statement in statements
+        for key in statement.unlinked
         if key in names
     }
     if not pairs:
         return None
-    shown = "; ".join(" and ".join(pair) for pair in sorted(pairs)[:3])
-    more = f"; and {len(pairs) - 3} more" if len(pairs) > 3 else ""
+    pairs_text = "; ".join(" and ".join(pair) for pair in sorted(pairs)[:3])
+    suffix = f"; and {len(pairs) - 3} more" if len(pairs) > 3 else ""
     owners = tuple(sorted({owner for pair in pairs for owner in pair}))
     hint = "check that their hosts reach each other, and that they run an accepted build"
-    return Missing(f"attested links are missing ({shown}{more})", owners, hint)
+    return Blocker(f"attested links are missing ({pairs_text}{suffix})", owners, hint)
 
 
-async def ask(enclave: EnclaveClient, kind: str, body: Any = None) -> Any:
+async def call_enclave(enclave: EnclaveClient, kind: str, body: Any = None) -> Any:
     """Send the enclave one frame, and return its answer. Raises `Refused` or `Unavailable`."""
     return (await enclave.ask(Frame(kind, body))).unwrap()
 
 
-async def sights(enclave: EnclaveClient) -> dict[XOnlyKey, bool]:
+async def fetch_link_status(enclave: EnclaveClient) -> dict[XOnlyKey, bool]:
     """Return the members and the expected keys, and whether the enclave has a link to each.
 
     An enclave forgets the expected keys when it restarts. So an operator without a seat expects
     its own key too, and knows of a restart when this key is missing here.
     """
-    shown = RosterShown.from_fields(await ask(enclave, ROSTER_VIEW))
-    return {sight.key: sight.attested is not None for sight in shown.sights}
+    view = RosterShown.from_fields(await call_enclave(enclave, ROSTER_VIEW))
+    return {sight.key: sight.attested is not None for sight in view.sights}
 
 
-async def unlinked(
-    enclave: EnclaveClient, own: XOnlyKey, keys: Collection[XOnlyKey], seen: dict[XOnlyKey, bool]
+async def request_links(
+    enclave: EnclaveClient,
+    own_key: XOnlyKey,
+    keys: Collection[XOnlyKey],
+    link_status: dict[XOnlyKey, bool],
 ) -> tuple[XOnlyKey, ...]:
     """Let these keys link with the enclave, and return those without a link.
 
-    `seen` is the result of `sights()`.
+    `link_status` is the result of `fetch_link_status()`.
     """
-    if not seen.keys() >= set(keys):
-        await ask(enclave, ROSTER_EXPECT, [bytes(key) for key in keys])
-        seen = await sights(enclave)
-    return tuple(key for key in keys if key != own and not seen.get(key))
+    if not link_status.keys() >= set(keys):
+        await call_enclave(enclave, ROSTER_EXPECT, [bytes(key) for key in keys])
+        link_status = await fetch_link_status(enclave)
+    return tuple(key for key in keys if key != own_key and not link_status.get(key))

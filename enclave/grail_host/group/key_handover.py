@@ -34,59 +34,69 @@ from grail.protocol.requests.key_frames import (
 )
 from grail.types import OutPoint, XOnlyKey
 from grail_host.old_enclaves.closes import begin_epoch
-from grail_host.runtime.members import Held, Members, dealings_of, proof_of, require_quorum
+from grail_host.runtime.members import (
+    ConfirmedDealing,
+    Members,
+    dealings_of,
+    proof_of,
+    require_quorum,
+)
 
 
 @dataclass(frozen=True, slots=True)
-class _Parts:
+class _DealtParts:
     """The messages with the dealers' parts, from which the new members compute their shares.
 
-    The parts are encrypted to the keys in `firsts`, the first messages of the new members.
-    `good` maps each seat of the new roster to the dealers whose messages are valid for that seat.
+    The parts are encrypted to the keys in `first_messages`, the first messages of the new members.
+    `valid_dealers` maps each seat of the new roster to the dealers whose messages are valid for that seat.
     """
 
     dealers: Members
-    firsts: Sequence[object]
+    first_messages: Sequence[object]
     dealt: Sequence[Dealt]
-    good: Mapping[int, frozenset[int]]
+    valid_dealers: Mapping[int, frozenset[int]]
 
 
-async def pass_key_on(rosters: Sequence[Members], ids: Sequence[OutPoint], own: int) -> bool:
+async def hand_over_group_key(
+    rosters: Sequence[Members], roster_ids: Sequence[OutPoint], own_seat: int
+) -> bool:
     """Hand the key over to the newest roster.
 
-    `rosters` are all rosters on record, oldest first, and `ids` are their ids. A quorum of each
+    `rosters` are all rosters on record, oldest first, and `roster_ids` are their ids. A quorum of each
     roster has to be honest and to answer. Once every member of the newest roster holds a new share,
     the shares of earlier rosters are deleted. Finished steps are not repeated, so this function may
     be called at any time.
 
-    `own` is this host's seat in the newest roster. If a quorum already has the key, the key is
+    `own_seat` is this host's seat in the newest roster. If a quorum already has the key, the key is
     dealt again only if this host's own enclave has no share. Without this limit, one member that
     always claims to have no share could make all hosts deal the key again and again (threat F17).
 
     Returns whether all members of the newest roster have shares of the same dealing. Raises
     `Unavailable`.
     """
-    before, after = rosters[-2:]
-    known = await dealings_of(after)
-    if known and own in known[0][1]:
-        held, words = known[0]
+    old_members, new_members = rosters[-2:]
+    dealings = await dealings_of(new_members)
+    if dealings and own_seat in dealings[0][1]:
+        group, confirmations = dealings[0]
     else:  # this host's enclave has no share that fits the others' shares
         try:
-            held, words = await _deal_anew(rosters, own)
+            group, confirmations = await _reshare_key(rosters, own_seat)
         except Unavailable:
-            if not known:
+            if not dealings:
                 raise
-            held, words = next((each for each in known if own in each[1]), known[0])
-    told = proof_of((held, words), after)
-    await begin_epoch(before, after, ids, told)
-    if len(words) < len(after.terms.keys):
+            group, confirmations = next(
+                (dealing for dealing in dealings if own_seat in dealing[1]), dealings[0]
+            )
+    proof = proof_of((group, confirmations), new_members)
+    await begin_epoch(old_members, new_members, roster_ids, proof)
+    if len(confirmations) < len(new_members.terms.keys):
         return False
     for members in reversed(rosters):
-        await members.ask(Frame(KEY_FORGET, told), bool)
+        await members.ask(Frame(KEY_FORGET, proof), bool)
     return True
 
 
-async def _deal_anew(rosters: Sequence[Members], own: int) -> Held:
+async def _reshare_key(rosters: Sequence[Members], own_seat: int) -> ConfirmedDealing:
     """Have the key dealt to the newest roster. Returns the new dealing.
 
     The dealers are the members of the latest roster in which a quorum has shares. That is the
@@ -96,94 +106,126 @@ async def _deal_anew(rosters: Sequence[Members], own: int) -> Held:
         for group, _ in await dealings_of(dealers):
             # If too few members deal their shares, try another dealing.
             with suppress(Unavailable):
-                return await _dealt_by(dealers, group, rosters[-1], own)
+                return await _reshare_from_dealing(dealers, group, rosters[-1], own_seat)
     raise Unavailable(
         "no roster has a reachable quorum with shares of the same dealing",
         hint="check that the other operators' hosts are up, and read their logs",
     )
 
 
-async def _dealt_by(dealers: Members, group: bytes, after: Members, own: int) -> Held:
+async def _reshare_from_dealing(
+    dealers: Members, group: bytes, new_members: Members, own_seat: int
+) -> ConfirmedDealing:
     """Let `dealers` deal the key anew, from their shares of the dealing `group`."""
     terms = dealers.terms
-    join = Frame(KEY_JOIN, [after.terms.fields(), group])
-    joined = await after.ask(join, SignedFirst.from_fields)
-    nobody = SignedFirst(b"", b"")
-    members = range(1, len(after.terms.keys) + 1)
-    firsts = [joined.get(seat, nobody).fields() for seat in members]
-    reshare = Frame(KEY_RESHARE, [after.terms.fields(), group, firsts])
-    said = await dealers.ask(reshare, Dealt.from_fields)
+    join = Frame(KEY_JOIN, [new_members.terms.fields(), group])
+    firsts_by_seat = await new_members.ask(join, SignedFirst.from_fields)
+    empty_first = SignedFirst(b"", b"")
+    seats = range(1, len(new_members.terms.keys) + 1)
+    first_messages = [firsts_by_seat.get(seat, empty_first).fields() for seat in seats]
+    reshare = Frame(KEY_RESHARE, [new_members.terms.fields(), group, first_messages])
+    replies = await dealers.ask(reshare, Dealt.from_fields)
     # Accept an answer only if it names the seat that gave it. Otherwise a lying member could
     # replace the answers of other members.
-    dealt = [each for seat, each in said.items() if each.dealer == seat]
-    require_quorum(dealt, dealers, "dealt their shares anew")
+    deals = [deal for seat, deal in replies.items() if deal.dealer == seat]
+    require_quorum(deals, dealers, "dealt their shares anew")
     # Only the dealers need the attestation documents.
-    firsts = [replace(joined.get(seat, nobody), document=b"").fields() for seat in members]
-    every = [each.fields() for each in dealt]
-    good = await after.ask(Frame(KEY_CHECK, [terms.fields(), firsts, every]), read_dealers)
-    return await _taken(_Parts(dealers, firsts, dealt, good), after, own)
+    first_messages = [
+        replace(firsts_by_seat.get(seat, empty_first), document=b"").fields() for seat in seats
+    ]
+    deal_fields = [deal.fields() for deal in deals]
+    valid_dealers = await new_members.ask(
+        Frame(KEY_CHECK, [terms.fields(), first_messages, deal_fields]), read_dealers
+    )
+    return await _distribute_shares(
+        _DealtParts(dealers, first_messages, deals, valid_dealers), new_members, own_seat
+    )
 
 
-async def _taken(parts: _Parts, after: Members, own: int) -> Held:
+async def _distribute_shares(
+    parts: _DealtParts, new_members: Members, own_seat: int
+) -> ConfirmedDealing:
     """Let all new members compute their shares from the parts of the same dealers.
 
     A member counts as a liar if it received valid messages but does not confirm its share. Then the
     others try again with other dealers.
     """
-    dealers, dealt, good = parts.dealers, parts.dealt, parts.good
-    old, new = dealers.terms, after.terms
-    quarrels, liars = _quarrels(parts, new), set[XOnlyKey]()
+    dealers, deals, valid_dealers = parts.dealers, parts.dealt, parts.valid_dealers
+    old_terms, new_terms = dealers.terms, new_members.terms
+    disputes, liars = _find_disputes(parts, new_terms), set[XOnlyKey]()
     while True:
-        out = _left_out(quarrels, liars | quarrels[new.keys[own - 1]])
-        chosen = [each for each in dealt if old.keys[each.dealer - 1] not in out][: old.quorum]
-        require_quorum(
-            chosen, dealers, "dealt parts that are valid for this host's enclave and for the others"
+        excluded_keys = _choose_excluded_members(
+            disputes, liars | disputes[new_terms.keys[own_seat - 1]]
         )
-        wanted = {each.dealer for each in chosen}
-        able = {seat for seat in good if wanted <= good[seat] and new.keys[seat - 1] not in liars}
+        chosen_deals = [
+            deal for deal in deals if old_terms.keys[deal.dealer - 1] not in excluded_keys
+        ][: old_terms.quorum]
+        require_quorum(
+            chosen_deals,
+            dealers,
+            "dealt parts that are valid for this host's enclave and for the others",
+        )
+        dealer_seats = {deal.dealer for deal in chosen_deals}
+        ready_seats = {
+            seat
+            for seat in valid_dealers
+            if dealer_seats <= valid_dealers[seat] and new_terms.keys[seat - 1] not in liars
+        }
         # Ask only if enough members can take shares, because an enclave accepts new shares from the
         # same host only a few times.
-        if own not in able:
+        if own_seat not in ready_seats:
             raise Unavailable("this host's enclave cannot take its share from the chosen dealers")
-        require_quorum(able, after, "can take their shares")
-        body = [old.fields(), parts.firsts, [each.fields() for each in chosen]]
-        words = await after.ask(Frame(KEY_TAKE, body), read_word)
-        made, _ = words.get(own, (b"", b""))
-        held = {seat: word[1] for seat, word in words.items() if word[0] == made}
-        held = {seat: said for seat, said in held.items() if after.signed(seat, (made, said))}
-        if len(held) >= new.quorum:
-            return made, held
-        liars |= {new.keys[seat - 1] for seat in able - held.keys()}
+        require_quorum(ready_seats, new_members, "can take their shares")
+        body = [old_terms.fields(), parts.first_messages, [deal.fields() for deal in chosen_deals]]
+        replies = await new_members.ask(Frame(KEY_TAKE, body), read_word)
+        group, _ = replies.get(own_seat, (b"", b""))
+        confirmations = {seat: reply[1] for seat, reply in replies.items() if reply[0] == group}
+        confirmations = {
+            seat: signature
+            for seat, signature in confirmations.items()
+            if new_members.is_valid_confirmation(seat, (group, signature))
+        }
+        if len(confirmations) >= new_terms.quorum:
+            return group, confirmations
+        liars |= {new_terms.keys[seat - 1] for seat in ready_seats - confirmations.keys()}
 
 
-def _quarrels(parts: _Parts, new: KeyTerms) -> Mapping[XOnlyKey, set[XOnlyKey]]:
+def _find_disputes(parts: _DealtParts, new_terms: KeyTerms) -> Mapping[XOnlyKey, set[XOnlyKey]]:
     """For each member, the members with whom it disagrees. Members are named by their keys.
 
     A dealer and a new member disagree if the new member says that the dealer's message is invalid
     or missing. One of the two lies, or is cut off.
     """
-    found = defaultdict[XOnlyKey, set[XOnlyKey]](set)
-    for seat, holds in parts.good.items():
-        for each in parts.dealt:
-            if each.dealer not in holds:
-                dealer, member = parts.dealers.terms.keys[each.dealer - 1], new.keys[seat - 1]
-                found[dealer].add(member)
-                found[member].add(dealer)
-    return found
+    disputes = defaultdict[XOnlyKey, set[XOnlyKey]](set)
+    for seat, valid_dealers in parts.valid_dealers.items():
+        for deal in parts.dealt:
+            if deal.dealer not in valid_dealers:
+                dealer, member = parts.dealers.terms.keys[deal.dealer - 1], new_terms.keys[seat - 1]
+                disputes[dealer].add(member)
+                disputes[member].add(dealer)
+    return disputes
 
 
-def _left_out(
-    quarrels: Mapping[XOnlyKey, set[XOnlyKey]], known: Collection[XOnlyKey]
+def _choose_excluded_members(
+    disputes: Mapping[XOnlyKey, set[XOnlyKey]], already_excluded: Collection[XOnlyKey]
 ) -> set[XOnlyKey]:
     """Choose members to leave out, so that no two of the remaining members disagree.
 
-    The members in `known` are left out first. Then the member with the most disagreements is left
+    The members in `already_excluded` are left out first. Then the member with the most disagreements is left
     out, repeatedly, until no disagreement remains.
     """
-    out = set(known)
+    excluded = set(already_excluded)
     while True:
-        left = {key: len(with_ - out) for key, with_ in quarrels.items() if key not in out}
-        most = max(left.values(), default=0)
-        if most == 0:
-            return out
-        out.add(random.SystemRandom().choice([key for key in left if left[key] == most]))
+        dispute_counts = {
+            key: len(opponents - excluded)
+            for key, opponents in disputes.items()
+            if key not in excluded
+        }
+        max_count = max(dispute_counts.values(), default=0)
+        if max_count == 0:
+            return excluded
+        excluded.add(
+            random.SystemRandom().choice(
+                [key for key in dispute_counts if dispute_counts[key] == max_count]
+            )
+        )

@@ -42,61 +42,63 @@ from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
 from grail_host.runtime.periodic import run_periodically
 
-PAUSE: Final = 2.0
+POLL_SECONDS: Final = 2.0
 """Seconds between two calls of `look`, which notices a new roster."""
 
-ROUTINE: Final = 60.0
+COMPARE_SECONDS: Final = 60.0
 """Seconds between two comparisons with another member, while the roster stays the same."""
 
-TRIES: Final = 6
+MAX_ATTEMPTS: Final = 6
 """Number of attempts to fetch all entries of the previous roster, with exponential back-off. The
 routine comparisons continue afterwards."""
 
-LONGEST: Final = 30.0
+LIST_TIMEOUT: Final = 30.0
 """Timeout in seconds for a member's whole list of entries."""
 
-MOST: Final = 200
+MAX_ENTRIES_PER_SYNC: Final = 200
 """Maximum number of entries that one routine comparison fetches."""
 
 MAX_PAGES: Final = 512
 """Maximum number of pages in a member's list. A full keystore of the smallest entries has fewer."""
 
-NOBODY: Final = XOnlyKey(bytes(XOnlyKey.SIZE))
+LOWEST_KEY: Final = XOnlyKey(bytes(XOnlyKey.SIZE))
 """The lowest possible key. Asking for the entries after this key lists all entries."""
 
 Page = Annotated[tuple[tuple[XOnlyKey, U32], ...], Max(1_000)]
-Ask = Callable[[Frame], Awaitable[Reply]]
+SendFrame = Callable[[Frame], Awaitable[Reply]]
 
 log = logging.getLogger("grail_host")
 
 
 @dataclass(frozen=True, slots=True)
-class Holders:
+class EntryHolders:
     """The other members of a roster, by their numbers in a transport.
 
-    An entry is copied if `needed` of them list it.
+    An entry is copied if `threshold` of them list it.
     """
 
-    places: tuple[int, ...]
-    needed: int
+    indices: tuple[int, ...]
+    threshold: int
 
-    def vouched(self, versions: Mapping[int, int]) -> int:
-        """Return the highest version that `needed` members have reached, or -1 if there is none."""
-        found = sorted((versions.get(place, -1) for place in self.places), reverse=True)
-        return found[self.needed - 1] if len(found) >= self.needed else -1
+    def compute_vouched_version(self, versions: Mapping[int, int]) -> int:
+        """Return the highest version that `threshold` members have reached, or else -1."""
+        sorted_versions = sorted(
+            (versions.get(member, -1) for member in self.indices), reverse=True
+        )
+        return sorted_versions[self.threshold - 1] if len(sorted_versions) >= self.threshold else -1
 
 
 @dataclass(frozen=True, slots=True)
-class _Wanted:
+class _MissingEntry:
     """A missing entry, the members that list it, and how many of them must deliver it."""
 
     owner: XOnlyKey
     version: int
-    places: Sequence[int]
-    needed: int
+    holders: Sequence[int]
+    threshold: int
 
 
-ONE_MEMBER: Final = (Holders((0,), 1),)
+ONE_MEMBER: Final = (EntryHolders((0,), 1),)
 
 
 class EntryCopier:
@@ -108,129 +110,151 @@ class EntryCopier:
         self._roster: OutPoint | None = None
         self._tries_left = 0
         """Remaining attempts to inherit the entries of the roster before `_roster`."""
-        self._due = 0.0
-        self._chance = random.SystemRandom()
+        self._next_sync_at = 0.0
+        self._rng = random.SystemRandom()
 
     async def run(self) -> None:
-        """Call `look` at intervals until cancelled. Errors are logged."""
-        await run_periodically("entries of the keystore", self.look, PAUSE, spread=0.5)
+        """Call `sync_entries` at intervals until cancelled. Errors are logged."""
+        await run_periodically(
+            "entries of the keystore", self.sync_entries, POLL_SECONDS, spread=0.5
+        )
 
-    async def look(self) -> None:
+    async def sync_entries(self) -> None:
         """Copy missing entries, if the roster is new or a routine comparison is due.
 
         Raises `Unavailable`, `Refused` or `DecodeError`.
         """
         status, now = await self._enclave.status(), time.monotonic()
         if status.roster != self._roster and status.epoch and status.index is not None:
-            self._roster, self._tries_left, self._due = status.roster, TRIES, now
-        if now < self._due:
+            self._roster, self._tries_left, self._next_sync_at = status.roster, MAX_ATTEMPTS, now
+        if now < self._next_sync_at:
             return
         if not self._tries_left:
-            self._due = now + ROUTINE * self._chance.uniform(1, 1.5)
-            await self._compare(status)
+            self._next_sync_at = now + COMPARE_SECONDS * self._rng.uniform(1, 1.5)
+            await self._compare_with_random_member(status)
             return
-        self._due = now + PAUSE * 2.0 ** (TRIES - self._tries_left)
+        self._next_sync_at = now + POLL_SECONDS * 2.0 ** (MAX_ATTEMPTS - self._tries_left)
         self._tries_left -= 1
-        await self.inherit(status)
-        self._tries_left, self._due = 0, now + ROUTINE
+        await self.inherit_entries(status)
+        self._tries_left, self._next_sync_at = 0, now + COMPARE_SECONDS
         log.info("has the keystore's entries of the roster before epoch %d", status.epoch)
 
-    async def inherit(self, status: Status) -> None:
+    async def inherit_entries(self, status: Status) -> None:
         """Copy all entries of the previous roster. Raises `Unavailable` if some may be missing."""
-        keys, rosters = _others(status)
+        keys, rosters = _list_other_members(status)
         async with self._peers.ranked(keys) as transport:
-            heard, missing = await self._copy(transport, rosters, every=True)
-        before = status.seats[-2:][0]
-        answered = len(heard & set(rosters[0].places)) + (status.key in before.keys)
-        if missing or answered < before.quorum:
+            responders, missing_count = await self._copy_missing_entries(
+                transport, rosters, fetch_all=True
+            )
+        previous_seat = status.seats[-2:][0]
+        answer_count = len(responders & set(rosters[0].indices)) + (
+            status.key in previous_seat.keys
+        )
+        if missing_count or answer_count < previous_seat.quorum:
             raise Unavailable(
-                f"{answered} members of the previous roster listed their entries, expected "
-                f"{before.quorum}; {missing} listed entries are not copied yet",
+                f"{answer_count} members of the previous roster listed their entries, expected "
+                f"{previous_seat.quorum}; {missing_count} listed entries are not copied yet",
                 hint="keep the operators that left running until this host has their entries",
             )
 
-    async def _compare(self, status: Status) -> None:
+    async def _compare_with_random_member(self, status: Status) -> None:
         """Ask one member for its list. If it lists a missing entry, ask all members."""
-        keys, rosters = _others(status)
+        keys, rosters = _list_other_members(status)
         if not keys:
             return
-        own = {owner: version async for owner, version in listed(self._enclave.ask)}
+        own_versions = {
+            owner: version async for owner, version in iter_entry_versions(self._enclave.ask)
+        }
         async with self._peers.ranked(keys) as transport:
-            asked = partial(transport.ask, self._chance.randrange(len(keys)))
-            if await _newer(asked, own):
-                await self._copy(transport, rosters)
+            send_frame = partial(transport.ask, self._rng.randrange(len(keys)))
+            if await _list_newer_entries(send_frame, own_versions):
+                await self._copy_missing_entries(transport, rosters)
 
-    async def _copy(
-        self, others: Transport, rosters: Sequence[Holders] = ONE_MEMBER, *, every: bool = False
+    async def _copy_missing_entries(
+        self,
+        transport: Transport,
+        rosters: Sequence[EntryHolders] = ONE_MEMBER,
+        *,
+        fetch_all: bool = False,
     ) -> tuple[set[int], int]:
         """Copy the missing entries that enough members of one of these rosters list.
 
         Returns the members that gave their lists, and the number of entries that are still missing.
-        Without `every`, at most `MOST` entries are fetched. They are chosen at random, so entries
+        Without `fetch_all`, at most `MAX_ENTRIES_PER_SYNC` entries are fetched. They are chosen at random, so entries
         that this enclave refuses keep no others from being copied.
         """
-        own = {owner: version async for owner, version in listed(self._enclave.ask)}
+        own_versions = {
+            owner: version async for owner, version in iter_entry_versions(self._enclave.ask)
+        }
         offers, seconds = defaultdict[XOnlyKey, dict[int, int]](dict), dict[int, float]()
 
-        async def ask_for_list(place: int) -> None:
+        async def fetch_member_list(member: int) -> None:
             with suppress(GrailError):  # the other members have the entries too
-                for owner, version in await _newer(partial(others.ask, place), own):
-                    offers[owner][place] = version
-                seconds[place] = 0.0
+                for owner, version in await _list_newer_entries(
+                    partial(transport.ask, member), own_versions
+                ):
+                    offers[owner][member] = version
+                seconds[member] = 0.0
 
-        await asyncio.gather(*map(ask_for_list, {p for each in rosters for p in each.places}))
-        heard, wanted = set(seconds), []
+        await asyncio.gather(
+            *map(fetch_member_list, {p for roster in rosters for p in roster.indices})
+        )
+        responders, missing_entries = set(seconds), []
         for owner, versions in offers.items():
-            version, needed = max((roster.vouched(versions), roster.needed) for roster in rosters)
+            version, threshold = max(
+                (roster.compute_vouched_version(versions), roster.threshold) for roster in rosters
+            )
             if version >= 0:
-                places = [place for place in versions if versions[place] >= version]
-                wanted.append(_Wanted(owner, version, places, needed))
-        self._chance.shuffle(wanted)
-        settled = 0
-        for each in wanted if every else wanted[:MOST]:
-            settled += await self._fetch(others, each, seconds)
-        if settled:
-            log.info("fetched %d entries of the keystore", settled)
-        return heard, len(wanted) - settled
+                holders = [member for member in versions if versions[member] >= version]
+                missing_entries.append(_MissingEntry(owner, version, holders, threshold))
+        self._rng.shuffle(missing_entries)
+        copied_count = 0
+        for entry in missing_entries if fetch_all else missing_entries[:MAX_ENTRIES_PER_SYNC]:
+            copied_count += await self._copy_entry(transport, entry, seconds)
+        if copied_count:
+            log.info("fetched %d entries of the keystore", copied_count)
+        return responders, len(missing_entries) - copied_count
 
-    async def _fetch(self, others: Transport, wanted: _Wanted, seconds: dict[int, float]) -> bool:
+    async def _copy_entry(
+        self, transport: Transport, missing_entry: _MissingEntry, seconds: dict[int, float]
+    ) -> bool:
         """Copy one entry. Returns False if the enclave still needs it.
 
         `seconds` has the time that each member has taken so far. The quickest member is asked
         first. A member that does not deliver the entry that it listed is removed from `seconds`.
         """
-        owner, delivered = wanted.owner, list[tuple[int, Any]]()
-        for place in sorted(seconds.keys() & wanted.places, key=seconds.__getitem__):
-            began = time.monotonic()
+        owner, copies = missing_entry.owner, list[tuple[int, Any]]()
+        for member in sorted(seconds.keys() & missing_entry.holders, key=seconds.__getitem__):
+            started_at = time.monotonic()
             try:
-                raw = (await others.ask(place, Frame(KEYSTORE_GET, bytes(owner)))).unwrap()
+                raw = (await transport.ask(member, Frame(KEYSTORE_GET, bytes(owner)))).unwrap()
                 entry = read(Entry, raw, "entry")
             except GrailError:
                 entry = None
-            seconds[place] += time.monotonic() - began
-            if entry is None or entry.owner != owner or entry.version < wanted.version:
-                del seconds[place]
+            seconds[member] += time.monotonic() - started_at
+            if entry is None or entry.owner != owner or entry.version < missing_entry.version:
+                del seconds[member]
                 continue
-            delivered.append((place, raw))
-            if len(delivered) < wanted.needed:
+            copies.append((member, raw))
+            if len(copies) < missing_entry.threshold:
                 continue
             # One of these members is honest, and has counted an entry as long as the shortest.
-            shortest = min(delivered, key=lambda each: len(encode(each[1])))
-            refusal = (await store_copy(self._enclave.ask, shortest[1])).refusal
+            shortest = min(copies, key=lambda copy: len(encode(copy[1])))
+            rejection = (await store_entry_copy(self._enclave.ask, shortest[1])).refusal
             # After ReadersFixed and EntryOld, the enclave has another entry of this owner.
-            if refusal is None or refusal.rule in ("ReadersFixed", "EntryOld", "Busy"):
-                return refusal is None or refusal.rule != "Busy"
-            delivered.remove(shortest)
+            if rejection is None or rejection.rule in ("ReadersFixed", "EntryOld", "Busy"):
+                return rejection is None or rejection.rule != "Busy"
+            copies.remove(shortest)
             del seconds[shortest[0]]
         return False
 
 
-def _others(status: Status) -> tuple[list[XOnlyKey], list[Holders]]:
+def _list_other_members(status: Status) -> tuple[list[XOnlyKey], list[EntryHolders]]:
     """Return the keys of the other members of the last two rosters, and these rosters."""
     seats = status.seats[-2:]
     keys = sorted({key for seat in seats for key in seat.keys} - {status.key})
     return keys, [
-        Holders(
+        EntryHolders(
             tuple(keys.index(key) for key in seat.keys if key != status.key),
             len(seat.keys) - seat.quorum + 1,
         )
@@ -238,35 +262,43 @@ def _others(status: Status) -> tuple[list[XOnlyKey], list[Holders]]:
     ]
 
 
-async def _newer(ask: Ask, own: Mapping[XOnlyKey, int]) -> list[tuple[XOnlyKey, int]]:
-    """Return the owner and version of a member's entries that are newer than those in `own`."""
+async def _list_newer_entries(
+    send_frame: SendFrame, own_versions: Mapping[XOnlyKey, int]
+) -> list[tuple[XOnlyKey, int]]:
+    """Return the owner and version of a member's entries that are newer than `own_versions`."""
     try:
-        async with asyncio.timeout(LONGEST):
-            return [each async for each in listed(ask) if each[1] > own.get(each[0], -1)]
+        async with asyncio.timeout(LIST_TIMEOUT):
+            return [
+                entry
+                async for entry in iter_entry_versions(send_frame)
+                if entry[1] > own_versions.get(entry[0], -1)
+            ]
     except TimeoutError as exc:
-        raise Unavailable(f"a member's list of entries took longer than {LONGEST:g} s") from exc
+        raise Unavailable(
+            f"a member's list of entries took longer than {LIST_TIMEOUT:g} s"
+        ) from exc
 
 
-async def listed(ask: Ask) -> AsyncIterator[tuple[XOnlyKey, int]]:
+async def iter_entry_versions(send_frame: SendFrame) -> AsyncIterator[tuple[XOnlyKey, int]]:
     """Yield the owner and version of each entry of an enclave. Raises `GrailError`."""
-    after = NOBODY
+    cursor = LOWEST_KEY
     for _ in range(MAX_PAGES):
-        page = read(Page, (await ask(Frame(KEYSTORE_LIST, bytes(after)))).unwrap(), "list")
+        page = read(Page, (await send_frame(Frame(KEYSTORE_LIST, bytes(cursor)))).unwrap(), "list")
         if not page:
             return
         for owner, version in page:
-            if owner <= after:
+            if owner <= cursor:
                 raise DecodeError(
                     "entries: the list is not sorted, or begins before the requested key"
                 )
             yield owner, version
-            after = owner
+            cursor = owner
     raise DecodeError(f"entries: the list has more than {MAX_PAGES} pages")
 
 
-async def store_copy(ask: Ask, entry: Any) -> Reply:
+async def store_entry_copy(send_frame: SendFrame, entry: Any) -> Reply:
     """Give an enclave an entry that other operators store, and return its reply."""
-    reply = await ask(Frame(KEYSTORE_COPY, entry))
+    reply = await send_frame(Frame(KEYSTORE_COPY, entry))
     if reply.refusal is not None and reply.refusal.rule == "FrameInvalid":
-        return await ask(Frame(KEYSTORE_PUT, entry))  # the enclave is of an earlier version
+        return await send_frame(Frame(KEYSTORE_PUT, entry))  # the enclave is of an earlier version
     return reply

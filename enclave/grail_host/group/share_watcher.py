@@ -26,87 +26,95 @@ from grail.protocol.requests.frames import (
 from grail.protocol.requests.key_frames import CARRIED, KeyTerms, carried_frame, read_words
 from grail.quorum.transport import Transport
 from grail.types import OutPoint, XOnlyKey
-from grail_host.group.key_handover import pass_key_on
+from grail_host.group.key_handover import hand_over_group_key
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.members import Members
 from grail_host.runtime.peers import Peers
 from grail_host.runtime.periodic import run_periodically
 
-PAUSE = 1.0
+POLL_SECONDS = 1.0
 """Seconds between two calls of `look`."""
 
-TURN = 5.0
+TURN_SECONDS = 5.0
 """Seconds that each host gets for its attempt, before the next host tries."""
 
-LONGEST = 600.0
+MAX_BACKOFF_SECONDS = 600.0
 """Maximum number of seconds between two attempts, while a member is away."""
 
 log = logging.getLogger("grail_host")
 
 
 @dataclass(frozen=True, slots=True)
-class _ByMember:
+class _PermitTransport:
     """Sends frames to a roster's members, each with a permit that this host's enclave has signed.
 
-    `signatures` has one permit for each member. `places` has each member's index in `signatures`,
+    `signatures` has one permit for each member. `indices` has each member's index in `signatures`,
     which is also its number in `inner`.
     """
 
     inner: Transport
-    places: Sequence[int]
+    indices: Sequence[int]
     carrier: XOnlyKey
     signatures: Sequence[bytes]
 
     async def ask(self, operator: int, frame: Frame) -> Reply:
-        place = self.places[operator]
+        index = self.indices[operator]
         if frame.kind in CARRIED:
-            frame = carried_frame(self.carrier, self.signatures[place], frame)
-        return await self.inner.ask(place, frame)
+            frame = carried_frame(self.carrier, self.signatures[index], frame)
+        return await self.inner.ask(index, frame)
 
 
 class ShareWatcher:
     """Hands the key over to the newest roster when it is this host's turn."""
 
     def __init__(
-        self, enclave: EnclaveClient, peers: Peers, *, pause: float = PAUSE, turn: float = TURN
+        self,
+        enclave: EnclaveClient,
+        peers: Peers,
+        *,
+        pause: float = POLL_SECONDS,
+        turn: float = TURN_SECONDS,
     ) -> None:
         self._enclave = enclave
         self._peers = peers
         self._pause = pause
         self._turn = turn
-        self._done: OutPoint | None = None
-        self._next: tuple[OutPoint | None, float] = (None, 0.0)
+        self._completed_roster: OutPoint | None = None
+        self._next_attempt: tuple[OutPoint | None, float] = (None, 0.0)
         """The newest roster's id, and the time at which this host makes its next attempt."""
         self._tries = 0
 
     async def run(self) -> None:
-        """Call `look` at intervals until cancelled. Errors are logged."""
-        await run_periodically("the key's shares", self.look, self._pause, spread=0.2)
+        """Call `hand_over_if_due` at intervals until cancelled. Errors are logged."""
+        await run_periodically("the key's shares", self.hand_over_if_due, self._pause, spread=0.2)
 
-    async def look(self) -> None:
+    async def hand_over_if_due(self) -> None:
         """Hand the key over, if members lack it and it is this host's turn."""
         status = await self._enclave.status()
-        newest, place = status.roster, status.index
-        if place is None or not status.epoch:
+        roster_id, index = status.roster, status.index
+        if index is None or not status.epoch:
             return
-        if newest == self._done and status.seats[-1].begun:
+        if roster_id == self._completed_roster and status.seats[-1].begun:
             return  # finished, unless a restart makes the enclave begin the epoch again
-        if not await self._needed(status.seats):
-            self._done = newest
+        if not await self._may_need_handover(status.seats):
+            self._completed_roster = roster_id
             return
-        if self._next[0] != newest:
-            before = (place + status.epoch) % len(status.keys)  # each epoch has another order
-            self._next, self._tries = (newest, time.monotonic() + before * self._turn), 0
-        if time.monotonic() < self._next[1]:
+        if self._next_attempt[0] != roster_id:
+            hosts_ahead = (index + status.epoch) % len(status.keys)  # each epoch has another order
+            self._next_attempt, self._tries = (
+                (roster_id, time.monotonic() + hosts_ahead * self._turn),
+                0,
+            )
+        if time.monotonic() < self._next_attempt[1]:
             return
-        wait = min(self._turn * 2.0**self._tries, LONGEST)
+        wait = min(self._turn * 2.0**self._tries, MAX_BACKOFF_SECONDS)
         self._tries += 1
-        self._next = newest, time.monotonic() + wait
-        if await self._carry(status):
-            self._done = newest
+        self._next_attempt = roster_id, time.monotonic() + wait
+        if await self._run_handover(status):
+            self._completed_roster = roster_id
             log.info("the roster of epoch %d has the key", status.epoch)
 
-    async def _needed(self, seats: Sequence[EpochSeat]) -> bool:
+    async def _may_need_handover(self, seats: Sequence[EpochSeat]) -> bool:
         """Whether there may be something to do for this host.
 
         True if the enclave lacks its share of the key, or has not begun to vote in the newest
@@ -115,45 +123,49 @@ class ShareWatcher:
         the roster has no earlier shares that could show this, so the answer is always True for it.
         """
         *earlier, newest = (seat for seat in seats if seat.index is not None)
-        if not earlier or not newest.begun or not await self._held(newest):
+        if not earlier or not newest.begun or not await self._has_share(newest):
             return True
-        others = [seat for seat in earlier if _terms(seat) != _terms(newest)]
-        return any([await self._held(seat) for seat in others])
+        others = [seat for seat in earlier if _make_key_terms(seat) != _make_key_terms(newest)]
+        return any([await self._has_share(seat) for seat in others])
 
-    async def _held(self, seat: EpochSeat) -> bool:
-        reply = await self._enclave.ask(Frame(KEY_GROUP, _terms(seat).fields()))
+    async def _has_share(self, seat: EpochSeat) -> bool:
+        reply = await self._enclave.ask(Frame(KEY_GROUP, _make_key_terms(seat).fields()))
         return bool(read_words(reply.unwrap()))
 
-    async def _carry(self, status: Status) -> bool:
+    async def _run_handover(self, status: Status) -> bool:
         """Hand the key over. Returns whether all members got shares from the same handover."""
         keys = sorted({key for seat in status.seats for key in seat.keys})
-        signed = await self._enclave.ask(Frame(KEY_CARRIER, [bytes(key) for key in keys]))
-        signatures = signed.unwrap()
+        reply = await self._enclave.ask(Frame(KEY_CARRIER, [bytes(key) for key in keys]))
+        signatures = reply.unwrap()
         if not isinstance(signatures, list) or len(signatures) != len(keys):
             raise Unavailable("the enclave did not sign its host's permissions for the handover")
         async with self._peers.ranked(keys) as transport:
             rosters = []
             for seat in status.seats:
-                places = tuple(map(keys.index, seat.keys))
-                members = _ByMember(transport, places, status.key, signatures)
-                rosters.append(Members.of(seat, members, status))
-            own = status.seats[-1].keys.index(status.key) + 1
-            await self._wait_for_record(rosters[-1], status)
-            return await pass_key_on(rosters, [seat.roster for seat in status.seats], own)
+                indices = tuple(map(keys.index, seat.keys))
+                member_transport = _PermitTransport(transport, indices, status.key, signatures)
+                rosters.append(Members.of(seat, member_transport, status))
+            own_seat = status.seats[-1].keys.index(status.key) + 1
+            await self._wait_until_roster_recorded(rosters[-1], status)
+            return await hand_over_group_key(
+                rosters, [seat.roster for seat in status.seats], own_seat
+            )
 
-    async def _wait_for_record(self, members: Members, status: Status) -> None:
+    async def _wait_until_roster_recorded(self, members: Members, status: Status) -> None:
         """Wait briefly until all members have the newest roster on record.
 
         A member that does not know the roster yet refuses its share, and would need another
         handover.
         """
-        until = time.monotonic() + self._turn
-        while time.monotonic() < until:
-            said = await members.ask(Frame(STATUS), Status.from_fields)
-            if all((each.epoch or 0) >= (status.epoch or 0) for each in said.values()):
+        deadline = time.monotonic() + self._turn
+        while time.monotonic() < deadline:
+            statuses = await members.ask(Frame(STATUS), Status.from_fields)
+            if all(
+                (peer_status.epoch or 0) >= (status.epoch or 0) for peer_status in statuses.values()
+            ):
                 return
             await asyncio.sleep(min(self._pause, 0.2))
 
 
-def _terms(seat: EpochSeat) -> KeyTerms:
+def _make_key_terms(seat: EpochSeat) -> KeyTerms:
     return KeyTerms(seat.keys, seat.quorum)

@@ -27,7 +27,7 @@ class TlsIdentity:
         return ssl.DER_cert_to_PEM_cert(self.certificate).encode()
 
 
-def new_identity(name: str = "") -> TlsIdentity:
+def generate_tls_identity(name: str = "") -> TlsIdentity:
     """Make a P-256 key and a self-signed certificate. Raises `InvalidInput`.
 
     `name` is the host name or IP address in the host's URL. Wallets and peers ignore it, but other
@@ -46,20 +46,20 @@ def new_identity(name: str = "") -> TlsIdentity:
         subject, subject, key.public_key(), x509.random_serial_number(), NOT_BEFORE, NOT_AFTER
     ).add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
     if name:
-        named: x509.GeneralName
+        alt_name: x509.GeneralName
         try:
-            named = x509.IPAddress(ipaddress.ip_address(name))
+            alt_name = x509.IPAddress(ipaddress.ip_address(name))
         except ValueError:
-            named = x509.DNSName(_ascii(name))
-        builder = builder.add_extension(x509.SubjectAlternativeName([named]), critical=False)
+            alt_name = x509.DNSName(_encode_idna(name))
+        builder = builder.add_extension(x509.SubjectAlternativeName([alt_name]), critical=False)
     secret = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
-    signed = builder.sign(key, hashes.SHA256())
-    return TlsIdentity(secret, signed.public_bytes(serialization.Encoding.DER))
+    certificate = builder.sign(key, hashes.SHA256())
+    return TlsIdentity(secret, certificate.public_bytes(serialization.Encoding.DER))
 
 
-def _ascii(name: str) -> str:
+def _encode_idna(name: str) -> str:
     try:
         return name.encode("idna").decode()
     except UnicodeError as exc:
@@ -76,7 +76,7 @@ def read_certificate(path: Path) -> bytes:
         raise InvalidInput(f"certificate {path}: expected one certificate in PEM") from exc
 
 
-def server_context(key: Path, certificate: Path) -> ssl.SSLContext:
+def create_server_ssl_context(key: Path, certificate: Path) -> ssl.SSLContext:
     """The TLS settings of a host with these PEM files. Raises `InvalidInput`."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2  # some health checks do not speak 1.3

@@ -31,26 +31,26 @@ from grail_enclave.system.streams import Streams, connect, send
 ANSWER_SECONDS = 30.0
 """Timeout for the reply to one frame. It is long because a large request needs many checks."""
 
-CONNECTIONS = 4
+MAX_ENCLAVE_CONNECTIONS = 4
 """Maximum number of connections. A few suffice, because the enclave answers one frame at a time."""
 
 START_SECONDS = 120.0
 """Seconds that an enclave may take to start before the host warns. Hosts start before enclaves."""
 
-STARTING = "the enclave is down: it has not started yet"
+STARTING_MESSAGE = "the enclave is down: it has not started yet"
 
 log = logging.getLogger("grail_host")
 
-_ASK_STATUS = Frame(STATUS).raw
+_STATUS_FRAME = Frame(STATUS).raw
 
 
-def level_of(error: Exception) -> int:
-    """The level at which to log an error. An enclave that is still starting is no fault."""
-    return logging.DEBUG if str(error) == STARTING else logging.WARNING
+def choose_log_level(error: Exception) -> int:
+    """Return the log level for an error: DEBUG if the enclave is only still starting."""
+    return logging.DEBUG if str(error) == STARTING_MESSAGE else logging.WARNING
 
 
 @lru_cache(maxsize=8)  # a host asks several times a second, and the status rarely changes
-def _status(reply: bytes) -> Status:
+def _parse_status_reply(reply: bytes) -> Status:
     return Status.from_fields(Reply.parse(reply).unwrap())
 
 
@@ -63,7 +63,7 @@ class EnclaveClient(ABC):
 
     async def status(self) -> Status:
         """The enclave's status. Raises `Unavailable`, `Refused` or `DecodeError`."""
-        return _status(await self.ask_raw(_ASK_STATUS))
+        return _parse_status_reply(await self.ask_raw(_STATUS_FRAME))
 
     async def has_share(self, terms: KeyTerms) -> bool:
         """Whether the enclave has a share of the group key for this roster. Raises as `status`."""
@@ -98,45 +98,47 @@ class TransportClient(EnclaveClient):
 
 
 class SocketClient(EnclaveClient):
-    """A connection over a unix socket or vsock, for `CONNECTIONS` callers at a time."""
+    """A connection over a unix socket or vsock, for `MAX_ENCLAVE_CONNECTIONS` callers at once."""
 
     def __init__(self, path: Address, *, seconds: float = ANSWER_SECONDS) -> None:
         self._path = path
-        self._seconds = seconds
+        self._timeout = seconds
         self._idle: list[Streams] = []
-        self._turns = asyncio.Semaphore(CONNECTIONS)
-        self._made = time.monotonic()
-        self._up: bool | None = None  # None until the first answer
+        self._semaphore = asyncio.Semaphore(MAX_ENCLAVE_CONNECTIONS)
+        self._created_at = time.monotonic()
+        self._is_up: bool | None = None  # None until the first answer
 
     async def ask_raw(self, frame: bytes) -> bytes:
         """Send the bytes of a frame and return the bytes of the reply. Raises `Unavailable`."""
-        async with self._turns:
+        async with self._semaphore:
             try:
-                async with asyncio.timeout(self._seconds):
-                    reply = await self._exchange(frame)
+                async with asyncio.timeout(self._timeout):
+                    reply = await self._send_with_reconnect(frame)
             except TimeoutError as exc:
-                raise Unavailable(f"the enclave gave no answer in {self._seconds:g} s") from exc
+                raise Unavailable(f"the enclave gave no answer in {self._timeout:g} s") from exc
             except (OSError, EOFError) as exc:
-                early = self._up is None and time.monotonic() < self._made + START_SECONDS
-                if early and isinstance(exc, FileNotFoundError | ConnectionRefusedError):
-                    raise Unavailable(STARTING) from exc
-                self._up = False
+                is_starting = (
+                    self._is_up is None and time.monotonic() < self._created_at + START_SECONDS
+                )
+                if is_starting and isinstance(exc, FileNotFoundError | ConnectionRefusedError):
+                    raise Unavailable(STARTING_MESSAGE) from exc
+                self._is_up = False
                 reason = getattr(exc, "strerror", None) or "the connection was cut"
                 raise Unavailable(f"the enclave is down: {reason}") from exc
-        if not self._up:
+        if not self._is_up:
             log.info("the enclave is up")
-        self._up = True
+        self._is_up = True
         return reply
 
-    async def _exchange(self, frame: bytes) -> bytes:
+    async def _send_with_reconnect(self, frame: bytes) -> bytes:
         while self._idle:
             try:
-                return await self._once(*self._idle.pop(), frame)
+                return await self._send_on_connection(*self._idle.pop(), frame)
             except (OSError, EOFError):
                 continue  # the enclave closed this connection, so try another one
-        return await self._once(*await connect(self._path), frame)
+        return await self._send_on_connection(*await connect(self._path), frame)
 
-    async def _once(
+    async def _send_on_connection(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, frame: bytes
     ) -> bytes:
         try:

@@ -27,13 +27,13 @@ from grail.protocol.requests.key_frames import (
 )
 from grail.quorum.transport import Transport
 
-Held = tuple[bytes, dict[int, bytes]]
+ConfirmedDealing = tuple[bytes, dict[int, bytes]]
 """The public data of a dealing, and the signatures of the members who hold a share, by seat."""
 
 Read = TypeVar("Read")
 
-LATE = 2.0
-"""Once a quorum has answered, after t seconds, wait another t + `LATE` seconds for the others."""
+GRACE_SECONDS = 2.0
+"""Once a quorum has answered, after t seconds, wait another t + `GRACE_SECONDS` seconds for the others."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,38 +62,38 @@ class Members:
     ) -> Members:
         """The members of a roster that an enclave has on record. `seats` selects some of them."""
         terms = KeyTerms(roster.keys, roster.quorum)
-        chosen = tuple(seats or range(1, len(roster.keys) + 1))
-        return cls(terms, transport, chosen, status.network, status.seats[-1].epoch)
+        selected_seats = tuple(seats or range(1, len(roster.keys) + 1))
+        return cls(terms, transport, selected_seats, status.network, status.seats[-1].epoch)
 
-    async def ask(self, frame: Frame, read: Callable[[Any], Read]) -> dict[int, Read]:
-        """Send a request to all members. Returns the answers by seat, without refusals."""
+    async def ask(self, frame: Frame, parse_reply: Callable[[Any], Read]) -> dict[int, Read]:
+        """Send a request to all members. Returns the answers by seat, without rejections."""
         answers: dict[int, Read] = {}
-        began, left = anyio.current_time(), set(self.seats) - self._silent
-        most = len(left) - self.terms.quorum
+        started_at, pending_seats = anyio.current_time(), set(self.seats) - self._silent
+        pending_at_quorum = len(pending_seats) - self.terms.quorum
 
         async with anyio.create_task_group() as group:
 
-            async def one(seat: int) -> None:
+            async def ask_member(seat: int) -> None:
                 try:
                     reply = await self.transport.ask(self.seats.index(seat), frame)
-                    answers[seat] = read(reply.unwrap())
+                    answers[seat] = parse_reply(reply.unwrap())
                 except Unavailable:
                     return
                 except GrailError:
                     pass
-                left.discard(seat)
-                if len(left) == most:
+                pending_seats.discard(seat)
+                if len(pending_seats) == pending_at_quorum:
                     now = anyio.current_time()
-                    group.cancel_scope.deadline = now + (now - began) + LATE
+                    group.cancel_scope.deadline = now + (now - started_at) + GRACE_SECONDS
 
-            for seat in sorted(left):
-                group.start_soon(one, seat)
-        self._silent.update(left)
+            for seat in sorted(pending_seats):
+                group.start_soon(ask_member, seat)
+        self._silent.update(pending_seats)
         return dict(sorted(answers.items()))
 
-    def signed(self, seat: int, word: Word) -> bool:
-        """Whether the member's enclave has signed `word`, its confirmation that it has a share."""
-        group, signature = word
+    def is_valid_confirmation(self, seat: int, confirmation: Word) -> bool:
+        """Whether the member's enclave has signed this confirmation that it has a share."""
+        group, signature = confirmation
         digest = self.terms.held_digest(self.network, self.epoch, group)
         try:
             schnorr.verify(self.terms.keys[seat - 1], digest, signature)
@@ -102,32 +102,36 @@ class Members:
         return True
 
 
-async def dealings_of(members: Members) -> list[Held]:
+async def dealings_of(members: Members) -> list[ConfirmedDealing]:
     """The dealings of which a quorum of the members holds shares.
 
     The dealing with the most members comes first. If several dealings have the same number of
     members, all hosts choose the same order.
     """
     answers = await members.ask(Frame(KEY_GROUP, members.terms.fields()), read_words)
-    found: dict[bytes, dict[int, bytes]] = {}
-    for seat, said in answers.items():
-        for word in said:
-            if members.signed(seat, word):
-                found.setdefault(word[0], {})[seat] = word[1]
-    enough = [held for held in found.items() if len(held[1]) >= members.terms.quorum]
-    return sorted(enough, key=lambda held: (-len(held[1]), held[0]))
+    signatures_by_group: dict[bytes, dict[int, bytes]] = {}
+    for seat, confirmations in answers.items():
+        for confirmation in confirmations:
+            if members.is_valid_confirmation(seat, confirmation):
+                signatures_by_group.setdefault(confirmation[0], {})[seat] = confirmation[1]
+    dealings = [
+        dealing
+        for dealing in signatures_by_group.items()
+        if len(dealing[1]) >= members.terms.quorum
+    ]
+    return sorted(dealings, key=lambda dealing: (-len(dealing[1]), dealing[0]))
 
 
-def proof_of(held: Held, members: Members) -> Sequence[object]:
+def proof_of(dealing: ConfirmedDealing, members: Members) -> Sequence[object]:
     """The proof of who holds a share of a dealing, as fields for a frame."""
-    group, words = held
-    return [group, [words.get(seat, b"") for seat in range(1, len(members.terms.keys) + 1)]]
+    group, signatures = dealing
+    return [group, [signatures.get(seat, b"") for seat in range(1, len(members.terms.keys) + 1)]]
 
 
-def require_quorum(answers: Sized, members: Members, what: str) -> None:
-    """Raise `Unavailable` if fewer members than a quorum did `what`."""
+def require_quorum(answers: Sized, members: Members, action: str) -> None:
+    """Raise `Unavailable` if fewer members than a quorum did `action`."""
     if len(answers) < members.terms.quorum:
         raise Unavailable(
-            f"only {len(answers)} members {what}, expected {members.terms.quorum}",
+            f"only {len(answers)} members {action}, expected {members.terms.quorum}",
             hint="check that the other operators' hosts are up, and read their logs",
         )

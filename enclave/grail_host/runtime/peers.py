@@ -24,35 +24,35 @@ Connect = Callable[[Sequence[Host]], AbstractAsyncContextManager[Transport]]
 
 
 @dataclass(frozen=True, slots=True)
-class Cut:
+class PartitionFile:
     """A file with the URLs of hosts to treat as unreachable, to simulate a network partition."""
 
     path: Path
 
-    def check(self, host: Host) -> None:
+    def check_reachable(self, host: Host) -> None:
         """Raise `Unavailable` if the file contains the URL of this host."""
         try:
-            named = json.loads(self.path.read_bytes())
+            blocked_urls = json.loads(self.path.read_bytes())
         except (OSError, ValueError):
             return
-        if isinstance(named, list) and host.url in named:
+        if isinstance(blocked_urls, list) and host.url in blocked_urls:
             raise Unavailable(f"{host.url} is out of reach: the network is partitioned")
 
 
 @dataclass(frozen=True, slots=True)
-class _Reaching:
-    """A transport that treats the hosts listed in `cut` as unreachable."""
+class _PartitionedTransport:
+    """A transport that treats the hosts listed in `partition` as unreachable."""
 
     inner: Transport
     hosts: tuple[Host, ...]
-    cut: Cut
+    partition: PartitionFile
 
     async def ask(self, operator: int, frame: Frame) -> Reply:
-        self.cut.check(self.hosts[operator])
+        self.partition.check_reachable(self.hosts[operator])
         return await self.inner.ask(operator, frame)
 
     async def post(self, operator: int, path: str, body: bytes) -> bytes:
-        self.cut.check(self.hosts[operator])
+        self.partition.check_reachable(self.hosts[operator])
         return await cast(HostTransport, self.inner).post(operator, path, body)
 
 
@@ -63,28 +63,32 @@ class Peers:
         self,
         hosts: Sequence[Host],
         connect: Connect = HttpTransport,
-        renewed: Callable[[], Sequence[Host]] | None = None,
-        cut: Cut | None = None,
+        reload_hosts: Callable[[], Sequence[Host]] | None = None,
+        partition: PartitionFile | None = None,
     ) -> None:
-        """`renewed` returns the current list of hosts, which changes as operators come and go."""
+        """`reload_hosts` returns the current hosts, which change as operators come and go."""
         self.hosts = tuple(hosts)
-        self._bare = connect
-        self._renewed = renewed
-        self._cut = cut
+        self._open_transport = connect
+        self._reload_hosts = reload_hosts
+        self._partition = partition
 
-    def renew(self) -> tuple[Host, ...]:
+    def refresh_hosts(self) -> tuple[Host, ...]:
         """Read the list of hosts again, and return it."""
-        if self._renewed is not None:
+        if self._reload_hosts is not None:
             with contextlib.suppress(GrailError):  # if the file is half written, keep the old list
-                self.hosts = tuple(self._renewed())
+                self.hosts = tuple(self._reload_hosts())
         return self.hosts
 
     @contextlib.asynccontextmanager
     async def _connect(self, hosts: Sequence[Host]) -> AsyncIterator[Transport]:
-        async with self._bare(hosts) as transport:
-            yield transport if self._cut is None else _Reaching(transport, (*hosts,), self._cut)
+        async with self._open_transport(hosts) as transport:
+            yield (
+                transport
+                if self._partition is None
+                else _PartitionedTransport(transport, (*hosts,), self._partition)
+            )
 
-    def connected(self) -> AbstractAsyncContextManager[Transport]:
+    def connect_all(self) -> AbstractAsyncContextManager[Transport]:
         """Open connections to all hosts. They are numbered in the order of `hosts`."""
         return self._connect(self.hosts)
 
@@ -96,19 +100,21 @@ class Peers:
         that lies about the key cannot sign as another operator, but it could withhold that
         operator's messages. So a key that a host reports never overrides a key in the settings.
         """
-        self.renew()
-        found = {host.key: host for host in self.hosts if host.key is not None}
-        unknown = [host for host in self.hosts if host.key is None]
-        async with self._connect(unknown) as transport:
+        self.refresh_hosts()
+        hosts_by_key = {host.key: host for host in self.hosts if host.key is not None}
+        keyless_hosts = [host for host in self.hosts if host.key is None]
+        async with self._connect(keyless_hosts) as transport:
 
-            async def ask(number: int) -> None:
+            async def fetch_host_key(index: int) -> None:
                 try:
                     async with asyncio.timeout(STATUS_SECONDS):
-                        reply = await transport.ask(number, Frame(STATUS))
-                    found.setdefault(Status.from_fields(reply.unwrap()).key, unknown[number])
+                        reply = await transport.ask(index, Frame(STATUS))
+                    hosts_by_key.setdefault(
+                        Status.from_fields(reply.unwrap()).key, keyless_hosts[index]
+                    )
                 except (GrailError, TimeoutError):
                     return  # hosts that do not answer are left out
 
-            await asyncio.gather(*(ask(number) for number in range(len(unknown))))
-        async with self._connect([found.get(key, NOBODY) for key in keys]) as transport:
+            await asyncio.gather(*(fetch_host_key(index) for index in range(len(keyless_hosts))))
+        async with self._connect([hosts_by_key.get(key, NOBODY) for key in keys]) as transport:
             yield transport

@@ -8,30 +8,30 @@ import random
 from collections.abc import Awaitable, Callable
 
 from grail.errors import GrailError
-from grail_host.runtime.enclave_client import level_of
+from grail_host.runtime.enclave_client import choose_log_level
 
 log = logging.getLogger("grail_host")
 
 
 async def run_periodically(
-    what: str, look: Callable[[], Awaitable[float | None]], pause: float, *, spread: float = 0.0
+    label: str, poll: Callable[[], Awaitable[float | None]], pause: float, *, spread: float = 0.0
 ) -> None:
-    """Call `look` until cancelled. An error that repeats is logged only once.
+    """Call `poll` until cancelled. An error that repeats is logged only once.
 
-    `look` may return the number of seconds until the next call. The default is `pause`. Each pause
+    `poll` may return the number of seconds until the next call. The default is `pause`. Each pause
     is extended by a random part, up to `spread` times the pause, so that the hosts do not all call
     at the same time.
     """
-    said = ""
+    last_error = ""
     while True:
         wait = pause
         try:
-            wait = await look() or pause
-            said = ""
+            wait = await poll() or pause
+            last_error = ""
         except GrailError as exc:
-            if str(exc) != said:
-                said = str(exc)
-                log.log(level_of(exc), "%s: %s", what, said)
+            if str(exc) != last_error:
+                last_error = str(exc)
+                log.log(choose_log_level(exc), "%s: %s", label, last_error)
         except Exception:  # a bug: the host continues, and calls `look` again
-            log.exception("%s", what)
+            log.exception("%s", label)
         await asyncio.sleep(wait * random.SystemRandom().uniform(1, 1 + spread))

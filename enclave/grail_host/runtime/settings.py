@@ -19,7 +19,7 @@ from grail.protocol.requests.apps import Sizes
 LOOPBACK = "127.0.0.1"
 """The only address at which a host listens, unless `public` or `metrics` names one (threat D4)."""
 
-MIN_TOKEN = 32
+MIN_TOKEN_LENGTH = 32
 """Minimum number of characters of an access token: 128 bits in hex."""
 
 METRICS_PORT = 9_464
@@ -69,7 +69,7 @@ class KeySettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class PublicSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The settings of a host that strangers may call (docs/protocol.md, "Who may call a host").
+    """The settings of a host that anybody may call (docs/protocol.md, "Who may call a host").
 
     - `url`: the URL at which others reach the host. Behind a load balancer, its port may differ
       from the port at which the host listens
@@ -90,7 +90,7 @@ class PublicSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     megabytes: int = 300
 
     @property
-    def name(self) -> str:
+    def hostname(self) -> str:
         """The host name in `url`, as a client writes it into the header `Host`."""
         return (urlsplit(self.url).hostname or "").encode("idna").decode()
 
@@ -100,7 +100,7 @@ class PublicSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             is_local = ipaddress.ip_address(self.address).is_loopback
             for proxy in self.proxies:
                 ipaddress.ip_network(proxy)
-            scheme, name = urlsplit(self.url).scheme, self.name
+            scheme, name = urlsplit(self.url).scheme, self.hostname
         except ValueError as exc:
             raise InvalidInput(f"public: {exc}") from exc
         if scheme not in ("http", "https") or not name:
@@ -138,9 +138,9 @@ class MetricsSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             raise InvalidInput(f"metrics.address: {exc}") from exc
         if not 0 < self.port < 1 << 16 or self.port == api_port:
             raise InvalidInput(f"metrics.port: got {self.port}, expected a port beside the API's")
-        if len(self.token) < MIN_TOKEN or self.token in api_tokens:
+        if len(self.token) < MIN_TOKEN_LENGTH or self.token in api_tokens:
             raise InvalidInput(
-                f"metrics.token: expected at least {MIN_TOKEN} characters, and no token of the API",
+                f"metrics.token: expected at least {MIN_TOKEN_LENGTH} characters, and no token of the API",
                 hint="make one with `openssl rand -hex 16`",
             )
 
@@ -212,7 +212,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def app_megabytes(self) -> Sizes:
-        """The sizes of the three rooms for apps."""
+        """The capacities for apps' bundles, descriptions and keys."""
         return Sizes(
             self.app_bundles_megabytes, self.app_descriptions_megabytes, self.app_keys_megabytes
         )
@@ -257,8 +257,8 @@ def check_settings(settings: Settings) -> None:
     if settings.public is not None:
         settings.public.check()
         tokens = tokens if settings.token else tokens[1:]
-    if any(len(token) < MIN_TOKEN for token in tokens):
-        raise InvalidInput(f"a token has fewer than {MIN_TOKEN} characters")
+    if any(len(token) < MIN_TOKEN_LENGTH for token in tokens):
+        raise InvalidInput(f"a token has fewer than {MIN_TOKEN_LENGTH} characters")
     if not 0 < settings.port < 1 << 16:
         raise InvalidInput(f"port {settings.port} is out of range")
     if settings.metrics is not None:

@@ -13,7 +13,7 @@ IPV6_PREFIX = 64
 
 
 def parse_address(text: str) -> IPv4Address | IPv6Address | None:
-    """The IP address in a text, or None. An IPv4 address in IPv6's notation counts as IPv4."""
+    """Parse an IP address, or return None. An IPv4 address in IPv6's notation counts as IPv4."""
     try:
         address = ipaddress.ip_address(text)
     except ValueError:
@@ -21,7 +21,7 @@ def parse_address(text: str) -> IPv4Address | IPv6Address | None:
     return (address.ipv4_mapped or address) if isinstance(address, IPv6Address) else address
 
 
-def requester_at(text: str) -> str:
+def address_to_quota_key(text: str) -> str:
     """The name under which the caller at an IP address is counted."""
     address = parse_address(text)
     if isinstance(address, IPv6Address):
@@ -36,21 +36,21 @@ class Proxies:
     networks: tuple[IPv4Network | IPv6Network, ...] = ()
 
     @classmethod
-    def of(cls, networks: Iterable[str]) -> Self:
+    def from_networks(cls, networks: Iterable[str]) -> Self:
         """The proxies at these addresses or networks, such as `10.0.0.0/24`."""
-        return cls(tuple(ipaddress.ip_network(each) for each in networks))
+        return cls(tuple(ipaddress.ip_network(network) for network in networks))
 
     def __contains__(self, text: str) -> bool:
         address = parse_address(text)
         return address is not None and any(address in network for network in self.networks)
 
-    def caller(self, connected: str, forwarded: str) -> str:
+    def resolve_client_address(self, socket_address: str, forwarded_for: str) -> str:
         """The caller's address, given that of the connection and the header `X-Forwarded-For`.
 
         Each proxy appends the address from which it was called. So the last address that is no
         proxy's is the caller's. The caller may have invented all addresses before it.
         """
-        hops, caller = forwarded.split(","), connected
+        hops, caller = forwarded_for.split(","), socket_address
         while hops and caller in self:
             hop = hops.pop().strip()
             if parse_address(hop) is None:

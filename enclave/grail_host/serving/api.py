@@ -1,6 +1,6 @@
 """The host's HTTP API: CBOR requests (frames) for the enclave, and a few JSON requests to the host.
 
-Each path is one `Endpoint`. The routes and the OpenAPI description are both made from the list of
+Each path is one `HostEndpoint`. The routes and the OpenAPI description are both made from the list of
 endpoints, so they always agree. Every request gets a response of limited size within a limited
 time.
 """
@@ -21,13 +21,13 @@ from grail.node import clusters
 from grail.protocol.requests import apps, files, frames
 from grail.protocol.requests.frames import MAX_FRAME, Frame
 from grail_host.chain.follower import NodeBehind
-from grail_host.serving.access_checks import ADDRESS, KNOWN, Callers
+from grail_host.serving.access_checks import SCOPE_ADDRESS, SCOPE_TOKEN_NAME, Callers
 from grail_host.serving.enclave_turns import EnclaveTurns
-from grail_host.serving.error_responses import answer_to, problem
+from grail_host.serving.error_responses import error_to_response, make_problem_response
 from grail_host.serving.keystore_quota import KeystoreQuota
 from grail_host.serving.pool_queues import TurnAnswer, TurnAsked, TurnDone
 from grail_host.serving.quota import Quota
-from grail_host.serving.service import REQUESTS, SUMMARIES, HostService
+from grail_host.serving.service import RELAYED_FRAMES, REQUESTS, HostService
 
 CBOR = "application/cbor"
 JSON = "application/json"
@@ -35,7 +35,7 @@ JSON = "application/json"
 BODY_SECONDS = 20.0
 """Seconds within which the whole body of a request must arrive."""
 
-MAX_SMALL = 1_024
+MAX_JSON_BYTES = 1_024
 """Maximum number of bytes in the body of a JSON request."""
 
 NO_TOKEN_LIMIT = 120
@@ -58,13 +58,13 @@ PUBLIC_FRAMES = frozenset(
 )
 """The frames that wallets send. A public host relays all other frames only for its peers."""
 
-RATIONED = frozenset({frames.ATTEST, frames.KEYSTORE_ASK})
+SCARCE_FRAMES = frozenset({frames.ATTEST, frames.KEYSTORE_ASK})
 """Public frames that use something scarce: the attestation device, or room for one-time keys."""
 
-RATION = 60
-"""Maximum number of requests per minute from a stranger's IP address, for each of `RATIONED`."""
+SCARCE_FRAME_LIMIT = 60
+"""Maximum number of requests per minute from a stranger's IP address, for each of `SCARCE_FRAMES`."""
 
-DOWN = "the host's enclave does not answer"
+ENCLAVE_DOWN = "the host's enclave does not answer"
 NODE_DOWN = "the host's Bitcoin node does not answer"
 """What strangers are told in place of an error that names the operator's sockets and URLs."""
 
@@ -100,7 +100,7 @@ Handler = Callable[[Request], Awaitable[bytes]]
 
 
 @dataclass(frozen=True)
-class Endpoint:
+class HostEndpoint:
     """One path of the API: its HTTP method, its handler, and the types of request and response.
 
     `callers` says who may call the path if the host is public.
@@ -111,243 +111,276 @@ class Endpoint:
     name: str
     summary: str
     handler: Handler
-    takes: str | None = None
+    request_media_type: str | None = None
     body: type[msgspec.Struct] | None = None
-    gives: str = JSON
+    response_media_type: str = JSON
     result: type[msgspec.Struct] | None = None
     callers: Callers = Callers.PEERS
 
     async def respond(self, request: Request) -> Response:
         """Call the handler. If the handler raises an error, the response describes the error."""
         try:
-            return Response(await self.handler(request), media_type=self.gives)
+            return Response(await self.handler(request), media_type=self.response_media_type)
         except GrailError as exc:
-            answer = answer_to(exc)
-            if isinstance(exc, Unavailable) and _is_stranger(request):
-                return problem(answer.status_code, "Unavailable", _public_cause(exc))
-            return answer
+            response = error_to_response(exc)
+            if isinstance(exc, Unavailable) and _is_anonymous(request):
+                return make_problem_response(
+                    response.status_code, "Unavailable", _format_public_cause(exc)
+                )
+            return response
         except TimeoutError:
-            return problem(408, "BodySlow", f"the body took longer than {BODY_SECONDS:g} s")
+            return make_problem_response(
+                408, "BodySlow", f"the body took longer than {BODY_SECONDS:g} s"
+            )
         except ClientDisconnect:
             return Response(status_code=400)
 
 
-def _post(
+def _make_post_endpoint(
     path: str,
     summary: str,
     handler: Handler,
     body: type[msgspec.Struct] | None = None,
     callers: Callers = Callers.PEERS,
-) -> Endpoint:
+) -> HostEndpoint:
     """An endpoint that takes a CBOR frame, or this kind of JSON `body`."""
     name = "post" + "".join(part.title() for part in path.replace("/", "_").split("_"))
-    kind, result = (CBOR, None) if body is None else (JSON, TurnAnswer)
-    return Endpoint(
-        "POST", f"/v1/{path}", name, summary, handler, kind, body, kind, result, callers
+    media_type, result = (CBOR, None) if body is None else (JSON, TurnAnswer)
+    return HostEndpoint(
+        "POST", f"/v1/{path}", name, summary, handler, media_type, body, media_type, result, callers
     )
 
 
 @dataclass(frozen=True)
 class Api:
-    """The handlers of all paths. `strangers` is the quota of each IP address at a public host."""
+    """The handlers of all paths. `strangers` is a public host's quota per anonymous address."""
 
     service: HostService
     quota: Quota
     without_token: Quota = field(default_factory=lambda: Quota(NO_TOKEN_LIMIT, MAX_FRAME))
     keystore: KeystoreQuota = field(default_factory=KeystoreQuota)
     strangers: Quota = field(default_factory=lambda: Quota(NO_TOKEN_LIMIT, MAX_FRAME))
-    rations: Quota = field(default_factory=lambda: Quota(RATION, 1))
+    rations: Quota = field(default_factory=lambda: Quota(SCARCE_FRAME_LIMIT, 1))
     enclave_turns: EnclaveTurns = field(default_factory=EnclaveTurns)
 
-    def endpoints(self) -> tuple[Endpoint, ...]:
+    def build_endpoints(self) -> tuple[HostEndpoint, ...]:
         """All endpoints except the one for the OpenAPI description."""
         return (
-            Endpoint(
+            HostEndpoint(
                 "GET",
                 "/v1/status",
                 "getStatus",
                 "The state of the host and its enclave.",
-                self.status,
+                self.handle_status,
                 result=HostStatus,
                 callers=Callers.ANYBODY,
             ),
-            _post(
+            _make_post_endpoint(
                 "turn",
                 "Queue up for a pool's newest output, or ask how many users are ahead.",
-                self.turn,
+                self.handle_turn_request,
                 TurnAsked,
                 Callers.ANYBODY,
             ),
-            _post(
+            _make_post_endpoint(
                 "turn/done",
                 "End a turn, so that the next one begins.",
-                self.turn_done,
+                self.handle_turn_done,
                 TurnDone,
                 Callers.ANYBODY,
             ),
-            self.route(
+            self.make_cbor_endpoint(
                 apps.ASK,
                 "An app's bundle or description, or null if this host does not have it.",
-                self.service.files.app,
+                self.service.files.serve_app_file,
                 callers=Callers.ANYBODY,
             ),
-            self._upload_route(
+            self._make_upload_endpoint(
                 apps.KEEP,
                 "Store an app that is used by a transaction which the enclave or the node knows.",
-                self.service.files.keep_app,
+                self.service.files.receive_app,
                 MAX_FRAME,
             ),
-            self._upload_route(
+            self._make_upload_endpoint(
                 apps.STOCK,
                 "The room that is left for apps, and which of the named files this host lacks.",
-                self.service.files.stock,
+                self.service.files.serve_inventory,
                 40 * apps.MAX_ASKED,
             ),
-            self.route(
+            self.make_cbor_endpoint(
                 files.ASK,
                 "A piece of the file with this SHA-256, or null if this host does not have it.",
-                self.service.files.piece,
+                self.service.files.serve_file_piece,
                 callers=Callers.ANYBODY,
-                most=64,
+                max_bytes=64,
             ),
-            self._upload_route(
+            self._make_upload_endpoint(
                 files.KEEP,
                 "Store a piece of a proving key that the bundle of a stored app names.",
-                self.service.files.keep,
+                self.service.files.receive_key_piece,
                 files.PIECE + 256,
             ),
-            self.route(
+            self.make_cbor_endpoint(
                 clusters.PATH,
                 "A transaction in the mempool with its unconfirmed relatives, parents first.",
-                self.service.prechecks.cluster,
+                self.service.prechecks.fetch_mempool_cluster,
                 callers=Callers.ANYBODY,
-                most=64,
+                max_bytes=64,
             ),
             *(
-                _post(kind, summary, self._relay(kind), callers=_callers_of(kind))
-                for kind, summary in SUMMARIES.items()
+                _make_post_endpoint(
+                    kind,
+                    summary,
+                    self._make_relay_handler(kind),
+                    callers=_get_allowed_callers(kind),
+                )
+                for kind, summary in RELAYED_FRAMES.items()
             ),
         )
 
-    def route(
+    def make_cbor_endpoint(
         self,
         path: str,
         summary: str,
-        act: Callable[[bytes], Awaitable[bytes]],
+        handler: Callable[[bytes], Awaitable[bytes]],
         *,
         callers: Callers = Callers.PEERS,
-        most: int = MAX_FRAME,
-    ) -> Endpoint:
-        """The endpoint `POST /v1/<path>`, where `act` answers a CBOR body of at most `most` bytes.
+        max_bytes: int = MAX_FRAME,
+    ) -> HostEndpoint:
+        """Return `POST /v1/<path>`, where `handler` answers a CBOR body of up to `max_bytes`.
 
         The request counts against the caller's quota.
         """
 
-        async def handle(request: Request) -> bytes:
-            return self._charged(request, await act(await self._body(request, most=most)))
-
-        return _post(path, summary, handle, callers=callers)
-
-    def _upload_route(
-        self, path: str, summary: str, act: Callable[[bytes, str], Awaitable[bytes]], most: int
-    ) -> Endpoint:
-        """Like `route`, for anybody. `act` also gets a stranger's address, for his quota."""
-
-        async def handle(request: Request) -> bytes:
-            address = _requester(request) if _is_stranger(request) else ""
-            return self._charged(request, await act(await self._body(request, most=most), address))
-
-        return _post(path, summary, handle, callers=Callers.ANYBODY)
-
-    async def turn(self, request: Request) -> bytes:
-        """Give the caller a place in a pool's queue."""
-        asked = await self._small(request, TurnAsked)
-        return msgspec.json.encode(await self.service.turns.take(asked, _requester(request)))
-
-    async def turn_done(self, request: Request) -> bytes:
-        """End the caller's turn at a pool, so that the next user in the queue may trade."""
-        return msgspec.json.encode(self.service.turns.done(await self._small(request, TurnDone)))
-
-    async def status(self, request: Request) -> bytes:
-        """The host's status, even if the enclave does not answer."""
-        self._count(request, 0)
-        try:
-            found = await self._service_for(request).enclave.status()
-        except GrailError as exc:
-            told = HostStatus(f"down: {DOWN if _is_stranger(request) else exc}")
-        else:
-            told = HostStatus(
-                "up",
-                str(found.key),
-                found.network.hex(),
-                found.configuration.hex(),
-                found.best.height,
-                str(found.best.hash),
-                found.index,
-                found.epoch,
-                None,
-                found.seats[-1].begun if found.seats else None,
-                None if found.alarm is None else str(found.alarm),
+        async def handle_request(request: Request) -> bytes:
+            return self._charge_response(
+                request, await handler(await self._read_body(request, max_bytes=max_bytes))
             )
-        room = self.service.apps.left()._asdict()
-        return msgspec.json.encode(msgspec.structs.replace(told, room=room))
 
-    def _relay(self, kind: str) -> Handler:
-        async def relay(request: Request) -> bytes:
-            most, _ = frames.most_of(kind)
-            frame = Frame.parse(await self._body(request, most=most))
+        return _make_post_endpoint(path, summary, handle_request, callers=callers)
+
+    def _make_upload_endpoint(
+        self,
+        path: str,
+        summary: str,
+        handler: Callable[[bytes, str], Awaitable[bytes]],
+        max_bytes: int,
+    ) -> HostEndpoint:
+        """Like `make_cbor_endpoint`, but public. `handler` gets anonymous callers' addresses."""
+
+        async def handle_upload(request: Request) -> bytes:
+            address = _get_client_address(request) if _is_anonymous(request) else ""
+            return self._charge_response(
+                request, await handler(await self._read_body(request, max_bytes=max_bytes), address)
+            )
+
+        return _make_post_endpoint(path, summary, handle_upload, callers=Callers.ANYBODY)
+
+    async def handle_turn_request(self, request: Request) -> bytes:
+        """Give the caller a place in a pool's queue."""
+        turn_request = await self._read_json_body(request, TurnAsked)
+        return msgspec.json.encode(
+            await self.service.turns.request_turn(turn_request, _get_client_address(request))
+        )
+
+    async def handle_turn_done(self, request: Request) -> bytes:
+        """End the caller's turn at a pool, so that the next user in the queue may trade."""
+        return msgspec.json.encode(
+            self.service.turns.end_turn(await self._read_json_body(request, TurnDone))
+        )
+
+    async def handle_status(self, request: Request) -> bytes:
+        """The host's status, even if the enclave does not answer."""
+        self._charge_request(request, 0)
+        try:
+            enclave_status = await self._get_service_for_caller(request).enclave.status()
+        except GrailError as exc:
+            host_status = HostStatus(f"down: {ENCLAVE_DOWN if _is_anonymous(request) else exc}")
+        else:
+            host_status = HostStatus(
+                "up",
+                str(enclave_status.key),
+                enclave_status.network.hex(),
+                enclave_status.configuration.hex(),
+                enclave_status.best.height,
+                str(enclave_status.best.hash),
+                enclave_status.index,
+                enclave_status.epoch,
+                None,
+                enclave_status.seats[-1].begun if enclave_status.seats else None,
+                None if enclave_status.alarm is None else str(enclave_status.alarm),
+            )
+        free_bytes = self.service.apps.get_free_bytes()._asdict()
+        return msgspec.json.encode(msgspec.structs.replace(host_status, room=free_bytes))
+
+    def _make_relay_handler(self, kind: str) -> Handler:
+        async def relay_frame(request: Request) -> bytes:
+            max_bytes, _ = frames.most_of(kind)
+            frame = Frame.parse(await self._read_body(request, max_bytes=max_bytes))
             if frame.kind != kind:
                 raise DecodeError(f"frame: got kind {frame.kind!r}, expected {kind!r} on this path")
-            service = self._service_for(request)
-            if kind in RATIONED and _is_stranger(request):
-                self.rations.take(f"{_requester(request)} {kind}", 0)
-            elif kind == frames.ATTEST and ADDRESS in request.scope:
+            service = self._get_service_for_caller(request)
+            if kind in SCARCE_FRAMES and _is_anonymous(request):
+                self.rations.consume(f"{_get_client_address(request)} {kind}", 0)
+            elif kind == frames.ATTEST and SCOPE_ADDRESS in request.scope:
                 # One peer must not use up the documents that wallets need to join.
-                self.rations.take(f"{request.scope[KNOWN]} {kind}", 0)
-            if kind == frames.KEYSTORE_PUT and _is_stranger(request):
-                await self.keystore.take_public(_requester(request), frame, service.enclave)
+                self.rations.consume(f"{request.scope[SCOPE_TOKEN_NAME]} {kind}", 0)
+            if kind == frames.KEYSTORE_PUT and _is_anonymous(request):
+                await self.keystore.consume_anonymous(
+                    _get_client_address(request), frame, service.enclave
+                )
             elif kind == frames.KEYSTORE_PUT:
                 # By token alone: a program on this machine can choose among many addresses.
-                await self.keystore.take(request.scope[KNOWN], frame, service.enclave)
-            return self._charged(request, await service.relay(frame))
+                await self.keystore.consume(request.scope[SCOPE_TOKEN_NAME], frame, service.enclave)
+            return self._charge_response(request, await service.relay(frame))
 
-        return relay
+        return relay_frame
 
-    def _service_for(self, request: Request) -> HostService:
-        if not _is_stranger(request):
+    def _get_service_for_caller(self, request: Request) -> HostService:
+        if not _is_anonymous(request):
             return self.service
-        enclave = self.enclave_turns.client(self.service.enclave, _requester(request))
+        enclave = self.enclave_turns.make_throttled_client(
+            self.service.enclave, _get_client_address(request)
+        )
         return replace(self.service, enclave=enclave)
 
-    async def _small(self, request: Request, kind: type[S]) -> S:
+    async def _read_json_body(self, request: Request, kind: type[S]) -> S:
         try:
-            raw = await self._body(request, JSON, MAX_SMALL)
+            raw = await self._read_body(request, JSON, MAX_JSON_BYTES)
             return msgspec.json.decode(raw, type=kind)
         except (msgspec.DecodeError, UnicodeDecodeError) as exc:
             raise DecodeError(f"body: {exc}") from exc
 
-    async def _body(self, request: Request, wanted: str = CBOR, most: int = MAX_FRAME) -> bytes:
+    async def _read_body(
+        self, request: Request, media_type: str = CBOR, max_bytes: int = MAX_FRAME
+    ) -> bytes:
         """Read the whole body of a request, within the limits on its size and time."""
-        kind = request.headers.get("content-type", "").partition(";")[0].strip().lower()
-        if kind != wanted:
-            raise Refused("ContentType", f"got {kind[:60]!r}, expected {wanted}")
-        announced = request.headers.get("content-length", "0")
-        size = int(announced) if announced.isdecimal() and len(announced) < 12 else most + 1
-        if size > most:
-            raise TooLarge(f"body: {announced[:20]} bytes announced, at most {most}")
-        self._count(request, size)
-        pieces, got = [], 0
+        content_type = request.headers.get("content-type", "").partition(";")[0].strip().lower()
+        if content_type != media_type:
+            raise Refused("ContentType", f"got {content_type[:60]!r}, expected {media_type}")
+        content_length = request.headers.get("content-length", "0")
+        size = (
+            int(content_length)
+            if content_length.isdecimal() and len(content_length) < 12
+            else max_bytes + 1
+        )
+        if size > max_bytes:
+            raise TooLarge(f"body: {content_length[:20]} bytes announced, at most {max_bytes}")
+        self._charge_request(request, size)
+        chunks, received_bytes = [], 0
         async with asyncio.timeout(BODY_SECONDS):
-            async for piece in request.stream():
-                got += len(piece)
-                if got > most:
-                    raise TooLarge(f"body: more than {most} bytes")
-                pieces.append(piece)
-        if got > size:  # a body in chunks announces no length, so it is counted afterwards
-            self._count(request, got - size)
-        return b"".join(pieces)
+            async for chunk in request.stream():
+                received_bytes += len(chunk)
+                if received_bytes > max_bytes:
+                    raise TooLarge(f"body: more than {max_bytes} bytes")
+                chunks.append(chunk)
+        if (
+            received_bytes > size
+        ):  # a body in chunks announces no length, so it is counted afterwards
+            self._charge_request(request, received_bytes - size)
+        return b"".join(chunks)
 
-    def _count(self, request: Request, size: int) -> None:
+    def _charge_request(self, request: Request, size: int) -> None:
         """Count a request against the caller's quota. Raises `Refused` QuotaExceeded.
 
         Each access token has separate quotas for links between enclaves, for votes, and for all
@@ -358,51 +391,53 @@ class Api:
         A public host has a quota for each IP address of strangers, apart from those of its peers.
         A peer has the same quota at all of its addresses.
         """
-        known = request.scope.get(KNOWN)
-        if known:
-            place = "" if ADDRESS in request.scope else _requester(request)
-            self.quota.take(f"{known} {place} {_share(request.scope['path'])}", size)
-        elif _is_stranger(request):
-            self.strangers.take(_account(request), size)
+        token_name = request.scope.get(SCOPE_TOKEN_NAME)
+        if token_name:
+            address = "" if SCOPE_ADDRESS in request.scope else _get_client_address(request)
+            self.quota.consume(
+                f"{token_name} {address} {_get_quota_category(request.scope['path'])}", size
+            )
+        elif _is_anonymous(request):
+            self.strangers.consume(_make_quota_key(request), size)
         else:
-            self.without_token.take("", size)
+            self.without_token.consume("", size)
 
-    def _charged(self, request: Request, answer: bytes) -> bytes:
-        """Count an answer against a stranger's quota, since a short request can fetch megabytes."""
-        if _is_stranger(request):
-            self.strangers.charge(_account(request), len(answer))
+    def _charge_response(self, request: Request, answer: bytes) -> bytes:
+        """Charge a response to an anonymous caller's quota: a request can fetch megabytes."""
+        if _is_anonymous(request):
+            self.strangers.charge(_make_quota_key(request), len(answer))
         return answer
 
 
-def _public_cause(error: Unavailable) -> str:
+def _format_public_cause(error: Unavailable) -> str:
     """Return which part of the operator has failed, without an address or a path."""
     if isinstance(error, NodeBehind):
         return "the host's Bitcoin node is behind the chain"
-    return NODE_DOWN if error.is_node else DOWN
+    return NODE_DOWN if error.is_node else ENCLAVE_DOWN
 
 
-def _callers_of(kind: str) -> Callers:
+def _get_allowed_callers(kind: str) -> Callers:
     return Callers.ANYBODY if kind in PUBLIC_FRAMES else Callers.PEERS
 
 
-def _is_stranger(request: Request) -> bool:
+def _is_anonymous(request: Request) -> bool:
     """Whether the host is public, and the caller has no token."""
-    return ADDRESS in request.scope and not request.scope[KNOWN]
+    return SCOPE_ADDRESS in request.scope and not request.scope[SCOPE_TOKEN_NAME]
 
 
-def _account(request: Request) -> str:
-    """A stranger's account in the quota. Votes have their own, so a download blocks no payment."""
-    return f"{_requester(request)} {_share(request.scope['path'])}"
+def _make_quota_key(request: Request) -> str:
+    """Return an anonymous caller's quota key. Votes have their own, apart from downloads."""
+    return f"{_get_client_address(request)} {_get_quota_category(request.scope['path'])}"
 
 
-def _share(path: str) -> str:
+def _get_quota_category(path: str) -> str:
     kind = path.removeprefix("/v1/")
     if kind in (frames.LINK_ANSWER, frames.LINK_CARRY):
         return "links"
     return "votes" if kind in REQUESTS else "others"
 
 
-def _requester(request: Request) -> str:
-    if ADDRESS in request.scope:
-        return str(request.scope[ADDRESS])
+def _get_client_address(request: Request) -> str:
+    if SCOPE_ADDRESS in request.scope:
+        return str(request.scope[SCOPE_ADDRESS])
     return request.client.host if request.client else "unknown"

@@ -19,9 +19,9 @@ from grail.types import Txid
 from grail_host.chain.app_copier import AppCopier
 from grail_host.serving.quota import Quota
 from grail_host.storage.file_store import FileStore
-from grail_host.storage.room import Claim, Room
+from grail_host.storage.room import StorageArea, StorageClaim
 
-DAYS = 7
+QUOTA_DAYS = 7
 """Number of days in which one IP address may fill the share of each room, at a public host."""
 
 
@@ -35,56 +35,65 @@ class FileService:
         self.store, self.apps, self.copier = store, store.apps, copier
         self._node = node
         self._quotas = {
-            room: Quota(room.share, room.share, seconds=DAYS * 86_400) for room in self.apps.rooms
+            area: Quota(area.share, area.share, seconds=QUOTA_DAYS * 86_400)
+            for area in self.apps.areas
         }
-        self._admitting = asyncio.Lock()
+        self._admission_lock = asyncio.Lock()
 
-    async def app(self, body: bytes) -> bytes:
+    async def serve_app_file(self, body: bytes) -> bytes:
         """Return an app's bundle (keys) or description (circuits). Raises `DecodeError`."""
-        return apps.answer(self.apps.part(*apps.read_ask(body)))
+        return apps.answer(self.apps.read_part(*apps.read_ask(body)))
 
-    async def piece(self, body: bytes) -> bytes:
+    async def serve_file_piece(self, body: bytes) -> bytes:
         """Return a piece of a file, or null. Raises `DecodeError`."""
-        return files.answer(await anyio.to_thread.run_sync(self.store.piece, *files.read_ask(body)))
+        return files.answer(
+            await anyio.to_thread.run_sync(self.store.read_piece, *files.read_ask(body))
+        )
 
-    async def stock(self, body: bytes, address: str = "") -> bytes:
-        """Return the room that is left, and which of the named files are missing."""
-        rooms, asked = self.apps.rooms, apps.read_ask_stock(body)
-        left = [room.left() for room in rooms]
+    async def serve_inventory(self, body: bytes, address: str = "") -> bytes:
+        """Return the free capacity, and which of the named files are missing."""
+        areas, requested_files = self.apps.areas, apps.read_ask_stock(body)
+        free_bytes = [area.get_free_bytes() for area in areas]
         if address:
-            left = [*map(min, left, (self._quotas[room].left(address) for room in rooms))]
+            free_bytes = [
+                *map(
+                    min,
+                    free_bytes,
+                    (self._quotas[area].get_remaining_bytes(address) for area in areas),
+                )
+            ]
         missing = [*self.copier.missing]
-        some = SystemRandom().sample(missing, min(len(missing), apps.MAX_FAMILY))
+        sampled_vks = SystemRandom().sample(missing, min(len(missing), apps.MAX_FAMILY))
         return apps.Stock(
-            apps.Sizes(*left),
-            frozenset(file for file in asked if file.name not in rooms[file.room]),
-            tuple(vk for vk in some if vk not in self.apps.bundles),
+            apps.Sizes(*free_bytes),
+            frozenset(file for file in requested_files if file.name not in areas[file.room]),
+            tuple(vk for vk in sampled_vks if vk not in self.apps.bundles),
             self.copier.epoch,
         ).serialize()
 
-    async def keep_app(self, body: bytes, address: str = "") -> bytes:
+    async def receive_app(self, body: bytes, address: str = "") -> bytes:
         """Store an app's bundle, and its description unless that is empty.
 
         Raises `Refused`, `InvalidInput`, and `Unavailable` if the disk or the node fails.
         """
         txid, raw, packed = apps.read_keep(body)
-        if self.apps.part(vk := vk_of(raw), "bundle") is None:
-            await self._admit(txid, raw, address)
+        if self.apps.read_part(vk := vk_of(raw), "bundle") is None:
+            await self._admit_bundle(txid, raw, address)
         if packed:
-            async with self._adding(self.apps.descriptions, vk, len(packed), address):
-                await self.apps.keep_in_turn(vk, packed)
+            async with self._reserve_upload_quota(self.apps.descriptions, vk, len(packed), address):
+                await self.apps.put_description_throttled(vk, packed)
         return apps.answer(None)
 
-    async def keep(self, body: bytes, address: str = "") -> bytes:
-        """Take a piece of an app's proving key. Raises the errors of `FileStore.receive`."""
+    async def receive_key_piece(self, body: bytes, address: str = "") -> bytes:
+        """Take a piece of an app's proving key. Raises the errors of `FileStore.receive_piece`."""
         upload = files.read_keep(body)
-        async with self._adding(self.apps.keys, upload.digest, upload.size, address):
-            await self.store.receive(upload)
+        async with self._reserve_upload_quota(self.apps.keys, upload.digest, upload.size, address):
+            await self.store.receive_piece(upload)
         return files.answer(None)
 
-    async def _admit(self, txid: Txid, raw: bytes, address: str) -> None:
+    async def _admit_bundle(self, txid: Txid, raw: bytes, address: str) -> None:
         """Store a bundle, if a transaction that the node has names it or a factory of it."""
-        unknown = Refused(
+        unknown_app_error = Refused(
             "AppUnknown",
             f"the node has no transaction {txid} of the app",
             hint="publish that transaction first",
@@ -94,13 +103,13 @@ class FileService:
         except NodeError as exc:
             if exc.code != NOT_FOUND:
                 raise
-            raise unknown from exc
+            raise unknown_app_error from exc
 
-        def admit() -> None:
-            family = self.apps.family(spell.vks([Tx.parse(status.raw)]))
+        def check_and_store_bundle() -> None:
+            family = self.apps.list_family_vks(spell.vks([Tx.parse(status.raw)]))
             if vk_of(raw) not in family:
                 if len(family) < apps.MAX_FAMILY:
-                    raise unknown
+                    raise unknown_app_error
                 raise Refused(
                     apps.FAMILY_FULL,
                     f"{txid} has brought {apps.MAX_FAMILY} bundles already",
@@ -110,32 +119,37 @@ class FileService:
                 bundle = Bundle.parse(raw)
             except Incorrect as exc:
                 raise InvalidInput(f"app: {exc}") from exc
-            self.apps.put(bundle, Claim.CONFIRMED if status.confirmations else Claim.WAITING)
-            self.apps.reserve(bundle)
+            self.apps.put_bundle(
+                bundle, StorageClaim.CONFIRMED if status.confirmations else StorageClaim.WAITING
+            )
+            self.apps.reserve_upload_space(bundle)
 
-        async with self._adding(self.apps.bundles, vk_of(raw), len(raw), address), self._admitting:
-            await asyncio.to_thread(admit)
+        async with (
+            self._reserve_upload_quota(self.apps.bundles, vk_of(raw), len(raw), address),
+            self._admission_lock,
+        ):
+            await asyncio.to_thread(check_and_store_bundle)
 
     @contextlib.asynccontextmanager
-    async def _adding(
-        self, room: Room, name: bytes, size: int, address: str
+    async def _reserve_upload_quota(
+        self, area: StorageArea, name: bytes, size: int, address: str
     ) -> AsyncIterator[None]:
         """Prepare for an upload. It counts against the address's quota if it adds a file."""
-        if name in room:
+        if name in area:
             yield
             return
-        if room.would_evict(size):
+        if area.would_evict(size):
             await self.copier.chain.confirm_all()
-        quota, size = self._quotas[room], apps.on_disk(size) if address else 0
-        if size > quota.left(address):
+        quota, size = self._quotas[area], apps.on_disk(size) if address else 0
+        if size > quota.get_remaining_bytes(address):
             raise Refused(
                 "QuotaExceeded",
-                f"this IP address may add {room.share:,} bytes of {room.what} in {DAYS} days",
+                f"this IP address may add {area.share:,} bytes of {area.kind} in {QUOTA_DAYS} days",
                 hint="try again tomorrow, or ask the operator for an access token",
             )
         quota.charge(address, size)
         try:
             yield
         finally:
-            if name not in room:
+            if name not in area:
                 quota.charge(address, -size)

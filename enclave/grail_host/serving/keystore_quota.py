@@ -1,4 +1,4 @@
-"""Limits how much each access token, and all strangers, may add to the enclave's keystore.
+"""Limits how much each access token, and all anonymous callers, may add to the keystore.
 
 Nothing deletes an entry (a user's stored secret). The enclave cannot tell requesters apart, so its
 host counts what each of them adds.
@@ -18,10 +18,10 @@ from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.settings import KEYSTORE_MEGABYTES
 from grail_host.serving.quota import Quota
 
-DAYS: Final = 30
+QUOTA_DAYS: Final = 30
 """Number of days in which a used-up quota refills."""
 
-ADDRESSES: Final = 16
+ADDRESS_SHARE_DIVISOR: Final = 16
 """Strangers share the quota of one token. One IP address may use this fraction of it: 1/16."""
 
 
@@ -34,45 +34,51 @@ class KeystoreQuota:
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._size = size
-        self._quota = Quota(size, size, clock, seconds=DAYS * 86_400)
-        self._addresses = Quota(size, size // ADDRESSES, clock, seconds=DAYS * 86_400)
+        self._quota = Quota(size, size, clock, seconds=QUOTA_DAYS * 86_400)
+        self._addresses = Quota(
+            size, size // ADDRESS_SHARE_DIVISOR, clock, seconds=QUOTA_DAYS * 86_400
+        )
 
-    async def take(self, requester: str, put: Frame, enclave: EnclaveClient) -> None:
+    async def consume(self, requester: str, put: Frame, enclave: EnclaveClient) -> None:
         """Count the bytes by which a `keystore/put` would make the enclave's keystore grow.
 
         Raises `Refused` QuotaExceeded, `TooLarge`, `DecodeError` or `Unavailable`.
         """
-        growth = await _growth(put, enclave)
-        _take(self._quota, requester, growth, "this access token has used its", self._size)
+        growth = await _measure_keystore_growth(put, enclave)
+        _consume_quota(self._quota, requester, growth, "this access token has used its", self._size)
 
-    async def take_public(self, address: str, put: Frame, enclave: EnclaveClient) -> None:
-        """Like `take`, for a caller without a token at this IP address."""
-        growth = await _growth(put, enclave)
-        share = self._size // ADDRESSES
-        _take(self._addresses, address, growth, "this IP address has used its", share)
+    async def consume_anonymous(self, address: str, put: Frame, enclave: EnclaveClient) -> None:
+        """Like `consume`, for a caller without a token at this IP address."""
+        growth = await _measure_keystore_growth(put, enclave)
+        share = self._size // ADDRESS_SHARE_DIVISOR
+        _consume_quota(self._addresses, address, growth, "this IP address has used its", share)
         try:
-            _take(self._quota, "", growth, "callers without a token have used their", self._size)
+            _consume_quota(
+                self._quota, "", growth, "callers without a token have used their", self._size
+            )
         except Refused:
             self._addresses.charge(address, -growth)
             raise
 
 
-async def _growth(put: Frame, enclave: EnclaveClient) -> int:
+async def _measure_keystore_growth(put: Frame, enclave: EnclaveClient) -> int:
     entry = read(Entry, put.body, "entry")
     entry.check_size()  # enclaves of earlier versions do not check this
-    known = (await enclave.ask(Frame(KEYSTORE_GET, bytes(entry.owner)))).unwrap()
-    return len(entry.serialize()) - len(known or b"")
+    stored_entry = (await enclave.ask(Frame(KEYSTORE_GET, bytes(entry.owner)))).unwrap()
+    return len(entry.serialize()) - len(stored_entry or b"")
 
 
-def _take(quota: Quota, requester: str, growth: int, who: str, size: int) -> None:
+def _consume_quota(
+    quota: Quota, requester: str, growth: int, message_prefix: str, size: int
+) -> None:
     if growth <= 0:
         return
     try:
-        quota.take(requester, growth)
+        quota.consume(requester, growth)
     except Refused as exc:
         raise Refused(
             exc.rule,
-            f"{who} keystore quota of {size:,} bytes in {DAYS} days; the operator can raise the "
+            f"{message_prefix} keystore quota of {size:,} bytes in {QUOTA_DAYS} days; the operator can raise the "
             "setting `keystore_megabytes`",
             hint=exc.hint,
         ) from exc

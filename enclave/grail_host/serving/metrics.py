@@ -30,11 +30,11 @@ from grail.protocol.roster.liveness import FRESH_SECONDS
 from grail.protocol.roster.shown import RosterShown
 from grail_host.runtime.settings import MetricsSettings
 from grail_host.serving.error_responses import Problem
-from grail_host.serving.server import server_config
+from grail_host.serving.server import build_server_config
 from grail_host.serving.service import HostService
 
 PATH: Final = "/metrics"
-FORMAT: Final = "text/plain; version=0.0.4; charset=utf-8"
+CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 
 ANSWER_SECONDS: Final = 3.0
 """Timeout for each question to the enclave or the node. Prometheus waits 10 s for a scrape."""
@@ -48,7 +48,7 @@ OTHER: Final = "other"
 
 MAX_CONNECTIONS: Final = 16
 
-REFUSED: Final = b"\x82\x67refused"
+REJECTION_PREFIX: Final = b"\x82\x67refused"
 """The first bytes of an enclave's refusal, in CBOR. Other replies need not be parsed."""
 
 T = TypeVar("T")
@@ -63,140 +63,148 @@ class Metrics:
         self._node = node
         self._is_working = is_working
         self._rules: set[str] = set()
-        self._counted = CollectorRegistry()
-        ProcessCollector(registry=self._counted)
+        self._registry = CollectorRegistry()
+        ProcessCollector(registry=self._registry)
         self._requests = Counter(
             "grail_requests_total",
             "Requests to the API, by kind and HTTP status.",
             ("kind", "status"),
-            registry=self._counted,
+            registry=self._registry,
         )
-        self._refusals = Counter(
+        self._rejections = Counter(
             "grail_refusals_total",
             "Requests that the host or the enclave refused, by kind and rule.",
             ("kind", "by", "rule"),
-            registry=self._counted,
+            registry=self._registry,
         )
         self._over_quota = Counter(
             "grail_quota_refusals_total",
             "Requests that were refused because of a quota or a full queue.",
-            registry=self._counted,
+            registry=self._registry,
         )
         self._durations = Histogram(
             "grail_request_duration_seconds",
             "Time from a request's head to the end of its response.",
             ("kind",),
             buckets=BUCKETS,
-            registry=self._counted,
+            registry=self._registry,
         )
 
-    def counting(self, app: ASGIApp, paths: Iterable[str]) -> ASGIApp:
+    def make_counting_middleware(self, app: ASGIApp, paths: Iterable[str]) -> ASGIApp:
         """ASGI middleware that counts requests. Paths that are not in `paths` count as one kind."""
         kinds = {path: path.removeprefix("/v1/") for path in paths}
 
-        async def counted(scope: Scope, receive: Receive, send: Send) -> None:
+        async def serve_and_count(scope: Scope, receive: Receive, send: Send) -> None:
             if scope["type"] != "http":
                 await app(scope, receive, send)
                 return
-            kind, begun = kinds.get(scope["path"], OTHER), time.monotonic()
+            kind, started_at = kinds.get(scope["path"], OTHER), time.monotonic()
             status, body = 500, b""  # what the caller gets if the application raises
 
-            async def noted(message: Message) -> None:
+            async def capture_and_send(message: Message) -> None:
                 nonlocal status, body
                 status, body = message.get("status", status), body or message.get("body", b"")
                 await send(message)
 
             try:
-                await app(scope, receive, noted)
+                await app(scope, receive, capture_and_send)
             finally:
-                self._durations.labels(kind).observe(time.monotonic() - begun)
-                self._count(kind, status, body)
+                self._durations.labels(kind).observe(time.monotonic() - started_at)
+                self._count_response(kind, status, body)
 
-        return counted
+        return serve_and_count
 
-    def _count(self, kind: str, status: int, body: bytes) -> None:
+    def _count_response(self, kind: str, status: int, body: bytes) -> None:
         self._requests.labels(kind, status).inc()
         if status == 429:
             self._over_quota.inc()
-        if 400 <= status < 500 or body.startswith(REFUSED):
-            rule = _rule(status, body)
+        if 400 <= status < 500 or body.startswith(REJECTION_PREFIX):
+            rule = _parse_rejection_rule(status, body)
             if len(self._rules) < MAX_RULES:
                 self._rules.add(rule)
-            by = "enclave" if status == 200 else "host"
-            self._refusals.labels(kind, by, rule if rule in self._rules else OTHER).inc()
+            rejected_by = "enclave" if status == 200 else "host"
+            self._rejections.labels(kind, rejected_by, rule if rule in self._rules else OTHER).inc()
 
-    async def text(self) -> bytes:
+    async def scrape(self) -> bytes:
         """All metrics, in Prometheus's text format. A value that is not known now is left out."""
-        now = CollectorRegistry()
+        registry = CollectorRegistry()
 
-        def gauge(name: str, meaning: str, value: int) -> None:
-            Gauge(f"grail_{name}", meaning, registry=now).set(value)
+        def set_gauge(name: str, help_text: str, value: int) -> None:
+            Gauge(f"grail_{name}", help_text, registry=registry).set(value)
 
         enclave = self._service.enclave
         status, height = await asyncio.gather(
-            _answer(enclave.status()), _answer(self._node.getblockcount())
+            _await_or_none(enclave.status()), _await_or_none(self._node.getblockcount())
         )
-        gauge("host_working", "1 on the working machine, 0 on standby.", self._is_working())
-        gauge("enclave_up", "1 if the enclave answers.", status is not None)
-        gauge("node_up", "1 if the Bitcoin node answers.", height is not None)
-        gauge(
+        set_gauge("host_working", "1 on the working machine, 0 on standby.", self._is_working())
+        set_gauge("enclave_up", "1 if the enclave answers.", status is not None)
+        set_gauge("node_up", "1 if the Bitcoin node answers.", height is not None)
+        set_gauge(
             "transactions_unfinished",
             "Transactions that the enclave locked, and that the host still waits for.",
-            self._service.finisher.unfinished,
+            self._service.finisher.pending_count,
         )
-        left = Gauge("grail_room_left_bytes", "Bytes left for uploads.", ["room"], registry=now)
-        used = Gauge("grail_room_used_bytes", "Bytes of apps' files.", ["room"], registry=now)
-        for room in self._service.apps.rooms:
-            left.labels(room.what).set(room.left())
-            used.labels(room.what).set(room.used)
+        free_gauge = Gauge(
+            "grail_room_left_bytes", "Bytes left for uploads.", ["room"], registry=registry
+        )
+        used_gauge = Gauge(
+            "grail_room_used_bytes", "Bytes of apps' files.", ["room"], registry=registry
+        )
+        for area in self._service.apps.areas:
+            free_gauge.labels(area.kind).set(area.get_free_bytes())
+            used_gauge.labels(area.kind).set(area.used_bytes)
         missing = len(self._service.files.copier.missing)
-        gauge("bundles_missing", "Bundles on the chain that no member has delivered.", missing)
+        set_gauge("bundles_missing", "Bundles on the chain that no member has delivered.", missing)
         if height is not None:
-            gauge("node_height", "Height of the node's best block.", height)
+            set_gauge("node_height", "Height of the node's best block.", height)
         if status is not None:
             alarm = status.alarm is not None
-            gauge("enclave_height", "Height of the enclave's best block.", status.best.height)
-            gauge("alarm", "1 if a quorum has signed an incorrect transaction.", alarm)
+            set_gauge("enclave_height", "Height of the enclave's best block.", status.best.height)
+            set_gauge("alarm", "1 if a quorum has signed an incorrect transaction.", alarm)
         if status is not None and status.seats:
             seat = status.seats[-1]
-            held, shown = await asyncio.gather(_answer(self._held(seat)), _answer(self._shown()))
-            gauge("epoch", "Number of the newest roster.", seat.epoch)
-            gauge("members", "Members of the newest roster.", len(seat.keys))
-            gauge("quorum", "Members that have to sign.", seat.quorum)
-            gauge("seat_held", "1 if the enclave is a member.", seat.index is not None)
-            gauge("voting", "1 if the enclave has begun to vote in this epoch.", seat.begun)
-            if held is not None:
-                gauge("share_held", "1 if the enclave has a share of the group key.", held)
-            if shown is not None:
-                members = [each for each in shown.sights if each.key in seat.keys]
-                ages = [each.alive for each in members if each.key not in shown.guilty]
+            has_share, view = await asyncio.gather(
+                _await_or_none(self._has_share(seat)), _await_or_none(self._fetch_roster_view())
+            )
+            set_gauge("epoch", "Number of the newest roster.", seat.epoch)
+            set_gauge("members", "Members of the newest roster.", len(seat.keys))
+            set_gauge("quorum", "Members that have to sign.", seat.quorum)
+            set_gauge("seat_held", "1 if the enclave is a member.", seat.index is not None)
+            set_gauge("voting", "1 if the enclave has begun to vote in this epoch.", seat.begun)
+            if has_share is not None:
+                set_gauge("share_held", "1 if the enclave has a share of the group key.", has_share)
+            if view is not None:
+                members = [member for member in view.sights if member.key in seat.keys]
+                ages = [member.alive for member in members if member.key not in view.guilty]
                 alive = sum(age is not None and age <= 1_000 * FRESH_SECONDS for age in ages)
-                silent = sum(each.silent for each in members)
-                gauge("links", "Open links to other enclaves.", shown.links)
-                gauge("members_alive", "Members that were alive in the last minute.", alive)
-                gauge("members_silent", "Members that should be replaced for silence.", silent)
-                gauge("members_guilty", "Members with a proven equivocation.", len(shown.guilty))
-        return generate_latest(now) + generate_latest(self._counted)
+                silent = sum(member.silent for member in members)
+                set_gauge("links", "Open links to other enclaves.", view.links)
+                set_gauge("members_alive", "Members that were alive in the last minute.", alive)
+                set_gauge("members_silent", "Members that should be replaced for silence.", silent)
+                set_gauge("members_guilty", "Members with a proven equivocation.", len(view.guilty))
+        return generate_latest(registry) + generate_latest(self._registry)
 
-    async def _held(self, seat: EpochSeat) -> bool:
+    async def _has_share(self, seat: EpochSeat) -> bool:
         return await self._service.enclave.has_share(KeyTerms(seat.keys, seat.quorum))
 
-    async def _shown(self) -> RosterShown:
+    async def _fetch_roster_view(self) -> RosterShown:
         reply = await self._service.enclave.ask(Frame(ROSTER_VIEW))
         return RosterShown.from_fields(reply.unwrap())
 
-    def application(self, token: str) -> ASGIApp:
+    def build_application(self, token: str) -> ASGIApp:
         """The ASGI application that gives the metrics to callers with this token."""
         expected = f"Bearer {token}".encode()
 
         async def respond(request: Request) -> Response:
-            given = request.headers.get("authorization", "").encode()
-            if not hmac.compare_digest(given, expected):
-                asked = {"WWW-Authenticate": "Bearer"}
-                return PlainTextResponse("expected the token of the setting `metrics`", 401, asked)
+            authorization = request.headers.get("authorization", "").encode()
+            if not hmac.compare_digest(authorization, expected):
+                headers = {"WWW-Authenticate": "Bearer"}
+                return PlainTextResponse(
+                    "expected the token of the setting `metrics`", 401, headers
+                )
             if (request.method, request.scope["path"]) != ("GET", PATH):
                 return PlainTextResponse(f"expected GET {PATH}", 404)
-            return Response(await self.text(), media_type=FORMAT)
+            return Response(await self.scrape(), media_type=CONTENT_TYPE)
 
         async def app(scope: Scope, receive: Receive, send: Send) -> None:
             await (await respond(Request(scope)))(scope, receive, send)
@@ -204,18 +212,20 @@ class Metrics:
         return app
 
     @contextlib.asynccontextmanager
-    async def listening(self, settings: MetricsSettings) -> AsyncIterator[None]:
+    async def serve(self, settings: MetricsSettings) -> AsyncIterator[None]:
         """Serve the metrics inside the `with` block. Raises `Unavailable` if the port is taken."""
         family = socket.AF_INET6 if ":" in settings.address else socket.AF_INET
         try:
             listener = socket.create_server((settings.address, settings.port), family=family)
         except OSError as exc:
-            why = exc.strerror
+            reason = exc.strerror
             raise Unavailable(
-                f"metrics: cannot listen at {settings.address} port {settings.port}: {why}",
+                f"metrics: cannot listen at {settings.address} port {settings.port}: {reason}",
                 hint="choose another address or port in the setting `metrics`",
             ) from exc
-        config = server_config(self.application(settings.token), settings.address, settings.port)
+        config = build_server_config(
+            self.build_application(settings.token), settings.address, settings.port
+        )
         config.lifespan, config.limit_concurrency = "off", MAX_CONNECTIONS
         config.load()
         # `Server.serve` would take the signals away from the API's server.
@@ -229,21 +239,21 @@ class Metrics:
                 await server.shutdown()
 
 
-def _rule(status: int, body: bytes) -> str:
-    """The name of the rule in a refusal of the enclave (CBOR) or of the host (JSON)."""
+def _parse_rejection_rule(status: int, body: bytes) -> str:
+    """Return the name of the rule in a rejection by the enclave (CBOR) or the host (JSON)."""
     try:
         if status != 200:
             return msgspec.json.decode(body, type=Problem).error
-        refusal = Reply.parse(body).refusal
+        rejection = Reply.parse(body).refusal
     except (GrailError, msgspec.DecodeError):
         return OTHER
-    return OTHER if refusal is None else refusal.rule
+    return OTHER if rejection is None else rejection.rule
 
 
-async def _answer(question: Awaitable[T]) -> T | None:
+async def _await_or_none(request: Awaitable[T]) -> T | None:
     """The answer, or None if it is an error or comes late."""
     try:
         async with asyncio.timeout(ANSWER_SECONDS):
-            return await question
+            return await request
     except (GrailError, TimeoutError):
         return None

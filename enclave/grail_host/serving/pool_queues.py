@@ -1,4 +1,4 @@
-"""A queue for each app, so that its users do not all spend its main coin (its pool) at once.
+"""A queue for each app, so that its users do not all spend its main UTXO at once.
 
 An output can be spent only once. If twenty users tried it at the same time, nineteen of them would
 compute their proofs in vain, and the operators' votes would be split. So wallets queue up first.
@@ -29,16 +29,16 @@ import msgspec
 from grail.errors import InvalidInput, Refused
 from grail.runtime.lru import Bounded
 
-LEASE = 15.0
+LEASE_SECONDS = 15.0
 """Maximum duration of a turn in seconds. A swap takes one second, and several on a busy machine."""
 
-SILENCE = 6.0
+SILENCE_TIMEOUT = 6.0
 """Seconds without a request after which a ticket loses its place."""
 
-UNUSED = 3.0
+UNUSED_TURN_TIMEOUT = 3.0
 """Seconds after which a turn ends, unless the wallet has confirmed that it is using the turn."""
 
-HOLD = 1.0
+LONG_POLL_SECONDS = 1.0
 """Maximum number of seconds for which the host holds back an answer, waiting for the turn."""
 
 MAX_JUMPS = 8
@@ -50,7 +50,7 @@ MAX_QUEUES = 1_024
 MAX_PLACES = 256
 """Maximum number of places in a queue."""
 
-MAX_OWN = 64
+MAX_PLACES_PER_REQUESTER = 64
 """Maximum number of places of one requester, which may be a proxy with many users."""
 
 
@@ -90,10 +90,10 @@ class TurnAnswer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 @dataclass
-class _Place:
+class _QueuePlace:
     ticket: str
-    heard: float
-    since: float | None = None
+    last_seen_at: float
+    turn_started_at: float | None = None
     """When this place became the first in the queue."""
     used: bool = False
     """Whether the owner has confirmed that the turn is in use."""
@@ -101,19 +101,21 @@ class _Place:
     waits_from: int = 0
     """The queue's `ticks` when this place was given out, or its requester's last turn ended."""
 
-    def lasts(self, now: float) -> bool:
+    def is_active(self, now: float) -> bool:
         """Whether the owner still sends requests, and the turn is within its time limit."""
-        most = LEASE if self.used else UNUSED
-        return now - self.heard <= SILENCE and (self.since is None or now - self.since <= most)
+        time_limit = LEASE_SECONDS if self.used else UNUSED_TURN_TIMEOUT
+        return now - self.last_seen_at <= SILENCE_TIMEOUT and (
+            self.turn_started_at is None or now - self.turn_started_at <= time_limit
+        )
 
 
 @dataclass
 class _Queue:
-    lines: dict[str, list[_Place]] = field(default_factory=dict)
+    lines: dict[str, list[_QueuePlace]] = field(default_factory=dict)
     """The places of each requester. The first requester's first place has the turn."""
-    aside: dict[str, tuple[str, _Place]] = field(default_factory=dict)
+    parked_at_front: dict[str, tuple[str, _QueuePlace]] = field(default_factory=dict)
     """The parked places that have reached the front, by ticket, each with its requester."""
-    called: list[tuple[str, _Place]] = field(default_factory=list)
+    called: list[tuple[str, _QueuePlace]] = field(default_factory=list)
     """Places that stood aside, and now want their turn. They come before the lines."""
     jumps: int = 0
     """The number of turns in a row that went to called places."""
@@ -121,30 +123,30 @@ class _Queue:
     """The requester whose turn it is."""
     ticks: Iterator[int] = field(default_factory=itertools.count)
     moved: asyncio.Event = field(default_factory=asyncio.Event)
-    last: str = ""
+    last_txid: str = ""
 
     @property
-    def head(self) -> _Place | None:
+    def head(self) -> _QueuePlace | None:
         return next((line[0] for line in self.lines.values()), None)
 
     @property
-    def places(self) -> list[tuple[str, _Place]]:
+    def places(self) -> list[tuple[str, _QueuePlace]]:
         """All places, each with its requester."""
-        lined = [(name, place) for name, line in self.lines.items() for place in line]
-        return [*lined, *self.called, *self.aside.values()]
+        in_line = [(name, place) for name, line in self.lines.items() for place in line]
+        return [*in_line, *self.called, *self.parked_at_front.values()]
 
-    def find(self, ticket: str) -> _Place | None:
+    def find_place(self, ticket: str) -> _QueuePlace | None:
         return next((place for _, place in self.places if place.ticket == ticket), None)
 
-    def ahead(self, wanted: _Place) -> int:
+    def count_turns_ahead(self, target: _QueuePlace) -> int:
         """The number of turns before this place. It is also 0 if the place no longer exists."""
         called = [place for _, place in self.called]
-        if wanted in called:
-            return 1 + called.index(wanted)
-        owner = next((name for name, line in self.lines.items() if wanted in line), None)
-        if owner is None or wanted is self.head:
+        if target in called:
+            return 1 + called.index(target)
+        owner = next((name for name, line in self.lines.items() if target in line), None)
+        if owner is None or target is self.head:
             return 0
-        rounds, count, earlier = self.lines[owner].index(wanted), len(called), 1
+        rounds, count, earlier = self.lines[owner].index(target), len(called), 1
         for name, line in self.lines.items():
             if name == owner:
                 count, earlier = count + rounds, 0
@@ -152,133 +154,135 @@ class _Queue:
                 count += min(len(line), rounds + earlier)
         return count
 
-    def unpark(self, place: _Place) -> None:
+    def unpark(self, place: _QueuePlace) -> None:
         place.parked = False
-        if place.ticket in self.aside:
-            self.called.append(self.aside.pop(place.ticket))
+        if place.ticket in self.parked_at_front:
+            self.called.append(self.parked_at_front.pop(place.ticket))
 
-    def keep(self, stays: Callable[[_Place], bool]) -> None:
-        """Remove places for which `stays` is false, and set aside parked places at the front."""
-        self.aside = {ticket: each for ticket, each in self.aside.items() if stays(each[1])}
-        self.called = [each for each in self.called if stays(each[1])]
-        self._keep_lined(stays)
+    def retain_places(self, predicate: Callable[[_QueuePlace], bool]) -> None:
+        """Remove places that fail `predicate`, and set aside parked places at the front."""
+        self.parked_at_front = {
+            ticket: entry for ticket, entry in self.parked_at_front.items() if predicate(entry[1])
+        }
+        self.called = [entry for entry in self.called if predicate(entry[1])]
+        self._filter_lines(predicate)
         while (head := self.head) is not None and head.parked:
-            self.aside[head.ticket] = next(iter(self.lines)), head
-            self._keep_lined(lambda place: place.ticket not in self.aside)
+            self.parked_at_front[head.ticket] = next(iter(self.lines)), head
+            self._filter_lines(lambda place: place.ticket not in self.parked_at_front)
 
-    def call_next(self) -> None:
+    def start_next_turn(self) -> None:
         """Between two turns, put a called place at the front, up to `MAX_JUMPS` times.
 
         It passes only a place that has waited no longer, or one of the same requester. Otherwise a
         requester could store up turns in parked tickets, and take them all at once.
         """
-        head, first = self.head, next(iter(self.lines), None)
-        if head is not None and head.since is not None:
+        head, first_owner = self.head, next(iter(self.lines), None)
+        if head is not None and head.turn_started_at is not None:
             return
         now = next(self.ticks)
         for owner, place in self.places:
             if owner == self.serving:
                 place.waits_from = now
-        due = [
+        candidates = [
             (owner, place)
             for owner, place in self.called
-            if head is None or owner == first or place.waits_from <= head.waits_from
+            if head is None or owner == first_owner or place.waits_from <= head.waits_from
         ]
-        jumps = due and (head is None or self.jumps < MAX_JUMPS)
-        self.jumps = self.jumps + 1 if jumps else 0
-        if jumps:
-            owner, place = min(due, key=lambda each: each[1].waits_from)
+        should_jump = candidates and (head is None or self.jumps < MAX_JUMPS)
+        self.jumps = self.jumps + 1 if should_jump else 0
+        if should_jump:
+            owner, place = min(candidates, key=lambda entry: entry[1].waits_from)
             self.called.remove((owner, place))
             line = [place, *self.lines.pop(owner, ())]
             self.lines = {owner: line, **self.lines}
         self.serving = next(iter(self.lines), None)
 
-    def _keep_lined(self, stays: Callable[[_Place], bool]) -> None:
+    def _filter_lines(self, predicate: Callable[[_QueuePlace], bool]) -> None:
         """Remove places from the lines. If the first is among them, its requester goes last."""
-        before = self.head
+        old_head = self.head
         owner = next(iter(self.lines), "")
-        self.lines = {name: [*filter(stays, line)] for name, line in self.lines.items()}
-        if before is not None and before not in self.lines[owner]:
+        self.lines = {name: [*filter(predicate, line)] for name, line in self.lines.items()}
+        if old_head is not None and old_head not in self.lines[owner]:
             self.lines[owner] = self.lines.pop(owner)
         self.lines = {name: line for name, line in self.lines.items() if line}
 
 
-class Turns:
+class TurnQueues:
     """The queues of one host, in memory."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
         self._queues: Bounded[str, _Queue] = Bounded(MAX_QUEUES)
 
-    async def take(self, asked: TurnAsked, requester: str = "") -> TurnAnswer:
+    async def request_turn(self, request: TurnAsked, requester: str = "") -> TurnAnswer:
         """Find the place of a ticket, or give out a new one.
 
-        Waits up to `HOLD` seconds for the turn. Raises `InvalidInput`, or `Refused` QueueFull.
+        Waits up to `LONG_POLL_SECONDS` seconds for the turn. Raises `InvalidInput`, or `Refused` QueueFull.
         """
-        queue = self._queue(asked.what)
-        self._tidy(queue)
-        place = queue.find(asked.ticket)
+        queue = self._get_or_create_queue(request.what)
+        self._expire_places(queue)
+        place = queue.find_place(request.ticket)
         if place is None:
-            if asked.stays:
-                return TurnAnswer("", 0, queue.last)
-            self._check_room(queue, requester)
-            place = _Place(secrets.token_hex(8), self._clock(), parked=asked.parked)
+            if request.stays:
+                return TurnAnswer("", 0, queue.last_txid)
+            self._check_capacity(queue, requester)
+            place = _QueuePlace(secrets.token_hex(8), self._clock(), parked=request.parked)
             place.waits_from = next(queue.ticks)
             queue.lines.setdefault(requester, []).append(place)
-        if not asked.parked:
+        if not request.parked:
             queue.unpark(place)
-            place.used = place.used or asked.stays
-        until = self._clock() + HOLD
+            place.used = place.used or request.stays
+        deadline = self._clock() + LONG_POLL_SECONDS
         while True:
-            place.heard = now = self._clock()
-            self._tidy(queue)
-            ahead = queue.ahead(place)
-            if ahead == 0 or now >= until:
-                return TurnAnswer(place.ticket, ahead, queue.last)
+            place.last_seen_at = now = self._clock()
+            self._expire_places(queue)
+            ahead = queue.count_turns_ahead(place)
+            if ahead == 0 or now >= deadline:
+                return TurnAnswer(place.ticket, ahead, queue.last_txid)
             queue.moved.clear()
             try:
-                async with asyncio.timeout(min(until - now, 0.25)):
+                async with asyncio.timeout(min(deadline - now, 0.25)):
                     await queue.moved.wait()
             except TimeoutError:
                 continue
 
-    def done(self, told: TurnDone) -> TurnAnswer:
+    def end_turn(self, request: TurnDone) -> TurnAnswer:
         """End a turn, so that the next one begins. Raises `InvalidInput`."""
-        queue = self._queue(told.what)
-        if queue.head is not None and told.ticket == queue.head.ticket and told.txid:
-            queue.last = _hex(told.txid, "txid")
-        queue.keep(lambda place: place.ticket != told.ticket)
-        self._tidy(queue)
+        queue = self._get_or_create_queue(request.what)
+        if queue.head is not None and request.ticket == queue.head.ticket and request.txid:
+            queue.last_txid = _validate_hex_digest(request.txid, "txid")
+        queue.retain_places(lambda place: place.ticket != request.ticket)
+        self._expire_places(queue)
         queue.moved.set()
-        return TurnAnswer(told.ticket, 0, queue.last)
+        return TurnAnswer(request.ticket, 0, queue.last_txid)
 
-    def _check_room(self, queue: _Queue, requester: str) -> None:
+    def _check_capacity(self, queue: _Queue, requester: str) -> None:
         owners = [name for name, _ in queue.places]
-        own, every = owners.count(requester), len(owners)
-        if own >= MAX_OWN or every >= MAX_PLACES:
+        own_count, total = owners.count(requester), len(owners)
+        if own_count >= MAX_PLACES_PER_REQUESTER or total >= MAX_PLACES:
             raise Refused(
                 "QueueFull",
-                f"{every} tickets wait already, {own} of them are yours",
-                expected=f"fewer than {MAX_PLACES}, and {MAX_OWN} of one requester",
+                f"{total} tickets wait already, {own_count} of them are yours",
+                expected=f"fewer than {MAX_PLACES}, and {MAX_PLACES_PER_REQUESTER} of one requester",
                 hint="send the transaction without queueing",
             )
 
-    def _queue(self, what: str) -> _Queue:
-        return self._queues.setdefault(_hex(what, "what"), _Queue())
+    def _get_or_create_queue(self, queue_id: str) -> _Queue:
+        return self._queues.setdefault(_validate_hex_digest(queue_id, "what"), _Queue())
 
-    def _tidy(self, queue: _Queue) -> None:
+    def _expire_places(self, queue: _Queue) -> None:
         """Remove places whose owners no longer send requests, and a turn that took too long."""
         now = self._clock()
-        before = queue.head
-        queue.keep(lambda place: place.lasts(now))
-        queue.call_next()
-        if queue.head is not None and queue.head.since is None:
-            queue.head.since = queue.head.heard = now
-        if queue.head is not before:
+        old_head = queue.head
+        queue.retain_places(lambda place: place.is_active(now))
+        queue.start_next_turn()
+        if queue.head is not None and queue.head.turn_started_at is None:
+            queue.head.turn_started_at = queue.head.last_seen_at = now
+        if queue.head is not old_head:
             queue.moved.set()
 
 
-def _hex(text: str, what: str) -> str:
+def _validate_hex_digest(text: str, field_name: str) -> str:
     if len(text) != 64 or set(text) - set("0123456789abcdef"):
-        raise InvalidInput(f"{what}: expected 64 characters of lower-case hex")
+        raise InvalidInput(f"{field_name}: expected 64 characters of lower-case hex")
     return text

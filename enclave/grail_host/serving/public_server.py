@@ -1,4 +1,4 @@
-"""The HTTP server of a host that strangers may call.
+"""The HTTP server of a host that accepts anonymous callers.
 
 It accepts connections itself. uvicorn learns of a connection only after the TLS handshake, so it
 could not limit the connections that never finish one.
@@ -16,11 +16,11 @@ from functools import partial
 
 import uvicorn
 
-from grail_host.serving.access_checks import RECOGNISE
-from grail_host.serving.addresses import Proxies, requester_at
-from grail_host.serving.connections import Connections
-from grail_host.serving.request_timeout import HEAD_SECONDS, Deadline
-from grail_host.serving.server import Server
+from grail_host.serving.access_checks import STATE_ON_AUTHENTICATED
+from grail_host.serving.addresses import Proxies, address_to_quota_key
+from grail_host.serving.connections import ConnectionLimiter
+from grail_host.serving.request_timeout import HEAD_SECONDS, HeaderTimeoutProtocol
+from grail_host.serving.server import HostServer
 
 OPEN_FILES = 8_192
 """The limit on open files that the host asks for: enough for the connections of all its callers."""
@@ -31,7 +31,7 @@ RETRY_SECONDS = 0.1
 log = logging.getLogger("grail_host")
 
 
-class PublicServer(Server):
+class PublicServer(HostServer):
     """A server with limits on each caller's connections. Without `tls`, it speaks plain HTTP."""
 
     def __init__(
@@ -39,7 +39,7 @@ class PublicServer(Server):
     ) -> None:
         config.limit_concurrency = None  # it would count peers and strangers together
         super().__init__(config)
-        self.connections = Connections()
+        self.connections = ConnectionLimiter()
         self._tls, self._proxies = tls, proxies
         self._tasks: set[asyncio.Task[None]] = set()
 
@@ -48,16 +48,18 @@ class PublicServer(Server):
         await super().startup(sockets=[])
         if not self.started:
             return
-        _allow_open_files()
+        _raise_open_file_limit()
         try:
-            listeners = sockets or [_listen(self.config.host, self.config.port)]
+            listeners = sockets or [_create_listener(self.config.host, self.config.port)]
         except OSError as exc:
-            where = f"port {self.config.port} of {self.config.host}"
-            log.error("the host cannot listen at %s: %s", where, exc.strerror)  # noqa: TRY400
+            location = f"port {self.config.port} of {self.config.host}"
+            log.error("the host cannot listen at %s: %s", location, exc.strerror)  # noqa: TRY400
             await self.lifespan.shutdown()
             self.started, self.should_exit = False, True
             return
-        self._tasks |= {asyncio.create_task(self._accept(each)) for each in listeners}
+        self._tasks |= {
+            asyncio.create_task(self._accept_connections(listener)) for listener in listeners
+        }
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Stop listening, end the handshakes, and let uvicorn finish the requests."""
@@ -66,37 +68,37 @@ class PublicServer(Server):
         await asyncio.gather(*self._tasks, return_exceptions=True)
         await super().shutdown(sockets)
 
-    async def _accept(self, listener: socket.socket) -> None:
+    async def _accept_connections(self, listener: socket.socket) -> None:
         loop = asyncio.get_running_loop()
         listener.setblocking(False)
         with listener:
             while True:
                 try:
-                    accepted, (address, *_) = await loop.sock_accept(listener)
+                    client_socket, (address, *_) = await loop.sock_accept(listener)
                 except ConnectionError:
                     continue
                 except OSError as exc:
                     log.warning("the host cannot accept a connection: %s", exc)
                     await asyncio.sleep(RETRY_SECONDS)
                     continue
-                connection = _Connection(self, accepted)
+                connection = _CountedConnection(self, client_socket)
                 is_proxy = address in self._proxies
-                self.connections.admit(connection, requester_at(address), is_proxy=is_proxy)
+                self.connections.admit(connection, address_to_quota_key(address), is_proxy=is_proxy)
                 task = asyncio.create_task(connection.open(self._tls))
                 self._tasks.add(task)
                 task.add_done_callback(self._tasks.discard)
                 await asyncio.sleep(0)  # `sock_accept` does not yield while connections wait
 
 
-class _Connection(Deadline):
+class _CountedConnection(HeaderTimeoutProtocol):
     """An HTTP connection that is counted from before its TLS handshake."""
 
-    def __init__(self, server: PublicServer, accepted: socket.socket) -> None:
-        recognise = partial(server.connections.recognise, self)
-        state = {**server.lifespan.state, RECOGNISE: recognise}
+    def __init__(self, server: PublicServer, client_socket: socket.socket) -> None:
+        on_authenticated = partial(server.connections.assign_to_token, self)
+        state = {**server.lifespan.state, STATE_ON_AUTHENTICATED: on_authenticated}
         super().__init__(server.config, server.server_state, state)
-        self._all, self._socket = server.connections, accepted
-        self._heard = self.loop.time()
+        self._limiter, self._socket = server.connections, client_socket
+        self._last_data_at = self.loop.time()
 
     async def open(self, tls: ssl.SSLContext | None) -> None:
         """Do the handshake, and then serve requests."""
@@ -116,11 +118,11 @@ class _Connection(Deadline):
             exc.__traceback__ = None
         finally:
             if self.transport is None:
-                self._all.remove(self)
+                self._limiter.remove(self)
 
     @property
-    def worth(self) -> tuple[bool, float]:
-        return self._is_served, self._heard
+    def priority(self) -> tuple[bool, float]:
+        return self._is_served, self._last_data_at
 
     @property
     def _is_served(self) -> bool:
@@ -133,7 +135,7 @@ class _Connection(Deadline):
             self._socket.shutdown(socket.SHUT_RDWR)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._all.remove(self)
+        self._limiter.remove(self)
         super().connection_lost(exc)
         if exc is not None:
             self.transport.close()  # frees the buffer of TLS, as uvicorn does after no error
@@ -148,7 +150,7 @@ class _Connection(Deadline):
             self.drop()
 
 
-def _listen(address: str, port: int) -> socket.socket:
+def _create_listener(address: str, port: int) -> socket.socket:
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     is_dual = address == "::" and socket.has_dualstack_ipv6()
     return socket.create_server(
@@ -156,8 +158,8 @@ def _listen(address: str, port: int) -> socket.socket:
     )
 
 
-def _allow_open_files() -> None:
+def _raise_open_file_limit() -> None:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    wanted = OPEN_FILES if hard == resource.RLIM_INFINITY else min(OPEN_FILES, hard)
-    if soft != resource.RLIM_INFINITY and soft < wanted:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+    limit = OPEN_FILES if hard == resource.RLIM_INFINITY else min(OPEN_FILES, hard)
+    if soft != resource.RLIM_INFINITY and soft < limit:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))

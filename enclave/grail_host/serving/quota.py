@@ -26,43 +26,43 @@ class Quota:
         *,
         seconds: float = MINUTE,
     ) -> None:
-        self._full = (float(requests), float(size))
+        self._capacities = (float(requests), float(size))
         self._clock = clock
         self._seconds = seconds
-        self._left: Bounded[str, tuple[float, float, float]] = Bounded(MAX_REQUESTERS)
+        self._buckets: Bounded[str, tuple[float, float, float]] = Bounded(MAX_REQUESTERS)
 
-    def take(self, requester: str, size: int) -> None:
+    def consume(self, requester: str, size: int) -> None:
         """Count a request of `size` bytes. Raises `Refused` QuotaExceeded."""
         now = self._clock()
-        filled = self._filled(requester, now)
-        wanted = (1.0, float(size))
-        short = [
-            (want - had) / full * self._seconds
-            for want, had, full in zip(wanted, filled, self._full, strict=True)
-            if want > had
+        levels = self._compute_bucket_levels(requester, now)
+        costs = (1.0, float(size))
+        waits = [
+            (cost - level) / capacity * self._seconds
+            for cost, level, capacity in zip(costs, levels, self._capacities, strict=True)
+            if cost > level
         ]
-        taken = (0.0, 0.0) if short else wanted
-        self._left.put(requester, (now, filled[0] - taken[0], filled[1] - taken[1]))
-        if short:
+        charges = (0.0, 0.0) if waits else costs
+        self._buckets.put(requester, (now, levels[0] - charges[0], levels[1] - charges[1]))
+        if waits:
             raise Refused(
                 "QuotaExceeded",
                 "this requester has exceeded its quota per minute",
-                hint=f"wait {math.ceil(max(short))} s",
+                hint=f"wait {math.ceil(max(waits))} s",
             )
 
     def charge(self, requester: str, size: int) -> None:
         """Count the bytes of an answer. A requester in debt is refused until the bucket refills."""
         now = self._clock()
-        requests, left = self._filled(requester, now)
-        self._left.put(requester, (now, requests, left - size))
+        requests, bytes_left = self._compute_bucket_levels(requester, now)
+        self._buckets.put(requester, (now, requests, bytes_left - size))
 
-    def left(self, requester: str) -> int:
+    def get_remaining_bytes(self, requester: str) -> int:
         """Return the bytes that a requester may still use."""
-        return max(0, int(self._filled(requester, self._clock())[1]))
+        return max(0, int(self._compute_bucket_levels(requester, self._clock())[1]))
 
-    def _filled(self, requester: str, now: float) -> list[float]:
-        before, *left = self._left.get(requester) or (now, *self._full)
+    def _compute_bucket_levels(self, requester: str, now: float) -> list[float]:
+        updated_at, *levels = self._buckets.get(requester) or (now, *self._capacities)
         return [
-            min(full, had + full * (now - before) / self._seconds)
-            for full, had in zip(self._full, left, strict=True)
+            min(capacity, level + capacity * (now - updated_at) / self._seconds)
+            for capacity, level in zip(self._capacities, levels, strict=True)
         ]

@@ -18,32 +18,32 @@ _BUSY = object()
 """Marks a connection that was handling a request at the last check."""
 
 
-class Deadline(H11Protocol):
+class HeaderTimeoutProtocol(H11Protocol):
     """uvicorn's protocol for HTTP/1.1, with a time limit for the headers of a request."""
 
-    _look: asyncio.TimerHandle | None = None
-    _heard = 0.0
+    _idle_timer: asyncio.TimerHandle | None = None
+    _last_data_at = 0.0
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         """Begin to check the connection at intervals."""
         super().connection_made(transport)
-        self._heard = self.loop.time()
-        self._look = self.loop.call_later(HEAD_SECONDS, self._looked, None)
+        self._last_data_at = self.loop.time()
+        self._idle_timer = self.loop.call_later(HEAD_SECONDS, self._close_if_still_idle, None)
         if self.limit_concurrency is not None and len(self.connections) >= self.limit_concurrency:
-            self._make_room()
+            self._evict_longest_idle()
 
     def data_received(self, data: bytes) -> None:
         """Remember when data arrived, to find the connection that has been idle the longest."""
-        self._heard = self.loop.time()
+        self._last_data_at = self.loop.time()
         super().data_received(data)
 
-    def _make_room(self) -> None:
-        others = [each for each in self.connections if isinstance(each, Deadline)]
-        idle = [each for each in others if each is not self and each._is_idle]  # noqa: SLF001
+    def _evict_longest_idle(self) -> None:
+        others = [conn for conn in self.connections if isinstance(conn, HeaderTimeoutProtocol)]
+        idle = [conn for conn in others if conn is not self and conn._is_idle]  # noqa: SLF001
         # In a burst, the connections that were just aborted are still listed.
-        idle = [each for each in idle if not each.transport.is_closing()]
+        idle = [conn for conn in idle if not conn.transport.is_closing()]
         if idle:
-            min(idle, key=lambda each: each._heard).transport.abort()  # noqa: SLF001
+            min(idle, key=lambda conn: conn._last_data_at).transport.abort()  # noqa: SLF001
 
     @property
     def _is_idle(self) -> bool:
@@ -52,14 +52,16 @@ class Deadline(H11Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Stop the checks."""
-        if self._look is not None:
-            self._look.cancel()
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
         super().connection_lost(exc)
 
-    def _looked(self, before: object) -> None:
+    def _close_if_still_idle(self, previous_cycle: object) -> None:
         """Close the connection if no request was handled since the last check."""
-        if self._is_idle and before is self.cycle:
+        if self._is_idle and previous_cycle is self.cycle:
             self.transport.close()
             return
-        now = self.cycle if self._is_idle else _BUSY
-        self._look = self.loop.call_later(HEAD_SECONDS, self._looked, now)
+        current_cycle = self.cycle if self._is_idle else _BUSY
+        self._idle_timer = self.loop.call_later(
+            HEAD_SECONDS, self._close_if_still_idle, current_cycle
+        )

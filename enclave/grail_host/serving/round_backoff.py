@@ -16,39 +16,44 @@ from random import Random, SystemRandom
 
 from grail.types import OutPoint
 
-BASE = 0.05
+BASE_DELAY = 0.05
 """The shortest delay after a promise for round 1, in seconds. It doubles with each round."""
 
-CAP = 2.0
+MAX_DELAY = 2.0
 """Maximum delay in seconds. A client that collects votes waits longer than this for an answer."""
 
-REMEMBERED = 4_096
+MAX_OUTPOINTS = 4_096
 """Maximum number of outpoints in memory. The one with the oldest promise is dropped first."""
 
 
 class RoundBackoff:
     """Remembers for each outpoint the last promise: its round and its time."""
 
-    def __init__(self, chance: Random | None = None) -> None:
-        self._chance = chance or SystemRandom()
+    def __init__(self, rng: Random | None = None) -> None:
+        self._rng = rng or SystemRandom()
         self._promised: OrderedDict[OutPoint, tuple[int, float]] = OrderedDict()
 
-    async def wait(self, outpoints: Iterable[OutPoint], number: int) -> None:
-        """Wait until the enclave may be asked for a promise for round `number`."""
+    async def wait(self, outpoints: Iterable[OutPoint], round_number: int) -> None:
+        """Wait until the enclave may be asked for a promise for this round."""
         now = asyncio.get_running_loop().time()
         pauses = [0.0]
         for outpoint in outpoints:
-            earlier, when = self._promised.get(outpoint, (0, 0.0))
-            if 0 < earlier < number:
-                pauses.append(when + min(BASE * 2.0 ** min(earlier, 20), CAP) - now)
-        longest = min(max(pauses), CAP)
-        if longest > 0:
-            await asyncio.sleep(longest * self._chance.uniform(0.5, 1))
+            last_round, promised_at = self._promised.get(outpoint, (0, 0.0))
+            if 0 < last_round < round_number:
+                pauses.append(
+                    promised_at + min(BASE_DELAY * 2.0 ** min(last_round, 20), MAX_DELAY) - now
+                )
+        delay = min(max(pauses), MAX_DELAY)
+        if delay > 0:
+            await asyncio.sleep(delay * self._rng.uniform(0.5, 1))
 
-    def promised(self, outpoints: Iterable[OutPoint], number: int) -> None:
+    def record_promise(self, outpoints: Iterable[OutPoint], round_number: int) -> None:
         """Remember that the enclave has made a promise for this round."""
         for outpoint in outpoints:
-            earlier, _ = self._promised.pop(outpoint, (0, 0.0))
-            self._promised[outpoint] = (max(earlier, number), asyncio.get_running_loop().time())
-            if len(self._promised) > REMEMBERED:
+            last_round, _ = self._promised.pop(outpoint, (0, 0.0))
+            self._promised[outpoint] = (
+                max(last_round, round_number),
+                asyncio.get_running_loop().time(),
+            )
+            if len(self._promised) > MAX_OUTPOINTS:
                 self._promised.popitem(last=False)

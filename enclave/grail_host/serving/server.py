@@ -14,7 +14,7 @@ from types import FrameType
 import uvicorn
 from starlette.types import ASGIApp
 
-from grail_host.serving.request_timeout import Deadline
+from grail_host.serving.request_timeout import HeaderTimeoutProtocol
 
 TICK_SECONDS = 1.0
 """Seconds between two updates of the header `Date`."""
@@ -27,14 +27,14 @@ IDLE_SECONDS = 30
 """Seconds for which a connection may stay open between two requests."""
 
 
-def server_config(app: ASGIApp, address: str, port: int) -> uvicorn.Config:
+def build_server_config(app: ASGIApp, address: str, port: int) -> uvicorn.Config:
     """The settings of uvicorn for a host."""
     return uvicorn.Config(
         app,
         host=address,
         port=port,
         loop="asyncio",
-        http=Deadline,
+        http=HeaderTimeoutProtocol,
         ws="none",
         log_config=None,  # uvicorn's own format has no times
         log_level="warning",
@@ -47,7 +47,7 @@ def server_config(app: ASGIApp, address: str, port: int) -> uvicorn.Config:
     )
 
 
-class Server(uvicorn.Server):
+class HostServer(uvicorn.Server):
     """A server that is woken by the signal to stop."""
 
     _wake: Callable[[], object] | None = None

@@ -22,7 +22,7 @@ from grail.protocol.requests.apps import MAX_FAMILY, Part, Sizes
 from grail.protocol.requests.files import MAX_FILE
 from grail.storage.private_files import private_folder
 from grail_host.runtime.settings import APP_MEGABYTES
-from grail_host.storage.room import Claim, Files, Room
+from grail_host.storage.room import BlobFolder, StorageArea, StorageClaim
 
 log = logging.getLogger("grail_host")
 
@@ -33,12 +33,12 @@ FOLDER = "kept"
 """The store's folder inside the setting `apps`. Hosts up to release 0.6 delete files in `apps`
 itself, but not here."""
 
-CHECKSUM = 32
+CHECKSUM_SIZE = 32
 """A description's file begins with the SHA-256 of the rest, which is quicker than unpacking it."""
 
 
 class AppStore:
-    """Three rooms of these `megabytes` in a `folder`. Without a folder, they are in memory.
+    """Three storage areas of these `megabytes` in a `folder`, or in memory without one.
 
     The store has no description and no keys of the `removed` vks. `wanted` has lists of vks whose
     files are still to be fetched. Raises `InvalidInput` if other users can enter the folder.
@@ -53,64 +53,69 @@ class AppStore:
         self.folder = folder and private_folder(private_folder(folder) / FOLDER)
         self.removed = frozenset(removed)
 
-        def room(what: str, size: int, shares: int, reserve: int = 0) -> Room:
-            return Room(what, self.folder and self.folder / what, size, size // shares, reserve)
+        def make_area(kind: str, size: int, share_divisor: int, reserve: int = 0) -> StorageArea:
+            return StorageArea(
+                kind, self.folder and self.folder / kind, size, size // share_divisor, reserve
+            )
 
-        bundles, descriptions, keys = (each * 1_000_000 for each in megabytes)
-        self.bundles = room("bundles", bundles, 10, reserve=bundles // 10)
-        self.descriptions = room("descriptions", descriptions, 10)
-        self.keys = room("keys", keys, 4)
-        self.rooms = self.bundles, self.descriptions, self.keys
-        self.wanted = Files(self.folder and self.folder / "wanted")
-        self._checks, self._waiting = anyio.CapacityLimiter(1), 0
+        bundles, descriptions, keys = (size_mb * 1_000_000 for size_mb in megabytes)
+        self.bundles = make_area("bundles", bundles, 10, reserve=bundles // 10)
+        self.descriptions = make_area("descriptions", descriptions, 10)
+        self.keys = make_area("keys", keys, 4)
+        self.areas = self.bundles, self.descriptions, self.keys
+        self.wanted = BlobFolder(self.folder and self.folder / "wanted")
+        self._check_limiter, self._waiting = anyio.CapacityLimiter(1), 0
         if folder is not None:
-            self._adopt(folder)
-            self._remove(folder)
+            self._import_legacy_files(folder)
+            self._purge_removed_apps(folder)
 
-    def left(self) -> Sizes:
-        """Return the bytes that uploads may still add to each room."""
-        return Sizes(*(room.left() for room in self.rooms))
+    def get_free_bytes(self) -> Sizes:
+        """Return the bytes that uploads may still add to each storage area."""
+        return Sizes(*(area.get_free_bytes() for area in self.areas))
 
-    def bundle(self, vk: bytes) -> Bundle | None:
+    def load_bundle(self, vk: bytes) -> Bundle | None:
         """Return a stored bundle, or None."""
-        raw = self.part(vk, "bundle")
+        raw = self.read_part(vk, "bundle")
         return None if raw is None else Bundle.parse(raw)
 
-    def part(self, vk: bytes, part: Part) -> bytes | None:
+    def read_part(self, vk: bytes, part: Part) -> bytes | None:
         """Return an app's bundle or description, or None. A damaged file is fetched again."""
-        room = self.bundles if part == "bundle" else self.descriptions
-        if (raw := room.read(vk)) is None:
+        area = self.bundles if part == "bundle" else self.descriptions
+        if (raw := area.read(vk)) is None:
             return None
         if part == "bundle" and vk_of(raw) == vk:
             return raw
-        if part == "description" and hashlib.sha256(raw[CHECKSUM:]).digest() == raw[:CHECKSUM]:
-            return raw[CHECKSUM:]
+        if (
+            part == "description"
+            and hashlib.sha256(raw[CHECKSUM_SIZE:]).digest() == raw[:CHECKSUM_SIZE]
+        ):
+            return raw[CHECKSUM_SIZE:]
         log.warning("the %s of %s is damaged", part, vk.hex())
-        if room.is_kept(vk):
-            self.want([vk])
-        room.remove(vk)
+        if area.is_permanent(vk):
+            self.mark_wanted([vk])
+        area.remove(vk)
         return None
 
-    def want(self, vks: Collection[bytes]) -> None:
+    def mark_wanted(self, vks: Collection[bytes]) -> None:
         """Note that files of these apps, which one transaction names, are missing."""
         raw = b"".join(sorted(vks))
         if raw and self.wanted.size(name := hashlib.sha256(raw).digest()) is None:
             self.wanted.write(name, raw)
 
-    def wanted_vks(self, entry: bytes) -> list[bytes]:
+    def read_wanted_vks(self, entry: bytes) -> list[bytes]:
         """Return the vks in an entry of `wanted`."""
         raw = self.wanted.read(entry) or b""
-        return [raw[at : at + 32] for at in range(0, len(raw), 32)]
+        return [raw[offset : offset + 32] for offset in range(0, len(raw), 32)]
 
-    def family(self, named: Collection[bytes]) -> list[bytes]:
+    def list_family_vks(self, vks: Collection[bytes]) -> list[bytes]:
         """Return the vks that a transaction admits now, if its spell names these.
 
         They are the named ones and their stored descendants, up to `MAX_FAMILY`. Below that number,
         the missing children follow. So no order of uploads gets more bundles stored.
         """
-        family, missing = sorted(named), dict[bytes, None]()
+        family, missing = sorted(vks), dict[bytes, None]()
         for vk in family:
-            for child in bundle.children if (bundle := self.bundle(vk)) else ():
+            for child in bundle.children if (bundle := self.load_bundle(vk)) else ():
                 if child in family or len(family) >= MAX_FAMILY:
                     continue
                 if child in self.bundles:
@@ -119,73 +124,77 @@ class AppStore:
                     missing[child] = None
         return family if len(family) >= MAX_FAMILY else [*family, *missing]
 
-    def files(self, vk: bytes) -> Iterator[tuple[Room, bytes]]:
-        """Yield the room and the name of an app's bundle, and of each file that it names."""
+    def iter_app_files(self, vk: bytes) -> Iterator[tuple[StorageArea, bytes]]:
+        """Yield the storage area and name of an app's bundle, and of each file that it names."""
         yield self.bundles, vk
-        if (bundle := self.bundle(vk)) is not None:
+        if (bundle := self.load_bundle(vk)) is not None:
             if bundle.about is not None:
                 yield self.descriptions, vk
             yield from ((self.keys, digest) for digest in get_zkey_hashes(bundle).values())
 
-    def lacks(self, vk: bytes) -> list[tuple[Room, bytes]]:
-        """Return those of `files` that are missing, and that the store would take."""
-        files = [(self.bundles, vk)] if vk in self.removed else [*self.files(vk)]
-        return [(room, name) for room, name in files if name not in room]
+    def list_missing_files(self, vk: bytes) -> list[tuple[StorageArea, bytes]]:
+        """Return the files of an app that are missing, and that the store would accept."""
+        files = [(self.bundles, vk)] if vk in self.removed else [*self.iter_app_files(vk)]
+        return [(area, name) for area, name in files if name not in area]
 
-    def confirm(self, vk: bytes) -> None:
-        """Keep an app's waiting files for good."""
-        for room, name in self.files(vk):
-            room.keep(name)
+    def confirm_app(self, vk: bytes) -> None:
+        """Make an app's waiting files permanent."""
+        for area, name in self.iter_app_files(vk):
+            area.make_permanent(name)
 
-    def confirm_family(self, named: Collection[bytes]) -> list[bytes]:
-        """Keep the waiting files of a confirmed transaction's `family`, and return that."""
-        for vk in (family := self.family(named)):
-            self.confirm(vk)
+    def confirm_family(self, vks: Collection[bytes]) -> list[bytes]:
+        """Make the files of a confirmed transaction's family permanent. Returns its vks."""
+        for vk in (family := self.list_family_vks(vks)):
+            self.confirm_app(vk)
         return family
 
-    def put(self, bundle: Bundle, claim: Claim) -> None:
+    def put_bundle(self, bundle: Bundle, claim: StorageClaim) -> None:
         """Store a bundle. Raises `Refused` StorageFull, and `Unavailable`."""
         self.bundles.put(bundle.vk, bundle.serialize(), claim)
-        if claim is not Claim.WAITING:
-            self.confirm(bundle.vk)
+        if claim is not StorageClaim.WAITING:
+            self.confirm_app(bundle.vk)
 
-    def take(self, bundles: Iterable[bytes]) -> None:
+    def try_put_bundles(self, bundles: Iterable[bytes]) -> None:
         """Keep those bundles that are valid and fit. The caller checks that they are in use."""
         for raw in bundles:
             try:
-                self.put(Bundle.parse(raw), Claim.CONFIRMED)
+                self.put_bundle(Bundle.parse(raw), StorageClaim.CONFIRMED)
             except GrailError as exc:
                 log.info("a bundle of %d bytes is not stored: %s", len(raw), exc)
 
-    def reserve(self, bundle: Bundle) -> None:
-        """Hold room for the uploads that follow a bundle: description, keys and children."""
-        for room, name in self.lacks(bundle.vk):
-            room.reserve(name, MAX_FILE if room is self.keys else packing.MAX_PACKED)
+    def reserve_upload_space(self, bundle: Bundle) -> None:
+        """Reserve space for the uploads that follow a bundle: description, keys and children."""
+        for area, name in self.list_missing_files(bundle.vk):
+            area.reserve_space(name, MAX_FILE if area is self.keys else packing.MAX_PACKED)
         for child in bundle.children:
-            self.bundles.reserve(child, MAX_BUNDLE)
-            self.descriptions.reserve(child, packing.MAX_PACKED)
+            self.bundles.reserve_space(child, MAX_BUNDLE)
+            self.descriptions.reserve_space(child, packing.MAX_PACKED)
 
-    def admitted(self, vk: bytes) -> Bundle:
+    def require_bundle(self, vk: bytes) -> Bundle:
         """Return the bundle for an upload. Raises `Refused` AppUnknown or AppRemoved."""
         if vk in self.removed:
             raise Refused("AppRemoved", "this operator stores only the bundle of the app")
-        if (bundle := self.bundle(vk)) is None:
+        if (bundle := self.load_bundle(vk)) is None:
             raise Refused(
                 "AppUnknown", "this operator has no bundle of the app", hint="send the bundle first"
             )
         return bundle
 
-    def add(self, vk: bytes, room: Room, name: bytes, raw: bytes) -> None:
+    def put_app_file(self, vk: bytes, area: StorageArea, name: bytes, raw: bytes) -> None:
         """Store a checked file of an app. It waits as long as the app's bundle does."""
-        room.put(name, raw, Claim.CONFIRMED if self.bundles.is_kept(vk) else Claim.WAITING)
-        if self.bundles.is_kept(vk):  # a block may have come meanwhile
-            room.keep(name)
+        area.put(
+            name,
+            raw,
+            StorageClaim.CONFIRMED if self.bundles.is_permanent(vk) else StorageClaim.WAITING,
+        )
+        if self.bundles.is_permanent(vk):  # a block may have come meanwhile
+            area.make_permanent(name)
 
-    async def keep_in_turn(self, vk: bytes, packed: bytes) -> None:
-        """Check and store a description that a stranger sent. Only one check runs at a time.
+    async def put_description_throttled(self, vk: bytes, packed: bytes) -> None:
+        """Check and store an untrusted description. Only one check runs at a time.
 
         A description of 20 kB can unpack to 128 MB, and its check takes a second. If such checks
-        used all threads, the host could not check votes. Raises the same errors as `keep`, and
+        used all threads, the host could not check votes. Raises the same errors as `put_description`, and
         `Refused` QueueFull if too many descriptions wait.
         """
         if self._waiting >= MAX_WAITING:
@@ -197,58 +206,66 @@ class AppStore:
             )
         self._waiting += 1
         try:
-            await anyio.to_thread.run_sync(self.keep, vk, packed, limiter=self._checks)
+            await anyio.to_thread.run_sync(
+                self.put_description, vk, packed, limiter=self._check_limiter
+            )
         finally:
             self._waiting -= 1
 
-    def keep(self, vk: bytes, packed: bytes) -> None:
+    def put_description(self, vk: bytes, packed: bytes) -> None:
         """Store an app's description.
 
         Raises `Refused` (AppUnknown, AppRemoved, StorageFull), `Unavailable`, and `InvalidInput` if
         the description is not the one that the bundle names.
         """
-        bundle = self.admitted(vk)
+        bundle = self.require_bundle(vk)
         if bundle.about is None:
             raise Refused("AppUnknown", "the app's bundle names no description")
-        if self.part(vk, "description") is None:
-            self.descriptions.check(len(packed), Claim.CONFIRMED, vk)
-            self.add(vk, self.descriptions, vk, _description_file(bundle, packed))
+        if self.read_part(vk, "description") is None:
+            self.descriptions.check_capacity(len(packed), StorageClaim.CONFIRMED, vk)
+            self.put_app_file(vk, self.descriptions, vk, _encode_description_file(bundle, packed))
 
-    def _adopt(self, old: Path) -> None:
+    def _import_legacy_files(self, legacy_folder: Path) -> None:
         """Take over the files of a host up to release 0.6. They stay, for a downgrade."""
-        for path in old.glob("[0-9a-f]*.bundle"):
+        for path in legacy_folder.glob("[0-9a-f]*.bundle"):
             try:
-                raw, about = path.read_bytes(), path.with_suffix(".about")
-                if not self.bundles.is_kept(vk := vk_of(raw)):
-                    self.put(Bundle.parse(raw), Claim.OWED)
-                if about.exists() and vk not in self.descriptions:
-                    file = _description_file(Bundle.parse(raw), about.read_bytes())
-                    self.descriptions.put(vk, file, Claim.OWED)
+                raw, description_path = path.read_bytes(), path.with_suffix(".about")
+                if not self.bundles.is_permanent(vk := vk_of(raw)):
+                    self.put_bundle(Bundle.parse(raw), StorageClaim.OWED)
+                if description_path.exists() and vk not in self.descriptions:
+                    file = _encode_description_file(
+                        Bundle.parse(raw), description_path.read_bytes()
+                    )
+                    self.descriptions.put(vk, file, StorageClaim.OWED)
             except (OSError, GrailError) as exc:
                 log.warning("the app %s is not taken over: %s", path.stem, exc)
-        if (old / "keys").is_dir():
-            for digest in (keys := Files(old / "keys")):
+        if (legacy_folder / "keys").is_dir():
+            for digest in (keys := BlobFolder(legacy_folder / "keys")):
                 try:
-                    self.keys.adopt(digest, keys)
+                    self.keys.import_file(digest, keys)
                 except GrailError as exc:
                     log.warning("the key %s is not taken over: %s", digest.hex(), exc)
 
-    def _remove(self, old: Path) -> None:
+    def _purge_removed_apps(self, legacy_folder: Path) -> None:
         """Delete the descriptions of the `removed` apps, and the keys that no other app names."""
 
-        def keys_of(vks: Iterable[bytes]) -> set[bytes]:
-            return {name for vk in vks for room, name in self.files(vk) if room is self.keys}
+        def collect_key_digests(vks: Iterable[bytes]) -> set[bytes]:
+            return {
+                name for vk in vks for area, name in self.iter_app_files(vk) if area is self.keys
+            }
 
         for vk in self.removed:
-            (old / f"{vk.hex()}.about").unlink(missing_ok=True)
+            (legacy_folder / f"{vk.hex()}.about").unlink(missing_ok=True)
             self.descriptions.remove(vk)
-        if keys := {digest for digest in keys_of(self.removed) if digest in self.keys}:
-            for digest in keys - keys_of(vk for vk in self.bundles if vk not in self.removed):
-                (old / "keys" / digest.hex()).unlink(missing_ok=True)
+        if keys := {digest for digest in collect_key_digests(self.removed) if digest in self.keys}:
+            for digest in keys - collect_key_digests(
+                vk for vk in self.bundles if vk not in self.removed
+            ):
+                (legacy_folder / "keys" / digest.hex()).unlink(missing_ok=True)
                 self.keys.remove(digest)
 
 
-def _description_file(bundle: Bundle, packed: bytes) -> bytes:
+def _encode_description_file(bundle: Bundle, packed: bytes) -> bytes:
     if packing.hash_unpacked(packed) != bundle.about:
         raise InvalidInput("app: the description is not the one that its bundle names")
     return hashlib.sha256(packed).digest() + packed

@@ -46,7 +46,7 @@ from grail_enclave.system.sockets import Address, bound
 from grail_enclave.system.streams import is_other_side, send
 from grail_host.runtime.settings import KeySettings
 from grail_host.storage.record_store import RecordStore, open_store
-from grail_host.storage.zone_lease import OnlyMachine, ZoneLease
+from grail_host.storage.zone_lease import SingleMachineLease, ZoneLease
 
 PAGE_BYTES: Final = 8_000_000
 """Approximate maximum number of bytes in one answer with records."""
@@ -55,12 +55,12 @@ CONNECT_SECONDS: Final = 10.0
 log = logging.getLogger("grail_host")
 
 
-class EnclaveCalls:
+class EnclaveCallServer:
     """A server for the calls of the enclave.
 
     - `path`: the address at which the server listens
-    - `place`: the store, which is a file or the address of a database
-    - `keys`: returns the operator's keys at the key service. The first key protects new records.
+    - `store_location`: the store, which is a file or the address of a database
+    - `read_keys`: returns the operator's keys at the key service. The first key protects new records.
       Older records may need the other keys.
     - `lease`: decides which machine works, if the operator has machines in several data centres
     - `configuration`: the path of the enclave's configuration, for an enclave that cannot read
@@ -70,34 +70,36 @@ class EnclaveCalls:
     def __init__(
         self,
         path: Address,
-        place: str,
-        keys: Callable[[], Sequence[KeySettings]],
+        store_location: str,
+        read_keys: Callable[[], Sequence[KeySettings]],
         lease: ZoneLease | None = None,
         configuration: Path | None = None,
     ) -> None:
         self._configuration = configuration
-        self._lease: ZoneLease | OnlyMachine = lease or OnlyMachine()
+        self._lease: ZoneLease | SingleMachineLease = lease or SingleMachineLease()
         self._path = path
-        self._place = place
-        self._keys = keys
+        self._store_location = store_location
+        self._read_keys = read_keys
         self._store: RecordStore | None = None
         self._clients: dict[asyncio.Task[None], asyncio.StreamWriter] = {}
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="grail-store")
         self._handlers: dict[str, Callable[..., Any]] = {
-            CONFIGURATION: self._configured,
-            OPEN: lambda: self._opened().open(),
-            READ: self._read,
-            WRITE: self._write,
-            STAGE: self._stage,
-            COMMIT: self._commit,
-            ACCESS: self._access,
-            ENDED: _ended,
+            CONFIGURATION: self._read_configuration,
+            OPEN: lambda: self._get_or_open_store().open(),
+            READ: self._read_records,
+            WRITE: self._write_records,
+            STAGE: self._stage_changes,
+            COMMIT: self._commit_staged_changes,
+            ACCESS: self._load_kms_credentials,
+            ENDED: _log_enclave_exit,
         }
 
     @contextlib.asynccontextmanager
-    async def listening(self) -> AsyncIterator[None]:
+    async def serve(self) -> AsyncIterator[None]:
         """Answer calls inside the `with` block. Raises `InvalidInput`."""
-        server = await asyncio.start_server(self._client, sock=_listener(self._path))
+        server = await asyncio.start_server(
+            self._serve_connection, sock=_create_listener(self._path)
+        )
         try:
             yield
         finally:
@@ -111,7 +113,9 @@ class EnclaveCalls:
             if self._store is not None:
                 self._store.close()
 
-    async def _client(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _serve_connection(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         task = asyncio.current_task()
         assert task is not None
         self._clients[task] = writer
@@ -122,14 +126,14 @@ class EnclaveCalls:
                     tuple[Text, Any], decode(await reader.readexactly(size), max_bytes=size), "call"
                 )
                 if kind == TUNNEL:
-                    await self._tunnel(read(Text, body, "ARN"), reader, writer)
+                    await self._tunnel_to_kms(read(Text, body, "ARN"), reader, writer)
                     return
                 if kind in (TURN, STAY):
-                    await self._work(kind, reader, writer)
+                    await self._serve_lease_call(kind, reader, writer)
                     return
                 loop = asyncio.get_running_loop()
-                said = await loop.run_in_executor(self._thread, self._answer, kind, body)
-                await _say(writer, said)
+                response = await loop.run_in_executor(self._thread, self._dispatch_call, kind, body)
+                await _send_response(writer, response)
         except (OSError, EOFError, GrailError):
             pass  # the caller closed the connection, or is not an enclave
         finally:
@@ -138,7 +142,7 @@ class EnclaveCalls:
                 await writer.wait_closed()
             del self._clients[task]
 
-    def _answer(self, kind: str, body: Any) -> list[Any]:
+    def _dispatch_call(self, kind: str, body: Any) -> list[Any]:
         handler = self._handlers.get(kind)
         if handler is None:
             return ["failed", f"unknown call {kind[:40]!r}"]
@@ -153,35 +157,38 @@ class EnclaveCalls:
 
     # The following methods run in the store's thread.
 
-    def _configured(self) -> str:
+    def _read_configuration(self) -> str:
         if self._configuration is None:
             raise InvalidInput("this host has no configuration for its enclave")
         return self._configuration.read_text()
 
-    def _opened(self) -> RecordStore:
-        self._store = self._store or open_store(self._place)
+    def _get_or_open_store(self) -> RecordStore:
+        self._store = self._store or open_store(self._store_location)
         return self._store
 
-    def _read(self, after: Name) -> list[tuple[bytes, bytes]]:
-        return self._opened().page(after, PAGE_BYTES)
+    def _read_records(self, after: Name) -> list[tuple[bytes, bytes]]:
+        return self._get_or_open_store().read_page(after, PAGE_BYTES)
 
-    def _write(self, opening: U64, changes: Changes) -> None:
-        self._opened().write(opening, dict(changes))
+    def _write_records(self, opening: U64, changes: Changes) -> None:
+        self._get_or_open_store().write(opening, dict(changes))
 
-    def _stage(self, opening: U64, first: bool, changes: Changes) -> None:
-        self._opened().stage(opening, dict(changes), first=first)
+    def _stage_changes(self, opening: U64, first: bool, changes: Changes) -> None:
+        self._get_or_open_store().stage(opening, dict(changes), first=first)
 
-    def _commit(self, opening: U64, count: U64) -> None:
-        self._opened().commit(opening, count)
+    def _commit_staged_changes(self, opening: U64, count: U64) -> None:
+        self._get_or_open_store().commit(opening, count)
 
-    def _access(self, arn: Text | None) -> KeyAccess:
+    def _load_kms_credentials(self, arn: Text | None) -> KeyAccess:
         """The current credentials of the AWS account. They may change every hour."""
-        key = self._key(arn)
+        key = self._find_kms_key(arn)
         path = Path(key.credentials)
         try:
-            found = json.loads(read_private(path, secret=True) or b"")
-            identity, secret = str(found["AccessKeyId"]), str(found["SecretAccessKey"])
-            token = str(found.get("SessionToken") or "")
+            credentials = json.loads(read_private(path, secret=True) or b"")
+            access_key_id, secret = (
+                str(credentials["AccessKeyId"]),
+                str(credentials["SecretAccessKey"]),
+            )
+            token = str(credentials.get("SessionToken") or "")
         except (ValueError, KeyError, TypeError, AttributeError) as exc:
             if isinstance(exc, InvalidInput):
                 raise
@@ -191,88 +198,95 @@ class EnclaveCalls:
             ) from exc
         date = datetime.now(UTC).strftime("%Y%m%dT%H%M%SZ")
         root = Path(key.root).read_text() if key.root else ""
-        return KeyAccess(key.arn, identity, secret, token, date, root)
+        return KeyAccess(key.arn, access_key_id, secret, token, date, root)
 
-    def _key(self, arn: str | None) -> KeySettings:
-        for key in self._keys():
+    def _find_kms_key(self, arn: str | None) -> KeySettings:
+        for key in self._read_keys():
             if arn in (None, key.arn):
                 return key
         raise InvalidInput(f"the records are encrypted with {arn}: add that key to `earlier_keys`")
 
-    async def _work(
+    async def _serve_lease_call(
         self, kind: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         """Tell the enclave when it may work, and when another zone's enclave has taken over.
 
         The enclave counts as alive while this connection is open.
         """
-        lease, ended = self._lease, asyncio.create_task(reader.read(1))
-        turn = asyncio.create_task(lease.take() if kind == TURN else lease.is_still_ours())
-        lost = asyncio.create_task(lease.lost.wait())
+        lease, disconnect_task = self._lease, asyncio.create_task(reader.read(1))
+        acquire_task = asyncio.create_task(lease.acquire() if kind == TURN else lease.try_renew())
+        loss_task = asyncio.create_task(lease.lost.wait())
         try:
-            await asyncio.wait((turn, ended), return_when=asyncio.FIRST_COMPLETED)
-            if ended.done():
+            await asyncio.wait((acquire_task, disconnect_task), return_when=asyncio.FIRST_COMPLETED)
+            if disconnect_task.done():
                 return
-            if await turn:
-                with lease.working():
+            if await acquire_task:
+                with lease.mark_enclave_active():
                     if kind == TURN:
-                        await _say(writer, ["ok", None])
-                    await asyncio.wait((lost, ended), return_when=asyncio.FIRST_COMPLETED)
-            if not ended.done():
-                await _say(writer, ["taken", "another zone's enclave works in place of this one"])
+                        await _send_response(writer, ["ok", None])
+                    await asyncio.wait(
+                        (loss_task, disconnect_task), return_when=asyncio.FIRST_COMPLETED
+                    )
+            if not disconnect_task.done():
+                await _send_response(
+                    writer, ["taken", "another zone's enclave works in place of this one"]
+                )
         finally:
-            for task in (ended, turn, lost):
+            for task in (disconnect_task, acquire_task, loss_task):
                 task.cancel()
 
-    async def _tunnel(
+    async def _tunnel_to_kms(
         self, arn: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         """Carry bytes between the enclave and a key service until one of them disconnects."""
         try:
-            address, _, port = self._key(arn).server.rpartition(":")
+            address, _, port = self._find_kms_key(arn).server.rpartition(":")
             async with asyncio.timeout(CONNECT_SECONDS):
-                there = await asyncio.open_connection(address, int(port))
+                kms_streams = await asyncio.open_connection(address, int(port))
         except (OSError, TimeoutError, InvalidInput) as exc:
-            await _say(writer, ["failed", f"the service of key {arn[:100]}: {exc}"])
+            await _send_response(writer, ["failed", f"the service of key {arn[:100]}: {exc}"])
             return
-        await _say(writer, ["ok", None])
+        await _send_response(writer, ["ok", None])
         try:
-            ways = (_carry(reader, there[1]), _carry(there[0], writer))
-            tasks = [asyncio.create_task(way) for way in ways]
+            directions = (
+                _pipe_stream(reader, kms_streams[1]),
+                _pipe_stream(kms_streams[0], writer),
+            )
+            tasks = [asyncio.create_task(direction) for direction in directions]
             await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
         finally:
-            there[1].close()
+            kms_streams[1].close()
             with contextlib.suppress(OSError):
-                await there[1].wait_closed()
+                await kms_streams[1].wait_closed()
 
 
-async def _carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    while part := await reader.read(1 << 16):
-        await send(writer, part)
+async def _pipe_stream(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    while chunk := await reader.read(1 << 16):
+        await send(writer, chunk)
 
 
-async def _say(writer: asyncio.StreamWriter, answer: list[Any]) -> None:
-    raw = encode(answer)
+async def _send_response(writer: asyncio.StreamWriter, response: list[Any]) -> None:
+    raw = encode(response)
     await send(writer, len(raw).to_bytes(4, "little") + raw)
 
 
-def _ended(why: Text) -> None:
+def _log_enclave_exit(why: Text) -> None:
     log.error("the enclave ends: %s", why)
 
 
-def _listener(path: Address) -> socket.socket:
+def _create_listener(path: Address) -> socket.socket:
     if not isinstance(path, Path):
         return bound(path)
     private_folder(path.parent)
-    beside = path.with_name(f"{path.name}~")
-    beside.unlink(missing_ok=True)
-    listener = bound(beside)
+    temp_path = path.with_name(f"{path.name}~")
+    temp_path.unlink(missing_ok=True)
+    listener = bound(temp_path)
     try:
         listener.listen()
-        beside.rename(path)  # callers only ever find a socket that accepts connections
+        temp_path.rename(path)  # callers only ever find a socket that accepts connections
     except OSError as exc:
         listener.close()
         raise InvalidInput(f"socket {path.name}: {exc.strerror}") from exc

@@ -25,16 +25,16 @@ log = logging.getLogger("grail_host")
 class Journal:
     """Stores `commit` frames by family, in memory only."""
 
-    def __init__(self, kept: Mapping[Family, Frame] | None = None) -> None:
-        self.kept = dict(kept or {})
+    def __init__(self, frames: Mapping[Family, Frame] | None = None) -> None:
+        self.kept = dict(frames or {})
 
-    def keep(self, family: Family, frame: Frame) -> None:
+    def put(self, family: Family, frame: Frame) -> None:
         """Store a frame. If writing fails, the frame stays in memory, and signing goes on."""
         self.kept[family] = frame
-        self.write()
+        self.flush()
 
-    def write(self) -> None:
-        """A hook for subclasses, which write the frames in `kept` to a disk or a database."""
+    def flush(self) -> None:
+        """A hook for subclasses, which write the frames in memory to a disk or a database."""
 
     def drop(self, family: Family) -> None:
         """Delete the frame of a transaction that the host no longer watches."""
@@ -58,9 +58,9 @@ class FolderJournal(Journal):
     def __init__(self, folder: Path) -> None:
         super().__init__()
         self._folder = private_folder(folder)
-        self._full = False
+        self._is_disk_full = False
 
-    def write(self) -> None:
+    def flush(self) -> None:
         """Move the frames from memory to the folder. A full disk is logged only once."""
         if not self.kept:
             return
@@ -68,14 +68,14 @@ class FolderJournal(Journal):
             try:
                 write_private(self._folder / family.hex(), frame.raw)
             except Unavailable as exc:
-                if not self._full:
+                if not self._is_disk_full:
                     log.warning("decided transactions are in memory only: %s", exc)
-                self._full = True
+                self._is_disk_full = True
                 return
             del self.kept[family]
-        if self._full:
+        if self._is_disk_full:
             log.info("decided transactions are on disk again")
-        self._full = False
+        self._is_disk_full = False
 
     def drop(self, family: Family) -> None:
         """Delete the frame of a transaction that the host no longer watches."""
@@ -84,17 +84,17 @@ class FolderJournal(Journal):
 
     def frames(self) -> list[Frame]:
         """The frames in the folder, oldest first. Damaged files are deleted."""
-        found = []
+        frames = []
         for path in sorted(self._folder.glob("[!.]*"), key=lambda path: path.stat().st_mtime_ns):
-            kept = commit_of(path.read_bytes())
-            if kept is None or kept[0].hex() != path.name:
+            entry = parse_commit_frame(path.read_bytes())
+            if entry is None or entry[0].hex() != path.name:
                 path.unlink(missing_ok=True)
             else:
-                found.append(kept[1])
-        return found
+                frames.append(entry[1])
+        return frames
 
 
-def commit_of(raw: bytes) -> tuple[Family, Frame] | None:
+def parse_commit_frame(raw: bytes) -> tuple[Family, Frame] | None:
     """Read a stored `commit` frame. Returns its family and the frame, or None if it is damaged."""
     try:
         frame = Frame.parse(raw)

@@ -40,14 +40,14 @@ TABLES = (
 PAGE_ROWS = 4_096
 """Maximum number of records in one page."""
 
-PAGE = """
+PAGE_QUERY = """
     SELECT name, value FROM (
         SELECT name, value, sum(length(name) + length(value)) OVER (ORDER BY name) AS total
         FROM grail_records WHERE name > ? ORDER BY name LIMIT ?
     ) AS ahead WHERE total - length(name) - length(value) < ? ORDER BY name
 """
 
-Run = Callable[[str, Sequence[Any]], list[tuple[Any, ...]]]
+ExecuteSql = Callable[[str, Sequence[Any]], list[tuple[Any, ...]]]
 """Runs one statement inside a transaction, and returns its rows."""
 
 
@@ -68,7 +68,7 @@ class RecordStore(ABC):
     """The records of one operator. The methods are not thread-safe, and raise `Unavailable`."""
 
     @abstractmethod
-    def _transaction(self) -> AbstractContextManager[Run]:
+    def _transaction(self) -> AbstractContextManager[ExecuteSql]:
         """A transaction: at its end, all of its changes are on the disk, or none."""
 
     @abstractmethod
@@ -76,25 +76,25 @@ class RecordStore(ABC):
         """Close the database."""
 
     @contextmanager
-    def _closed_on_error(self) -> Iterator[None]:
-        """For a constructor: if it raises, nobody else can close the database."""
+    def _close_on_error(self) -> Iterator[None]:
+        """Close the database if the block raises. Constructors use this."""
         try:
             yield
         except BaseException:
             self.close()
             raise
 
-    def _make_tables(self, blob: str, alone: str = "") -> None:
-        """Create missing tables. `alone` is a statement that locks out other processes."""
+    def _make_tables(self, blob_type: str, lock_statement: str = "") -> None:
+        """Create missing tables. `lock_statement` locks out other processes."""
         with self._transaction() as run:
-            for table in (alone, *TABLES) if alone else TABLES:
-                run(table.format(blob=blob), ())
-            known = run("SELECT format FROM grail_store", ())
-            if not known:
+            for table in (lock_statement, *TABLES) if lock_statement else TABLES:
+                run(table.format(blob=blob_type), ())
+            format_rows = run("SELECT format FROM grail_store", ())
+            if not format_rows:
                 run("INSERT INTO grail_store VALUES (?, 0)", (FORMAT,))
             if not run("SELECT 1 FROM grail_lease", ()):
                 run("INSERT INTO grail_lease VALUES ('', 0)", ())
-        TooNew.check("the store of records", known[0][0] if known else FORMAT, FORMAT)
+        TooNew.check("the store of records", format_rows[0][0] if format_rows else FORMAT, FORMAT)
 
     def open(self) -> int:
         """Take over the store from the previous enclave. Returns the number that `write` requires.
@@ -108,13 +108,13 @@ class RecordStore(ABC):
             run("DELETE FROM grail_staged", ())  # what the previous enclave did not commit
         return opening
 
-    def page(self, after: bytes, size: int) -> list[tuple[bytes, bytes]]:
+    def read_page(self, after: bytes, size: int) -> list[tuple[bytes, bytes]]:
         """The records that follow a name, sorted by name. The list is empty at the end.
 
         The list ends with the record that brings it to `size` bytes, or after `PAGE_ROWS` records.
         """
         with self._transaction() as run:
-            rows = run(PAGE, (after, PAGE_ROWS, size))
+            rows = run(PAGE_QUERY, (after, PAGE_ROWS, size))
         return [(bytes(name), bytes(value)) for name, value in rows]
 
     def write(self, opening: int, changes: Mapping[bytes, bytes | None]) -> None:
@@ -123,7 +123,7 @@ class RecordStore(ABC):
         A value of None deletes the record. Either all changes are made or none. The same call can
         be repeated safely. Raises `StoreTaken` if another enclave has opened the store since.
         """
-        with self._writing(opening) as run:
+        with self._begin_fenced_transaction(opening) as run:
             for name, value in changes.items():
                 if value is None:
                     run("DELETE FROM grail_records WHERE name = ?", (name,))
@@ -139,7 +139,7 @@ class RecordStore(ABC):
 
         The `first` part discards the parts of an unfinished write. Raises like `write`.
         """
-        with self._writing(opening) as run:
+        with self._begin_fenced_transaction(opening) as run:
             if first:
                 run("DELETE FROM grail_staged", ())
             for name, value in changes.items():
@@ -151,7 +151,7 @@ class RecordStore(ABC):
 
     def commit(self, opening: int, count: int) -> None:
         """Make all staged changes, or none. Raises like `write`, and if there are not `count`."""
-        with self._writing(opening) as run:
+        with self._begin_fenced_transaction(opening) as run:
             ((staged,),) = run("SELECT count(*) FROM grail_staged", ())
             if staged != count:
                 raise Unavailable(f"store: {staged} changes are staged, expected {count}")
@@ -160,13 +160,15 @@ class RecordStore(ABC):
             run("DELETE FROM grail_staged", ())
 
     @contextmanager
-    def _writing(self, opening: int) -> Iterator[Run]:
+    def _begin_fenced_transaction(self, opening: int) -> Iterator[ExecuteSql]:
         """A transaction of the enclave that opened the store last. Raises `StoreTaken`."""
         with self._transaction() as run:
             # The UPDATE locks the row, so no other enclave can open the store during this
             # transaction.
-            same = "UPDATE grail_store SET opening = opening WHERE opening = ? RETURNING opening"
-            if not run(same, (opening,)):
+            fence_query = (
+                "UPDATE grail_store SET opening = opening WHERE opening = ? RETURNING opening"
+            )
+            if not run(fence_query, (opening,)):
                 raise StoreTaken(
                     "store: this enclave may no longer write, "
                     "because another enclave of this operator has opened the store",
@@ -180,7 +182,7 @@ class RecordStore(ABC):
             rows = run("SELECT value FROM grail_records WHERE name = ?", (name,))
         return bytes(rows[0][0]) if rows else None
 
-    def lease(self) -> Lease:
+    def read_lease(self) -> Lease:
         """The current lease."""
         with self._transaction() as run:
             ((holder, renewals),) = run("SELECT holder, renewals FROM grail_lease", ())
@@ -189,36 +191,36 @@ class RecordStore(ABC):
     def take_lease(self, machine: str, seen: Lease) -> bool:
         """Take the lease. Returns False if it has changed since it was `seen`."""
         with self._transaction() as run:
-            taken = run(
+            rows = run(
                 "UPDATE grail_lease SET holder = ?, renewals = renewals + 1"
                 " WHERE holder = ? AND renewals = ? RETURNING renewals",
                 (machine, seen.holder, seen.renewals),
             )
-        return bool(taken)
+        return bool(rows)
 
     def renew_lease(self, machine: str) -> None:
         """Renew this machine's lease. Raises `StoreTaken` if another machine holds it."""
         with self._transaction() as run:
-            renewed = run(
+            rows = run(
                 "UPDATE grail_lease SET renewals = renewals + 1"
                 " WHERE holder = ? RETURNING renewals",
                 (machine,),
             )
-        if not renewed:
+        if not rows:
             raise StoreTaken(f"store: another machine's enclave works in place of {machine}'s")
 
-    def keep_frame(self, name: bytes, kept: int, frame: bytes) -> None:
-        """Add a request (frame) to the journal of unfinished transactions. `kept` is the time."""
+    def put_frame(self, name: bytes, stored_at: int, frame: bytes) -> None:
+        """Add a request (frame) to the journal of unfinished transactions, with its time."""
         with self._transaction() as run:
             run("DELETE FROM grail_journal WHERE name = ?", (name,))
-            run("INSERT INTO grail_journal VALUES (?, ?, ?)", (name, kept, frame))
+            run("INSERT INTO grail_journal VALUES (?, ?, ?)", (name, stored_at, frame))
 
     def drop_frame(self, name: bytes) -> None:
         """Delete a frame from the journal."""
         with self._transaction() as run:
             run("DELETE FROM grail_journal WHERE name = ?", (name,))
 
-    def frames(self) -> list[bytes]:
+    def list_frames(self) -> list[bytes]:
         """The frames in the journal, oldest first."""
         with self._transaction() as run:
             return [
@@ -231,10 +233,10 @@ class SqliteStore(RecordStore):
     """Records in an SQLite file that only the operator's user can read."""
 
     def __init__(self, path: Path, *, durable: bool = True) -> None:
-        _make_private(path)
-        with _sqlite_errors():
+        _create_private_file(path)
+        with _translate_sqlite_errors():
             self._database = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
-        with self._closed_on_error(), _sqlite_errors():
+        with self._close_on_error(), _translate_sqlite_errors():
             # With FULL, a commit survives a loss of power.
             synchronous = f"synchronous = {'FULL' if durable else 'NORMAL'}"
             for setting in ("journal_mode = WAL", synchronous, "trusted_schema = OFF"):
@@ -242,16 +244,16 @@ class SqliteStore(RecordStore):
             self._make_tables("BLOB")
 
     @contextmanager
-    def _transaction(self) -> Iterator[Run]:
+    def _transaction(self) -> Iterator[ExecuteSql]:
         database = self._database
 
-        def run(statement: str, values: Sequence[Any]) -> list[tuple[Any, ...]]:
+        def execute_sql(statement: str, values: Sequence[Any]) -> list[tuple[Any, ...]]:
             return database.execute(statement, values).fetchall()
 
-        with _sqlite_errors():
+        with _translate_sqlite_errors():
             database.execute("BEGIN IMMEDIATE")
             try:
-                yield run
+                yield execute_sql
                 database.execute("COMMIT")
             except BaseException:
                 if database.in_transaction:
@@ -263,7 +265,7 @@ class SqliteStore(RecordStore):
         self._database.close()
 
 
-def _make_private(path: Path) -> None:
+def _create_private_file(path: Path) -> None:
     """Create the file if it does not exist. Raises `Unavailable`.
 
     An existing file is not opened, because closing it would release the POSIX locks that SQLite
@@ -279,22 +281,22 @@ def _make_private(path: Path) -> None:
 
 
 @contextmanager
-def _sqlite_errors() -> Iterator[None]:
+def _translate_sqlite_errors() -> Iterator[None]:
     try:
         yield
     except sqlite3.Error as exc:
-        full = getattr(exc, "sqlite_errorcode", 0) == sqlite3.SQLITE_FULL
+        is_disk_full = getattr(exc, "sqlite_errorcode", 0) == sqlite3.SQLITE_FULL
         raise Unavailable(
-            f"store: SQLite says {exc}", hint="make room on the disk" if full else ""
+            f"store: SQLite says {exc}", hint="make room on the disk" if is_disk_full else ""
         ) from exc
 
 
-GONE_SECONDS = 10
+DEAD_CLIENT_SECONDS = 10
 """Seconds after which the server considers a silent client dead, and rolls back its transaction.
 The server's default is two hours. For that long, a machine that failed while it was writing would
 lock out the machine that takes over."""
 
-CLIENT = {
+CLIENT_TIMEOUTS = {
     "connect_timeout": 10,
     "keepalives_idle": 5,
     "keepalives_interval": 2,
@@ -316,24 +318,24 @@ class PostgresStore(RecordStore):
             ) from exc
         self._psycopg = psycopg
         self._address = address
-        self._commit = "on" if durable else "off"
+        self._synchronous_commit = "on" if durable else "off"
         self._connection: psycopg.Connection[tuple[Any, ...]] | None = None
-        with self._closed_on_error():
+        with self._close_on_error():
             self._make_tables("BYTEA", "SELECT pg_advisory_xact_lock(1)")
 
     @contextmanager
-    def _transaction(self) -> Iterator[Run]:
+    def _transaction(self) -> Iterator[ExecuteSql]:
         try:
             if self._connection is None or self._connection.closed:
-                self._connection = self._connected()
+                self._connection = self._open_connection()
             connection = self._connection
 
-            def run(statement: str, values: Sequence[Any]) -> list[tuple[Any, ...]]:
-                found = connection.execute(statement.replace("?", "%s").encode(), values)
-                return found.fetchall() if found.description else []
+            def execute_sql(statement: str, values: Sequence[Any]) -> list[tuple[Any, ...]]:
+                cursor = connection.execute(statement.replace("?", "%s").encode(), values)
+                return cursor.fetchall() if cursor.description else []
 
             with connection.transaction():
-                yield run
+                yield execute_sql
         except self._psycopg.Error as exc:
             if self._connection is None or self._connection.closed:
                 # The text of the exception may contain a part of the password.
@@ -343,19 +345,19 @@ class PostgresStore(RecordStore):
                 ) from None
             raise Unavailable(f"store: PostgreSQL says {type(exc).__name__}: {exc}") from exc
 
-    def _connected(self) -> psycopg.Connection[tuple[Any, ...]]:
+    def _open_connection(self) -> psycopg.Connection[tuple[Any, ...]]:
         conninfo = self._psycopg.conninfo
-        given = conninfo.make_conninfo(**CLIENT | conninfo.conninfo_to_dict(self._address))
-        made = self._psycopg.connect(given, autocommit=True)
+        dsn = conninfo.make_conninfo(**CLIENT_TIMEOUTS | conninfo.conninfo_to_dict(self._address))
+        connection = self._psycopg.connect(dsn, autocommit=True)
         for setting, value in (
-            ("synchronous_commit", self._commit),
-            ("idle_in_transaction_session_timeout", f"{GONE_SECONDS}s"),
+            ("synchronous_commit", self._synchronous_commit),
+            ("idle_in_transaction_session_timeout", f"{DEAD_CLIENT_SECONDS}s"),
             ("tcp_keepalives_idle", "5"),
             ("tcp_keepalives_interval", "2"),
             ("tcp_keepalives_count", "3"),
         ):
-            made.execute("SELECT set_config(%s, %s, false)", (setting, value))
-        return made
+            connection.execute("SELECT set_config(%s, %s, false)", (setting, value))
+        return connection
 
     def close(self) -> None:
         """Close the connection."""
@@ -363,11 +365,11 @@ class PostgresStore(RecordStore):
             self._connection.close()
 
 
-def open_store(place: str, *, durable: bool = True) -> RecordStore:
+def open_store(location: str, *, durable: bool = True) -> RecordStore:
     """Open the store at a `postgresql://` address, or in an SQLite file. Raises `Unavailable`.
 
     With `durable=False`, a loss of power may undo the last writes.
     """
-    if place.startswith(("postgresql://", "postgres://")):
-        return PostgresStore(place, durable=durable)
-    return SqliteStore(Path(place), durable=durable)
+    if location.startswith(("postgresql://", "postgres://")):
+        return PostgresStore(location, durable=durable)
+    return SqliteStore(Path(location), durable=durable)

@@ -33,8 +33,8 @@ RESERVED_SECONDS = 3_600.0
 _NAME = re.compile("[0-9a-f]{64}")
 
 
-class Claim(Enum):
-    """Why a file is stored. That decides how much of the room and of the disk it may use."""
+class StorageClaim(Enum):
+    """Why a file is stored. That decides how much of the area and of the disk it may use."""
 
     WAITING = auto()
     """An unconfirmed transaction names it."""
@@ -46,7 +46,7 @@ class Claim(Enum):
     """The host has taken it on already, so no limit applies."""
 
 
-class Files:
+class BlobFolder:
     """Files with names of 32 bytes, read on demand. Without a `folder`, they are in memory."""
 
     def __init__(self, folder: Path | None) -> None:
@@ -58,7 +58,9 @@ class Files:
             yield from list(self._memory)
             return
         with os.scandir(self._folder) as entries:
-            yield from (bytes.fromhex(each.name) for each in entries if _NAME.fullmatch(each.name))
+            yield from (
+                bytes.fromhex(entry.name) for entry in entries if _NAME.fullmatch(entry.name)
+            )
 
     def size(self, name: bytes) -> int | None:
         """Return a file's number of bytes, or None if it is missing."""
@@ -85,7 +87,7 @@ class Files:
         else:
             write_private(self._folder / name.hex(), raw, lasting=True)
 
-    def link(self, name: bytes, source: Files) -> None:
+    def link_or_copy(self, name: bytes, source: BlobFolder) -> None:
         """Add a file of another folder, if possible without a copy. Raises `Unavailable`."""
         if self._folder is not None and source._folder is not None:
             with contextlib.suppress(OSError):
@@ -104,131 +106,154 @@ class Files:
                 raise unwritable(self._folder, exc) from exc
 
 
-class Room:
-    """The files of one kind, `what`, within `capacity` bytes. Threads may share it.
+class StorageArea:
+    """The files of one `kind`, within `capacity` bytes. Threads may share it.
 
     `share` is the number of bytes for all waiting files, and as many for all reservations.
-    `reserve` is the number of bytes that only urgent files may use.
+    `reserve_space` is the number of bytes that only urgent files may use.
     """
 
     def __init__(
-        self, what: str, folder: Path | None, capacity: int, share: int, reserve: int = 0
+        self, kind: str, folder: Path | None, capacity: int, share: int, reserve: int = 0
     ) -> None:
-        self.what, self.folder = what, folder
+        self.kind, self.folder = kind, folder
         self.capacity, self.share, self._reserve = capacity, share, reserve
-        self._kept, self._waiting = Files(folder), Files(folder and folder / "waiting")
-        self._queue = {name: on_disk(self._waiting.size(name) or 0) for name in self._waiting}
+        self._permanent, self._waiting = (
+            BlobFolder(folder),
+            BlobFolder(folder and folder / "waiting"),
+        )
+        self._waiting_sizes = {
+            name: on_disk(self._waiting.size(name) or 0) for name in self._waiting
+        }
         self._reserved: dict[bytes, tuple[int, float]] = {}
         self._lock = threading.RLock()
-        self.used = sum(self._queue.values())
-        self.used += sum(on_disk(self._kept.size(name) or 0) for name in self._kept)
+        self.used_bytes = sum(self._waiting_sizes.values())
+        self.used_bytes += sum(on_disk(self._permanent.size(name) or 0) for name in self._permanent)
 
     def __iter__(self) -> Iterator[bytes]:
-        yield from self._kept
+        yield from self._permanent
         yield from self._waiting
 
     def __contains__(self, name: bytes) -> bool:
         return self.get_size(name) is not None
 
-    def is_kept(self, name: bytes) -> bool:
-        """Whether the room has this file, and will not evict it."""
-        return self._kept.size(name) is not None
+    def is_permanent(self, name: bytes) -> bool:
+        """Whether the area has this file, and will not evict it."""
+        return self._permanent.size(name) is not None
 
     def get_size(self, name: bytes) -> int | None:
         """Return a file's number of bytes, or None if it is missing."""
-        return self._waiting.size(name) or self._kept.size(name)
+        return self._waiting.size(name) or self._permanent.size(name)
 
     def read(self, name: bytes, offset: int = 0, length: int | None = None) -> bytes | None:
         """Return a file or a part of it, unchecked, or None if it is missing."""
         raw = self._waiting.read(name, offset, length)  # first, since `keep` may move it meanwhile
-        return self._kept.read(name, offset, length) if raw is None else raw
+        return self._permanent.read(name, offset, length) if raw is None else raw
 
-    def left(self, claim: Claim = Claim.CONFIRMED, name: bytes = b"") -> int:
+    def get_free_bytes(
+        self, claim: StorageClaim = StorageClaim.CONFIRMED, name: bytes = b""
+    ) -> int:
         """Return how many bytes a new file may take, with what is reserved for this `name`."""
-        room, disk = self.capacity - self.used, self.free_disk(claim)
-        if claim is Claim.URGENT:
-            return max(0, min(room, disk))
-        others = sum(size for each, size in self._reservations().items() if each != name)
-        return max(0, min(room - self._reserve, disk) - others)
+        free_capacity, free_disk = self.capacity - self.used_bytes, self.get_free_disk_bytes(claim)
+        if claim is StorageClaim.URGENT:
+            return max(0, min(free_capacity, free_disk))
+        reserved_for_others = sum(
+            size
+            for other_name, size in self._get_active_reservations().items()
+            if other_name != name
+        )
+        return max(0, min(free_capacity - self._reserve, free_disk) - reserved_for_others)
 
-    def free_disk(self, claim: Claim = Claim.CONFIRMED) -> int:
+    def get_free_disk_bytes(self, claim: StorageClaim = StorageClaim.CONFIRMED) -> int:
         """Return the free bytes of the disk beyond its reserve. This may be negative."""
         if self.folder is None:
             return self.capacity
         with contextlib.suppress(OSError):
             disk = shutil.disk_usage(self.folder)
             reserve = min(DISK_RESERVE, disk.total // 4)
-            return disk.free - reserve + (reserve // URGENT_SHARE if claim is Claim.URGENT else 0)
+            return (
+                disk.free
+                - reserve
+                + (reserve // URGENT_SHARE if claim is StorageClaim.URGENT else 0)
+            )
         return 0
 
-    def check(self, size: int, claim: Claim, name: bytes = b"") -> None:
+    def check_capacity(self, size: int, claim: StorageClaim, name: bytes = b"") -> None:
         """Raise `Refused` StorageFull unless a file of this size fits."""
-        if claim is not Claim.OWED and on_disk(size) > (left := self.left(claim, name)):
+        if claim is not StorageClaim.OWED and on_disk(size) > (
+            free_bytes := self.get_free_bytes(claim, name)
+        ):
             raise Refused(
                 FULL,
-                f"this host has {left:,} bytes left for apps' {self.what}, and needs "
+                f"this host has {free_bytes:,} bytes left for apps' {self.kind}, and needs "
                 f"{on_disk(size):,}",
-                hint=f"its operator can raise `app_{self.what}_megabytes`, or free disk space",
+                hint=f"its operator can raise `app_{self.kind}_megabytes`, or free disk space",
             )
 
     def would_evict(self, size: int) -> bool:
         """Whether a new waiting file of this size would push out another."""
-        sizes = list(self._queue.values())
+        sizes = list(self._waiting_sizes.values())
         return bool(sizes) and sum(sizes) + on_disk(size) > self.share
 
-    def reserve(self, name: bytes, most: int) -> None:
-        """Hold up to `most` bytes for a missing file, as far as the room and the share allow."""
+    def reserve_space(self, name: bytes, max_bytes: int) -> None:
+        """Reserve up to `max_bytes` for a missing file, within the capacity and the share."""
         with self._lock:
-            reserved = self._reservations()
-            self._reserved = {each: self._reserved[each] for each in reserved}
-            size = min(on_disk(most), self.left(), self.share - sum(reserved.values()))
-            if size > 0 and name not in reserved and name not in self:
+            reservations = self._get_active_reservations()
+            self._reserved = {other_name: self._reserved[other_name] for other_name in reservations}
+            size = min(
+                on_disk(max_bytes), self.get_free_bytes(), self.share - sum(reservations.values())
+            )
+            if size > 0 and name not in reservations and name not in self:
                 self._reserved[name] = size, time.monotonic() + RESERVED_SECONDS
 
-    def _reservations(self) -> dict[bytes, int]:
+    def _get_active_reservations(self) -> dict[bytes, int]:
         now = time.monotonic()
-        return {name: size for name, (size, end) in self._reserved.copy().items() if now < end}
+        return {
+            name: size
+            for name, (size, expires_at) in self._reserved.copy().items()
+            if now < expires_at
+        }
 
-    def put(self, name: bytes, raw: bytes, claim: Claim) -> None:
+    def put(self, name: bytes, raw: bytes, claim: StorageClaim) -> None:
         """Store a file. Raises `Refused` StorageFull, and `Unavailable` if the write fails."""
         with self._lock:
             if name in self:
-                if claim is not Claim.WAITING:
-                    self.keep(name)
+                if claim is not StorageClaim.WAITING:
+                    self.make_permanent(name)
                 return
-            self.check(len(raw), claim, name)
-            if claim is Claim.WAITING:
+            self.check_capacity(len(raw), claim, name)
+            if claim is StorageClaim.WAITING:
                 while self.would_evict(len(raw)):
-                    self._drop_waiting(next(iter(self._queue)))
+                    self._drop_waiting(next(iter(self._waiting_sizes)))
                 self._waiting.write(name, raw)
-                self._queue[name] = on_disk(len(raw))
+                self._waiting_sizes[name] = on_disk(len(raw))
             else:
-                self._kept.write(name, raw)
-            self.used += on_disk(len(raw))
+                self._permanent.write(name, raw)
+            self.used_bytes += on_disk(len(raw))
             self._reserved.pop(name, None)
 
-    def keep(self, name: bytes) -> None:
-        """Keep a file if it is waiting. It is counted already, so this needs no room."""
-        if name in self._queue:
+    def make_permanent(self, name: bytes) -> None:
+        """Make a waiting file permanent. It is counted already, so this needs no free space."""
+        if name in self._waiting_sizes:
             with self._lock:
-                self.adopt(name, self._waiting)
+                self.import_file(name, self._waiting)
                 self._drop_waiting(name)
 
-    def adopt(self, name: bytes, source: Files) -> None:
-        """Keep a file of another folder, even if the room is full. Raises `Unavailable`."""
+    def import_file(self, name: bytes, source: BlobFolder) -> None:
+        """Keep a file of another folder, even if the area is full. Raises `Unavailable`."""
         with self._lock:
-            if not self.is_kept(name):
-                self._kept.link(name, source)
-                self.used += on_disk(self._kept.size(name) or 0)
+            if not self.is_permanent(name):
+                self._permanent.link_or_copy(name, source)
+                self.used_bytes += on_disk(self._permanent.size(name) or 0)
 
     def remove(self, name: bytes) -> None:
         """Delete a file that is damaged, or that the operator has named."""
         with self._lock:
             self._drop_waiting(name)
-            size = self._kept.size(name) or 0
-            self._kept.remove(name)
-            self.used -= on_disk(size)
+            size = self._permanent.size(name) or 0
+            self._permanent.remove(name)
+            self.used_bytes -= on_disk(size)
 
     def _drop_waiting(self, name: bytes) -> None:
         self._waiting.remove(name)
-        self.used -= self._queue.pop(name, 0)
+        self.used_bytes -= self._waiting_sizes.pop(name, 0)

@@ -24,29 +24,29 @@ PAUSE_SECONDS: Final = 0.05
 log = logging.getLogger("grail_host")
 
 
-async def stand_by(lease: ZoneLease, port: int, address: str = LOOPBACK) -> None:
+async def wait_until_active(lease: ZoneLease, port: int, address: str = LOOPBACK) -> None:
     """Wait until this host may listen on its port. Meanwhile, SIGTERM or SIGINT ends it at once."""
-    numbers = signal.SIGTERM, signal.SIGINT
-    handlers = {number: signal.signal(number, signal.SIG_DFL) for number in numbers}
+    signals = signal.SIGTERM, signal.SIGINT
+    handlers = {signum: signal.signal(signum, signal.SIG_DFL) for signum in signals}
     try:
-        await lease.taken.wait()
-        while _is_taken(address, port):  # noqa: ASYNC110 -- by another process
+        await lease.acquired.wait()
+        while _is_port_in_use(address, port):  # noqa: ASYNC110 -- by another process
             await asyncio.sleep(PAUSE_SECONDS)
     finally:
-        for number, handler in handlers.items():
-            signal.signal(number, handler)
+        for signum, handler in handlers.items():
+            signal.signal(signum, handler)
 
 
-async def end_when_replaced(lease: ZoneLease) -> None:
+async def exit_when_lease_lost(lease: ZoneLease) -> None:
     """End this process when another zone's enclave has taken over."""
     try:
-        await lease.keep()
+        await lease.renew_until_lost()
     except StoreTaken as exc:
         log.warning("%s: restart this host and its enclave to put them on standby", exc)
         signal.raise_signal(signal.SIGTERM)
 
 
-def _is_taken(address: str, port: int) -> bool:
+def _is_port_in_use(address: str, port: int) -> bool:
     """Whether another socket has the port. Other errors are reported when the host listens."""
     with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET) as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -16,7 +16,7 @@ from functools import partial
 from grail.errors import Unavailable
 from grail.protocol.requests.frames import Frame
 from grail.protocol.rounds.messages import Family
-from grail_host.storage.journal import Journal, commit_of
+from grail_host.storage.journal import Journal, parse_commit_frame
 from grail_host.storage.record_store import RecordStore, open_store
 
 log = logging.getLogger("grail_host")
@@ -25,37 +25,39 @@ log = logging.getLogger("grail_host")
 class StoreJournal(Journal):
     """Writes frames to the database in a background thread. Unwritten frames stay in memory."""
 
-    def __init__(self, place: str) -> None:
+    def __init__(self, store_location: str) -> None:
         super().__init__()
-        self._place = place
+        self._store_location = store_location
         self._store: RecordStore | None = None
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="grail-journal")
 
-    def write(self) -> None:
+    def flush(self) -> None:
         """Have the background thread move the frames from memory to the database."""
         for family in list(self.kept):
-            self._ask(partial(self._note, family))
+            self._submit_store_operation(partial(self._persist_frame, family))
 
-    def _note(self, family: Family, store: RecordStore) -> None:
+    def _persist_frame(self, family: Family, store: RecordStore) -> None:
         frame = self.kept.get(family)
         if frame is not None:
-            store.keep_frame(family, time.time_ns(), frame.raw)
+            store.put_frame(family, time.time_ns(), frame.raw)
             if self.kept.get(family) is frame:
                 self.kept.pop(family, None)
 
     def drop(self, family: Family) -> None:
         """Delete the frame of a transaction that the host no longer watches."""
         super().drop(family)
-        self._ask(lambda store: store.drop_frame(family))
+        self._submit_store_operation(lambda store: store.drop_frame(family))
 
     def frames(self) -> list[Frame]:
         """The frames that this operator's hosts have stored, oldest first."""
         try:
-            raws = self._thread.submit(lambda: self._opened().frames()).result()
+            raw_frames = self._thread.submit(
+                lambda: self._get_or_open_store().list_frames()
+            ).result()
         except Unavailable as exc:
             log.warning("journal: %s", exc)
             return []
-        return [kept[1] for raw in raws if (kept := commit_of(raw)) is not None]
+        return [entry[1] for raw in raw_frames if (entry := parse_commit_frame(raw)) is not None]
 
     def close(self) -> None:
         """Finish the writes that wait, and close the database."""
@@ -63,15 +65,15 @@ class StoreJournal(Journal):
         if self._store is not None:
             self._store.close()
 
-    def _ask(self, ask: Callable[[RecordStore], None]) -> None:
-        def run() -> None:
+    def _submit_store_operation(self, operation: Callable[[RecordStore], None]) -> None:
+        def run_operation() -> None:
             try:
-                ask(self._opened())
+                operation(self._get_or_open_store())
             except Unavailable as exc:
                 log.warning("journal: %s", exc)
 
-        self._thread.submit(run)
+        self._thread.submit(run_operation)
 
-    def _opened(self) -> RecordStore:
-        self._store = self._store or open_store(self._place, durable=False)
+    def _get_or_open_store(self) -> RecordStore:
+        self._store = self._store or open_store(self._store_location, durable=False)
         return self._store

@@ -176,7 +176,7 @@ RULES: dict[str, Rule] = {
         "cannot any more",
     ),
     "key: it comes from any roster that has it": Rule(
-        ((key_handover._deal_anew, "reversed(rosters)", "reversed(rosters[-2:])"),),
+        ((key_handover._reshare_key, "reversed(rosters)", "reversed(rosters[-2:])"),),
         partial(Shares, "2 changes", (1, 1)),
         "does not go on",
     ),

@@ -36,7 +36,7 @@ from grail.wire import answered
 from grail_enclave.group.group_key import GroupKeys
 from grail_enclave.group.key_ceremony import KeyCeremony
 from grail_host.group import key_handover
-from grail_host.group.key_handover import Members, pass_key_on
+from grail_host.group.key_handover import Members, hand_over_group_key
 
 from .dealt import Draws, Share, dealt_group, without_points
 
@@ -150,11 +150,11 @@ class Up(Members):
 
     hall: Hall = field(kw_only=True)
 
-    async def ask(self, frame: Frame, read: Callable[[Any], Any]) -> dict[int, Any]:
+    async def ask(self, frame: Frame, parse_reply: Callable[[Any], Any]) -> dict[int, Any]:
         """What each of them answers."""
         named = {seat: NAMES[self.terms.keys[seat - 1]] for seat in self.seats}
         answers = {seat: self.hall.ask(name, frame) for seat, name in named.items()}
-        return {seat: read(answer) for seat, answer in answers.items() if answer is not None}
+        return {seat: parse_reply(answer) for seat, answer in answers.items() if answer is not None}
 
 
 @dataclass
@@ -361,7 +361,7 @@ class Shares:
             own = TERMS[state.newest].seat(PAIRS[name].public)
             try:
                 with patch.object(key_handover, "begin_epoch", _begun), without_points():
-                    pass_key_on(rosters, simulator.NFT, own).send(None)
+                    hand_over_group_key(rosters, simulator.NFT, own).send(None)
             except StopIteration:
                 pass
             except Unavailable as exc:

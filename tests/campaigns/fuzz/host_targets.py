@@ -26,14 +26,14 @@ from grail_host.chain.prechecks import Prechecks
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
 from grail_host.serving.api import CBOR, JSON, Api
-from grail_host.serving.application import application
+from grail_host.serving.application import create_asgi_app
 from grail_host.serving.openapi import FAILURES
-from grail_host.serving.pool_queues import Turns
+from grail_host.serving.pool_queues import TurnQueues
 from grail_host.serving.quota import Quota
-from grail_host.serving.service import SUMMARIES, HostService
+from grail_host.serving.service import RELAYED_FRAMES, HostService
 
 PORT, TOKEN_TEXT = 18_999, "0123456789abcdef0123456789abcdef"
-PATHS = ("turn", "turn/done", *SUMMARIES)
+PATHS = ("turn", "turn/done", *RELAYED_FRAMES)
 KINDS_OF_BODY = (CBOR, JSON, "text/plain", "")
 Message = dict[str, Any]
 
@@ -59,13 +59,13 @@ def _served() -> tuple[asyncio.AbstractEventLoop, Callable[..., Awaitable[None]]
     node = Node("http://127.0.0.1:1", cookie, transport=httpx.MockTransport(fake.handle))
     link = Direct()
     follower = Follower(node, link)
-    finisher = Finisher(node, link, world.network, Peers([]), patience=3_600)
+    finisher = Finisher(node, link, world.network, Peers([]), grace_seconds=3_600)
     # A clock that leaps: nobody waits for a turn.
-    turns = Turns(itertools.count(0, 60).__next__)
+    turns = TurnQueues(itertools.count(0, 60).__next__)
     quota = Quota(1 << 40, 1 << 60)
     stored = stored_apps(world, node, link)
     api = Api(HostService(link, follower, Prechecks(node), finisher, *stored, turns=turns), quota)
-    app = application(api.endpoints(), port=PORT, token=TOKEN_TEXT, version="0")
+    app = create_asgi_app(api.build_endpoints(), port=PORT, token=TOKEN_TEXT, version="0")
     return asyncio.new_event_loop(), app
 
 
@@ -87,7 +87,7 @@ def body(raw: bytes) -> None:
     )
     assert status == 200 or str(status) in FAILURES, f"status {status}, which nothing describes"
     said = headers[b"content-type"].decode()
-    if status == 200 and path in SUMMARIES:
+    if status == 200 and path in RELAYED_FRAMES:
         assert said == CBOR, said
         Reply.parse(answer)
         return
@@ -213,7 +213,7 @@ def _bodies() -> list[bytes]:
     found = [start + json.dumps(value).encode() for start in posted[:2] for value in small]
     for raw in _frames():
         kind = Frame.parse(raw).kind
-        if kind in SUMMARIES:
+        if kind in RELAYED_FRAMES:
             found.append(posted[PATHS.index(kind)] + raw)
     return [*found, *(start + Frame(KINDS[0]).raw for start in posted)]
 

@@ -55,7 +55,7 @@ from grail.types import Fixed, OutPoint, Txid, XOnlyKey
 from grail.wire import Bits, Max, Size, SortedUnique, read, written
 from grail_enclave.enclave import Enclave
 from grail_enclave.group.signer import GroupSigner
-from grail_host.serving.service import OWN, SUMMARIES
+from grail_host.serving.service import OPERATOR_ONLY_FRAMES, RELAYED_FRAMES
 from simulation.book import book
 from simulation.crew import crew, per_crew
 from simulation.ground import Ground
@@ -63,7 +63,7 @@ from simulation.market import market
 from simulation.station import job_of, request_of
 from simulation.station import read as proposed
 
-KINDS = tuple(kind for kind in SUMMARIES if kind not in OWN)
+KINDS = tuple(kind for kind in RELAYED_FRAMES if kind not in OPERATOR_ONLY_FRAMES)
 """Frames that a host takes from others."""
 VOTING = (frames.VOTE, frames.OPEN, frames.PROMISE, frames.BALLOT, frames.COMMIT, frames.SHARE)
 

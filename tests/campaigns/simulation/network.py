@@ -15,7 +15,7 @@ import anyio
 from grail.errors import Refused, Unavailable
 from grail.protocol.requests.frames import Frame, Reply
 from grail.quorum.transport import host_refusal
-from grail_host.serving.error_responses import problem_of
+from grail_host.serving.error_responses import error_to_problem
 from simulation.schedule import CORRUPT, SLOW, Schedule
 from simulation.station import Station, request_of
 
@@ -48,7 +48,7 @@ class Network:
         except Refused as exc:
             await self._hop(station, chance)
             self.refused.add(request_of(frame))
-            status, problem = problem_of(exc)
+            status, problem = error_to_problem(exc)
             raise host_refusal(str(operator), status, problem.serialize()) from exc
         if raw is None:
             raise Unavailable(f"operator {operator}: connection refused")

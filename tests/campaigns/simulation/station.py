@@ -305,7 +305,7 @@ class Station:
             await self.holds.wait(spent, opened.round)
         raw = self.answer(frame)
         if spent and raw is not None and Reply.parse(raw).refusal is None:
-            self.holds.promised(spent, opened.round)
+            self.holds.record_promise(spent, opened.round)
         return raw
 
     def tell(self, frame: Frame) -> None:

@@ -125,7 +125,7 @@ class Scene:
 
     def let_hosts_watch(self) -> None:
         for each in self.net.network.operators:
-            self.call(each.host.service.finisher._keeper.look)
+            self.call(each.host.service.finisher._keeper.rebroadcast_lost_txs)
 
     def alice_is_served(self) -> None:
         receipt = self.alice.peg_out(200_000)

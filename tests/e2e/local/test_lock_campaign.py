@@ -53,7 +53,7 @@ def test_S23_hosts_that_refuse_the_child_of_a_parent_they_lack_freeze_the_vault(
 ):
     assert play(steps)["fee raised"] == 1
     monkeypatch.setattr("lock_campaign.PATIENCE", 0.0)
-    monkeypatch.setattr(Prechecks, "_may_confirm", AsyncMock(return_value=False))
+    monkeypatch.setattr(Prechecks, "_can_parents_confirm", AsyncMock(return_value=False))
     with pytest.raises(Unsafe, match="I11: "):
         play(steps)
 
@@ -62,7 +62,9 @@ def test_S16_hosts_that_ignore_their_mempools_let_a_stranger_outbid_a_payment(pl
     steps = [Step("pay"), Step("empty_block"), Step("outbid", -1)]
     assert play(steps)["outbid ended OutpointTaken"] == 1
     with (
-        changed(Prechecks._unspent, "elif not _same_family(other, tx):", "elif False:"),
+        changed(
+            Prechecks._check_inputs_unspent, "elif not _same_family(other, tx):", "elif False:"
+        ),
         pytest.raises(Unsafe, match="I3: "),
     ):
         play(steps)

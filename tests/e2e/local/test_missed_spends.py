@@ -34,7 +34,10 @@ def market():
 def waiting(market):
     """The network, its nodes, and alice's two swaps, which wait for a block. Nobody resends them."""
     net, start = market
-    with Nodes(net.network) as nodes, patch("grail_host.chain.rebroadcaster.Rebroadcaster.look"):
+    with (
+        Nodes(net.network) as nodes,
+        patch("grail_host.chain.rebroadcaster.Rebroadcaster.rebroadcast_lost_txs"),
+    ):
         net.revert(start)
         swaps = [net.wallet("alice").swap("AB", "A", units).txid for units in (100, 200)]
         for txid in swaps:

@@ -401,7 +401,9 @@ def test_a_host_that_hangs_does_not_hold_up_a_join(world, monkeypatch) -> None:
 
 
 def test_A18_all_callers_together_get_a_limited_number_of_documents(world) -> None:
-    service = replace(world.seats[0].operator.host.service, documents=Quota(2, 1, lambda: 0))
+    service = replace(
+        world.seats[0].operator.host.service, attestation_quota=Quota(2, 1, lambda: 0)
+    )
     for _ in range(2):
         world.inner.portal.call(service.relay, Frame(ATTEST, bytes(32)))
     with pytest.raises(Refused) as caught:

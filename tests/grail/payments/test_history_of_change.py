@@ -59,7 +59,7 @@ def test_requests_and_audits_have_the_history_of_change_only_for_enclaves_that_d
         audited = 0
         for operator in net.network.operators:
             net.portal.call(operator.host.service.follower.sync)
-            net.portal.call(operator.host.service.auditor.look)
+            net.portal.call(operator.host.service.auditor.audit_queued_anchors)
             trusted = operator.line.enclave.trusted_state()
             known = partial(trusted.verdicts.known, on_chain=trusted.headers.height_of)
             audited += bool(known(first.txid) and known(first.txid).whole)

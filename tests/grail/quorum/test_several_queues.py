@@ -22,16 +22,16 @@ class OneHost:
     hosts = (Host("", ""),)
 
     def __init__(self, *, parks=True):
-        self.queues, self.parks = pool_queues.Turns(lambda: 0.0), parks
+        self.queues, self.parks = pool_queues.TurnQueues(lambda: 0.0), parks
         self.users = {AB: None, BC: None}
         self.log = []
 
     async def tell(self, _operator, path, body):
         if path == "turn/done":
-            return msgspec.to_builtins(self.queues.done(pool_queues.TurnDone(**body)))
+            return msgspec.to_builtins(self.queues.end_turn(pool_queues.TurnDone(**body)))
         if "parked" in body and not self.parks:
             raise InvalidInput("unknown field")
-        return msgspec.to_builtins(await self.queues.take(pool_queues.TurnAsked(**body)))
+        return msgspec.to_builtins(await self.queues.request_turn(pool_queues.TurnAsked(**body)))
 
     async def newest(self):
         return len(self.log)

@@ -82,7 +82,7 @@ def test_hosts_that_look_at_different_moments_have_headers_checked_once(
 
 def test_a_history_is_audited_once_but_an_enclave_finds_its_own_contradiction(monkeypatch):
     checks, real = [], Audit.check
-    monkeypatch.setattr(auditor, "PAUSE", 3_600.0)  # only this test lets the hosts look
+    monkeypatch.setattr(auditor, "POLL_SECONDS", 3_600.0)  # only this test lets the hosts look
     monkeypatch.setattr(Audit, "check", lambda *given: checks.append(1) or real(*given))
     with grail.local(proofs=False, automine=True) as net:
         alice = net.wallet("alice")

@@ -21,7 +21,7 @@ from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.devnet import end_network
 from grail_devnet.network import ending
 from grail_devnet.network.state import Claim, StateFolder, clear_unnamed
-from grail_host.runtime.settings import MIN_TOKEN
+from grail_host.runtime.settings import MIN_TOKEN_LENGTH
 
 
 def test_D8_everything_in_it_is_closed_to_others(tmp_path) -> None:
@@ -176,7 +176,7 @@ def test_S33_hosts_call_each_other_by_a_token_that_no_wallet_has(tmp_path: Path)
     folder = StateFolder(private_folder(tmp_path / "lab"))
     token = folder.hosts_token()
     assert StateFolder(folder.path).hosts_token() == token
-    assert len(token) >= MIN_TOKEN
+    assert len(token) >= MIN_TOKEN_LENGTH
 
 
 def test_who_owns_a_network_owns_no_copy_of_its_folder_and_nothing_there_ends_it(tmp_path) -> None:

@@ -109,8 +109,10 @@ def _join(w):
 @pytest.mark.parametrize("shared", [False, True], ids=["two chains", "with a common beginning"])
 def test_S23_joined_chains_count_as_one_for_the_last_place(w, monkeypatch, shared) -> None:
     """The hosts take four for the limit here, because long chains take seconds."""
-    pays = Prechecks._pays
-    monkeypatch.setattr(Prechecks, "_pays", lambda it, *args: pays(Prechecks(it._node, 4), *args))
+    pays = Prechecks._check_fee
+    monkeypatch.setattr(
+        Prechecks, "_check_fee", lambda it, *args: pays(Prechecks(it._node, 4), *args)
+    )
     chain = [_join(w) if shared else w.bob.use(w.ours.put, 1), w.mallory.use(w.mine.put, 1)]
     chain.append(w.bob.use(w.ours.put, 1))
     with w.net.undo():
@@ -120,7 +122,7 @@ def test_S23_joined_chains_count_as_one_for_the_last_place(w, monkeypatch, share
         _join(w)
     assert refused.value.rule == "FeeTooLow"
     host = Prechecks(w.net.session.node, 4)
-    due = asyncio.run(host._price_of_last_place([each.txid for each in chain[2:]]))
+    due = asyncio.run(host._compute_chain_filling_fee([each.txid for each in chain[2:]]))
     assert due == sum(each.fee for each in chain)
 
 

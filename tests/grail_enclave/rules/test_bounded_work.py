@@ -29,7 +29,7 @@ from grail.protocol.requests.signing_job import SigningJob
 from grail.protocol.rounds.messages import MAX_OUTPOINTS
 from grail.types import OutPoint, Txid, TxOut
 from grail.zk import groth16
-from grail_host.chain.prechecks import readable
+from grail_host.chain.prechecks import parse_requested_tx
 
 WIDE = 190
 """Transactions of evidence that lead nowhere."""
@@ -172,7 +172,7 @@ def test_S33_what_no_node_relays_is_refused_before_it_is_read(
     assert rule(vote(shared.enclave(), asked)) == "PsbtInvalid"
     with pytest.raises(TooLarge, match="split it"):
         SigningJob.read(shared.network, asked.serialize())
-    assert readable(asked.serialize()) is None
+    assert parse_requested_tx(asked.serialize()) is None
 
 
 def test_S33_a_client_looks_at_no_more_outputs_than_operators_sign(

@@ -41,7 +41,7 @@ def made(kept: MadePool) -> MadePool:
 @pytest.fixture(autouse=True)
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """No wait before what failed is tried again."""
-    monkeypatch.setattr(auditor, "PAUSE", 0.0)
+    monkeypatch.setattr(auditor, "POLL_SECONDS", 0.0)
 
 
 class Restartable:
@@ -119,7 +119,7 @@ def test_G13_G14_anchors_are_checked_to_the_mints_once(made: MadePool, hosted: H
             assert (await asked(host, request)).refusal is None
             assert not shown.parts
             await host.auditor.look()
-            assert max(map(len, shown.parts)) <= auditor.PART
+            assert max(map(len, shown.parts)) <= auditor.TXS_PER_PART
             assert sorted(shown.taken()) == sorted(history(made, request))
             for swap in made.swaps:
                 found = verdicts.known(swap.txid, lambda _block: 1)
@@ -240,7 +240,7 @@ def test_G14_a_missing_bundle_hinders_nobody_else_and_is_given_up(
         async with hosted(made.world) as (host, shown):
             assert len(host.auditor._queue) == 0
             await host.auditor.note(less.serialize())
-            for _ in range(auditor.TRIES):
+            for _ in range(auditor.MAX_ATTEMPTS):
                 assert made.swaps[-1].txid in host.auditor._queue
                 with pytest.raises(Refused, match="HistoryInvalid"):
                     await host.auditor.look()
@@ -268,7 +268,7 @@ def test_a_node_without_an_index_is_no_reason_to_ask_for_ever(
             await host.auditor.note(request_of(made).serialize())
             monkeypatch.setattr(host.node, "_getrawtransaction", unknown)
             said = set()
-            for _ in range(auditor.TRIES):
+            for _ in range(auditor.MAX_ATTEMPTS):
                 with pytest.raises(NodeError) as caught:
                     await host.auditor.look()
                 said.add(str(caught.value))
@@ -285,7 +285,7 @@ def test_G14_a_walk_has_an_end_and_the_queue_a_size(
     monkeypatch: pytest.MonkeyPatch,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    monkeypatch.setattr(auditor, "MAX_WALK", 10)
+    monkeypatch.setattr(auditor, "MAX_HISTORY_TXS", 10)
     monkeypatch.setattr(auditor, "MAX_QUEUED", 1)
     monkeypatch.setattr(auditor, "MAX_KEPT_BUNDLES", 2)
 
@@ -295,7 +295,7 @@ def test_G14_a_walk_has_an_end_and_the_queue_a_size(
             await host.auditor.note(request_of(made).serialize())
             assert (len(host.auditor._queue), len(host.auditor._bundles)) == (1, 2)
             host.auditor._queue.clear()
-            host.auditor._queue[made.swaps[-1].txid] = auditor._Queued()
+            host.auditor._queue[made.swaps[-1].txid] = auditor._QueuedAnchor()
             with pytest.raises(Exception, match="more than 10 transactions"):
                 await host.auditor.look()
             assert not shown.parts

@@ -51,7 +51,7 @@ def finish(
     async def main() -> list[str]:
         made = running(world, folder, peers=hosts, connect=connect, enclave=enclaves[0])
         async with made as host, asyncio.timeout(30):
-            host.finisher.decided(frame)
+            host.finisher.watch_decided_tx(frame)
             await asyncio.gather(*host.finisher._pending.values())
             return list(host.node.mempool)
 
@@ -109,8 +109,8 @@ def test_S17_the_host_tries_again_while_its_node_lacks_the_parent(tmp_path: Path
             family = frames.read_sign(frame.body)[0][0].family
             host.finisher._frames[family] = frame
             host.node._gettxout = lambda *_: None
-            spent = await host.finisher._done(family)
+            spent = await host.finisher._try_finish_tx(family)
             host.node._getrawtransaction = lambda txid, *_: {}[txid]
-            return [spent, await host.finisher._done(family)]
+            return [spent, await host.finisher._try_finish_tx(family)]
 
     assert asyncio.run(main()) == [True, False]

@@ -86,9 +86,9 @@ def keeping(node: Mempool, *txs: Tx) -> Rebroadcaster:
     made = Rebroadcaster(node, NETWORK)  # type: ignore[arg-type]
     for tx in txs:
         node.txs[tx.txid] = tx
-        made.journal.keep(name(tx), Frame(COMMIT))
-        made.keep(name(tx), tx.inputs[0].outpoint)
-    asyncio.run(made.look())
+        made.journal.put(name(tx), Frame(COMMIT))
+        made.watch_tx(name(tx), tx.inputs[0].outpoint)
+    asyncio.run(made.rebroadcast_lost_txs())
     return made
 
 
@@ -97,13 +97,13 @@ def name(tx: Tx) -> Family:
 
 
 def test_what_waits_is_left_alone(node: Mempool, kept: Rebroadcaster) -> None:
-    asyncio.run(kept.look())
+    asyncio.run(kept.rebroadcast_lost_txs())
     assert node.sent == []
 
 
 def test_G11_what_vanished_is_sent_again_parents_first(node: Mempool, kept: Rebroadcaster) -> None:
     node.txs.clear()
-    asyncio.run(kept.look())
+    asyncio.run(kept.rebroadcast_lost_txs())
     assert node.sent == [PARENT.txid, CHILD.txid]
 
 
@@ -112,12 +112,12 @@ def test_what_a_block_holds_is_not_sent_and_after_a_reorg_it_is(
 ) -> None:
     node.txs.clear()
     node.mined = [PARENT, CHILD]
-    asyncio.run(kept.look())
+    asyncio.run(kept.rebroadcast_lost_txs())
     assert node.sent == []
     node.height += NETWORK.k - 1
-    asyncio.run(kept.look())
+    asyncio.run(kept.rebroadcast_lost_txs())
     node.mined.clear()
-    asyncio.run(kept.look())
+    asyncio.run(kept.rebroadcast_lost_txs())
     assert node.sent == [PARENT.txid, CHILD.txid]
 
 
@@ -125,13 +125,13 @@ def test_what_a_block_holds_is_not_sent_and_after_a_reorg_it_is(
 def test_what_is_deep_is_forgotten(node: Mempool, kept: Rebroadcaster, mined: list[Tx]) -> None:
     node.txs.clear()
     node.mined = list(mined)
-    asyncio.run(kept.look())
+    asyncio.run(kept.rebroadcast_lost_txs())
     assert len(kept.journal.frames()) == 2
     node.height += NETWORK.k
-    asyncio.run(kept.look())
+    asyncio.run(kept.rebroadcast_lost_txs())
     assert kept.journal.frames() == []
     node.mined.clear()
-    asyncio.run(kept.look())
+    asyncio.run(kept.rebroadcast_lost_txs())
     assert node.sent == []
 
 
@@ -140,21 +140,21 @@ def test_what_confirmed_unseen_is_not_asked_for_once_it_is_deep(node: Mempool) -
     made = keeping(node)
     for number in range(10 * NETWORK.k):
         tx = spending(OutPoint(PORT.txid, number))
-        made.keep(name(tx), tx.inputs[0].outpoint)
+        made.watch_tx(name(tx), tx.inputs[0].outpoint)
         node.height += 1
         node.mined.append(tx)
-        asyncio.run(made.look())
+        asyncio.run(made.rebroadcast_lost_txs())
     assert max(node.asked) == NETWORK.k + 1
 
 
 def test_what_is_published_late_is_still_kept(node: Mempool) -> None:
     made = keeping(node)
-    made.keep(name(PARENT), PORT)
-    asyncio.run(made.look())
+    made.watch_tx(name(PARENT), PORT)
+    asyncio.run(made.rebroadcast_lost_txs())
     node.height += 2 * NETWORK.k
     for waiting in ({}, {PARENT.txid: PARENT}, {}):
         node.txs = waiting
-        asyncio.run(made.look())
+        asyncio.run(made.rebroadcast_lost_txs())
     assert node.sent == [PARENT.txid]
 
 
@@ -165,10 +165,10 @@ def test_S23_a_rival_in_the_mempool_is_never_replaced(node: Mempool, taken: int)
     rival = spending(ours.inputs[taken].outpoint, 500)
     made = keeping(node, ours)
     node.txs = {rival.txid: rival}
-    asyncio.run(made.look())
+    asyncio.run(made.rebroadcast_lost_txs())
     assert node.sent == []
     node.txs.clear()
-    asyncio.run(made.look())
+    asyncio.run(made.rebroadcast_lost_txs())
     assert node.sent == [ours.txid]
 
 
@@ -187,29 +187,29 @@ def test_what_the_node_does_not_take_is_tried_less_and_less(
     del node.txs[CHILD.txid]
     for second in range(120):
         now = float(second)
-        asyncio.run(kept.look())
+        asyncio.run(kept.rebroadcast_lost_txs())
     assert len(tries) == 6
-    assert max(b - a for a, b in itertools.pairwise(tries)) <= rebroadcaster.LONGEST_PAUSE
+    assert max(b - a for a, b in itertools.pairwise(tries)) <= rebroadcaster.MAX_BACKOFF_SECONDS
     node.height += rebroadcaster.GIVEN_UP + 1
     now = 1_000.0
-    asyncio.run(kept.look())
+    asyncio.run(kept.rebroadcast_lost_txs())
     assert len(tries) == 6
     assert kept.journal.frames() == []
 
 
 def test_another_spend_of_the_output_is_not_taken_for_ours(node: Mempool) -> None:
     made = keeping(node)
-    made.keep(name(PARENT), PORT)
+    made.watch_tx(name(PARENT), PORT)
     other = spending(PORT, 500)
     node.txs[other.txid] = other
-    asyncio.run(made.look())
+    asyncio.run(made.rebroadcast_lost_txs())
     node.txs.clear()
-    asyncio.run(made.look())
+    asyncio.run(made.rebroadcast_lost_txs())
     assert node.sent == []
 
 
 def test_S33_no_more_than_so_many_are_kept(node: Mempool, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(rebroadcaster, "MAX_KEPT", 3)
+    monkeypatch.setattr(rebroadcaster, "MAX_WATCHED", 3)
     txs = [spending(OutPoint(PORT.txid, number)) for number in range(10)]
     made = keeping(node, *txs)
-    assert list(made._kept) == list(made.journal.kept) == [name(tx) for tx in txs[-3:]]
+    assert list(made._watched) == list(made.journal.kept) == [name(tx) for tx in txs[-3:]]

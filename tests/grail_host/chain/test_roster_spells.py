@@ -52,18 +52,20 @@ def epochs(running) -> int:
 
 @pytest.mark.parametrize("batch", [100, 1])
 def test_a_rosters_spell_is_found_and_shown(host_of, world, batch, monkeypatch):
-    monkeypatch.setattr(roster_spells, "BATCH", batch)
+    monkeypatch.setattr(roster_spells, "BLOCKS_PER_BATCH", batch)
 
     async def test(found, running):
         assert epochs(running) == 1
-        await found.look()
+        await found.sync_rosters()
         assert epochs(running) == 2
         # Once shown it is let alone: the enclave says itself what it has on record.
         state, calls = running.enclave.state_hash(), len(running.node.calls)
-        await found.look()
+        await found.sync_rosters()
         # Nor does a host that starts anew look through the chain for what its enclave knows.
         again = running.follower
-        await RosterSpellWatcher(again._node, running.link, again, world.configuration).look()
+        await RosterSpellWatcher(
+            again._node, running.link, again, world.configuration
+        ).sync_rosters()
         assert "getblock" not in running.node.calls[calls:]
         assert running.enclave.state_hash() == state
 
@@ -74,7 +76,7 @@ def test_an_nft_that_lies_still_is_not_looked_for(host_of, world):
     async def test(found, running):
         ((_, height),) = world.spells
         world.chain = world.chain.fork(height - 1)  # before the spell that spends the NFT
-        await found.look()
+        await found.sync_rosters()
         assert "getblock" not in running.node.calls
         assert epochs(running) == 1
 
@@ -87,15 +89,15 @@ def test_S12_a_spell_that_is_not_deep_or_undone_is_not_shown(host_of, world):
 
     async def test(found, running):
         world.chain = whole.fork(whole.height - 1)
-        await found.look()
+        await found.sync_rosters()
         assert epochs(running) == 1
-        assert len(found._found) == 2
+        assert len(found._roster_txs) == 2
         running.node.left = whole
         world.chain = whole.fork(height - 1)
         world.chain.mine_many(3)
         world.chain.mine(spell)
         world.chain.mine_many(world.network.k)
-        await found.look()
+        await found.sync_rosters()
         assert epochs(running) == 2
 
     at_work(host_of, world, test)
@@ -112,10 +114,10 @@ def test_a_founder_that_accepts_the_first_roster_late_is_shown_the_deploy_again(
                 follower._node, running.link, follower, world.configuration, bundles
             )
             with pytest.raises(Refused):
-                await watcher.look()
-            await watcher.look()
+                await watcher.sync_rosters()
+            await watcher.sync_rosters()
             ask(enclave, frames.FIRST_ROSTER_ACCEPT, world.first_roster.fields()).unwrap()
-            await watcher.look()
+            await watcher.sync_rosters()
             assert epochs(running) == 1
 
     asyncio.run(main())

@@ -32,7 +32,7 @@ def check_founded(founders: Founders) -> None:
     """All enclaves have accepted one roster, and have shares of one dealing of its key."""
     founders.run()
     assert founders.missing() is None
-    roster = first_roster.roster_of(founders.towns.configuration, founders.said)
+    roster = first_roster.build_accepted_roster(founders.towns.configuration, founders.said)
     enclaves = [station.enclave for station in founders.towns.stations]
     assert {each._members.accepted for each in enclaves} == {roster}
     (group,) = {each._keys.share(KeyTerms(roster.keys, roster.quorum)).group for each in enclaves}
@@ -42,9 +42,12 @@ def check_founded(founders: Founders) -> None:
 @pytest.mark.parametrize(("count", "attested"), [(1, True), (1, False), (4, True), (4, False)])
 def test_founders_need_only_each_others_statements(count, attested):
     founders = Founders.of(count, min(count, 3), attested=attested)
-    assert first_roster.founded(founders.towns.configuration, founders.said) is None
+    assert (
+        first_roster.build_accepted_roster_state(founders.towns.configuration, founders.said)
+        is None
+    )
     check_founded(founders)
-    state = first_roster.founded(founders.towns.configuration, founders.said)
+    state = first_roster.build_accepted_roster_state(founders.towns.configuration, founders.said)
     assert (state is not None) == attested
     assert {each.attempt for each in founders.said} == {1}
 
@@ -128,7 +131,9 @@ def test_a_new_attempt_after_a_signature_is_not_followed():
 def test_missing_names_who_has_not_started_and_who_has_no_link():
     founders = Founders.of()
     policy = founders.towns.configuration
-    assert first_roster.missing(policy, founders.said[:2], ["ann", "bob", "cat"]).owners == ("cat",)
+    assert first_roster.find_founding_blocker(
+        policy, founders.said[:2], ["ann", "bob", "cat"]
+    ).owners == ("cat",)
     founders.restart(2)
     for place in (2, 0):
         founders.step(place)
@@ -219,11 +224,11 @@ def test_a_changed_statement_gives_the_same_roster_or_none(done, data):
     raw[data.draw(st.integers(0, len(raw) - 1))] = data.draw(st.integers(0, 255))
     try:
         said = [Statement.parse(bytes(raw)), *done.said[1:]]
-        first_roster.missing(policy, said)
-        roster = first_roster.roster_of(policy, said)
+        first_roster.find_founding_blocker(policy, said)
+        roster = first_roster.build_accepted_roster(policy, said)
     except GrailError:
         return
-    assert roster in (None, first_roster.roster_of(policy, done.said))
+    assert roster in (None, first_roster.build_accepted_roster(policy, done.said))
 
 
 def test_the_statement_of_the_most_founders_fits(done):

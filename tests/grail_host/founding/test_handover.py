@@ -38,7 +38,9 @@ def test_R14_the_last_holders_of_an_entry_go_only_after_a_quorum_has_it(monkeypa
     def settle(place: int, apps_epoch: int = 1) -> None:
         peers = Peers(hosts, reach(old, dead))
         enclave = EnclaveHere(new[place])
-        said[place] = asyncio.run(handover.settle(enclave, peers, said[place], apps_epoch))
+        said[place] = asyncio.run(
+            handover.complete_takeover(enclave, peers, said[place], apps_epoch)
+        )
 
     settle(0)
     assert not said[0].settled, "it has no share of the key yet"
@@ -53,7 +55,7 @@ def test_R14_the_last_holders_of_an_entry_go_only_after_a_quorum_has_it(monkeypa
     assert not said[0].settled, "its host lacks apps"
     for place in range(3):
         late = tuple(sorted(seat.owner for seat in state.seats[place:]))
-        assert handover.missing(state, said).owners == late
+        assert handover.find_handover_blocker(state, said).owners == late
         settle(place)
         assert new[place]._entries.get(entry.owner) == entry
-    assert handover.missing(state, said) is None
+    assert handover.find_handover_blocker(state, said) is None

@@ -17,7 +17,7 @@ from grail.protocol.roster.state import Seat
 from grail.types import XOnlyKey
 from grail_enclave.state.records import Records
 from grail_host.founding import next_roster
-from grail_host.founding.progress import StatementInvalid, for_key
+from grail_host.founding.progress import StatementInvalid, reset_if_key_changed
 
 EVE = 4
 
@@ -39,7 +39,7 @@ class Change(Founders):
 
     def propose(self) -> None:
         new, leaving = [self.said[EVE].seat], [self.said[3].seat.key]
-        self.proposed = next_roster.propose(
+        self.proposed = next_roster.propose_roster(
             self.last, self.towns.configuration, add=new, remove=leaving
         )
 
@@ -53,11 +53,11 @@ class Change(Founders):
         for _ in range(3):
             for place in places:
                 given = self.last, self.proposed, self.said[place], self.others(place)
-                self.said[place] = anyio.run(next_roster.agree, self.lines[place], *given)
+                self.said[place] = anyio.run(next_roster.agree_to_roster, self.lines[place], *given)
             self.link()
 
     def missing(self):
-        return next_roster.missing(self.last, self.proposed, self.said)
+        return next_roster.find_proposal_blocker(self.last, self.proposed, self.said)
 
     def check_votable(self, *places: int) -> None:
         for place in places:
@@ -81,7 +81,7 @@ def test_the_newcomer_agrees_first_and_then_a_quorum():
 def test_R19_a_newcomer_does_not_take_a_seat_with_another_name():
     change = Change()
     false = replace(change.said[EVE].seat, owner="fay")
-    change.proposed = next_roster.propose(
+    change.proposed = next_roster.propose_roster(
         change.last, change.towns.configuration, add=[false], remove=change.keys(3)
     )
     with pytest.raises(InvalidInput):
@@ -117,7 +117,7 @@ def test_P22_a_newcomer_that_restarts_before_a_quorum_has_met_it_must_start_afre
     change.read_chain(EVE)
     with pytest.raises(InvalidInput):
         change.agree(EVE)
-    change.said[EVE] = for_key(change.said[EVE], change.towns.stations[EVE].key.public)
+    change.said[EVE] = reset_if_key_changed(change.said[EVE], change.towns.stations[EVE].key.public)
     assert (change.missing().owners, change.missing().stuck) == (("eve",), True)
     change.propose()
     change.agree(EVE, 1, 2, 3)
@@ -148,10 +148,10 @@ def test_a_newcomers_wrong_signature_names_its_owner(change):
 
 
 def test_only_a_member_asks_to_leave(change):
-    anyio.run(next_roster.leave, change.lines[0])
+    anyio.run(next_roster.request_removal, change.lines[0])
     assert change.towns.stations[0].enclave._peers._pulse.leaving
     with pytest.raises(InvalidInput):
-        anyio.run(next_roster.leave, change.lines[EVE])
+        anyio.run(next_roster.request_removal, change.lines[EVE])
 
 
 def seats(count: int, owner: str = "") -> list[Seat]:
@@ -175,4 +175,4 @@ def seats(count: int, owner: str = "") -> list[Seat]:
 def test_R2_R3_R15_a_proposal_that_enclaves_would_refuse_is_not_made(change, given, caps, cause):
     policy = replace(change.towns.configuration, attesting=attesting(**caps))
     with pytest.raises(InvalidInput, match=cause):
-        next_roster.propose(change.last, policy, **given(change.last))
+        next_roster.propose_roster(change.last, policy, **given(change.last))

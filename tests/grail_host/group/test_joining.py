@@ -50,13 +50,13 @@ def test_R12_a_newcomer_is_shown_every_spell_from_the_deploy_on(host_of, world: 
     enclave = world.newcomer(fresh_key(7), told=False)
 
     async def test(herald, running):
-        await herald.look()
+        await herald.sync_rosters()
         told = Status.from_fields(ask(enclave, frames.STATUS).unwrap())
         assert told.epoch == 2
         assert told.port == world.nft().outpoint
         assert enclave.trusted_state().record == world.record
         calls = len(running.node.calls)
-        await herald.look()
+        await herald.sync_rosters()
         assert "getblock" not in running.node.calls[calls:]
 
     at_work(host_of, world, enclave, test, [world.app.bundle.serialize()])
@@ -68,7 +68,7 @@ def test_a_member_of_the_first_roster_is_shown_the_deploy(host_of, world) -> Non
     ask(enclave, frames.FIRST_ROSTER_ACCEPT, world.first_roster.fields()).unwrap()
 
     async def test(herald, _running):
-        await herald.look()
+        await herald.sync_rosters()
         assert Status.from_fields(ask(enclave, frames.STATUS).unwrap()).port is not None
 
     at_work(host_of, world, enclave, test, [world.app.bundle.serialize()])
@@ -86,7 +86,7 @@ def test_R14_hosts_of_operators_that_came_later_are_found(world: Rosters) -> Non
         numbers = [int(host.url[-1]) - 1 for host in hosts]
         return Connected(MemoryTransport([lambda raw, at=at: peer(at, raw) for at in numbers]))
 
-    peers = Peers(named, connect, renewed=lambda: named)
+    peers = Peers(named, connect, reload_hosts=lambda: named)
 
     async def main() -> None:
         keys = [KEYS[1].public, fresh_key(1).public]

@@ -47,7 +47,7 @@ def copier(new: Enclave, others: list[Enclave]) -> EntryCopier:
 def look_at(other: Enclave, new: Enclave) -> None:
     """One look of a host, at this member."""
     transport = reach([other])([Host("http://peer/0", "")])
-    asyncio.run(copier(new, [other])._copy(transport))
+    asyncio.run(copier(new, [other])._copy_missing_entries(transport))
 
 
 @pytest.fixture(scope="module")
@@ -57,16 +57,16 @@ def world() -> World:
 
 def test_an_enclave_gets_what_it_lacks(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("grail_enclave.group.keystore.LISTED", 2)
-    monkeypatch.setattr(keystore_copier, "MOST", 4)
+    monkeypatch.setattr(keystore_copier, "MAX_ENTRIES_PER_SYNC", 4)
     new, *others = world.enclaves()
     for each in others:
         put(each, *(entry(world, owner, owner % 2) for owner in range(1, 7)))
     put(new, entry(world, 1), entry(world, 2, 5))  # one is older here, one newer
-    monkeypatch.setattr(keystore_copier, "ROUTINE", 0)
+    monkeypatch.setattr(keystore_copier, "COMPARE_SECONDS", 0)
     watcher = copier(new, others)
-    asyncio.run(watcher.look())
+    asyncio.run(watcher.sync_entries())
     assert kept(new) != {**kept(others[0]), entry(world, 2).owner: 5}
-    asyncio.run(watcher.look())
+    asyncio.run(watcher.sync_entries())
     assert kept(new) == {**kept(others[0]), entry(world, 2).owner: 5}
 
 
@@ -85,14 +85,14 @@ def test_entries_that_nobody_signed_or_that_never_end(
     liar._handlers = liar._all_handlers()
     put(new, good)
     with pytest.raises(DecodeError, match="the list is not sorted"):
-        asyncio.run(keystore_copier._newer(EnclaveHere(liar).ask, {}))
+        asyncio.run(keystore_copier._list_newer_entries(EnclaveHere(liar).ask, {}))
 
 
 def test_an_entry_that_is_refused_keeps_no_other_from_being_copied(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its owner gave others one with other readers: they never agree, and the rest comes after."""
-    monkeypatch.setattr(keystore_copier, "MOST", 2)
+    monkeypatch.setattr(keystore_copier, "MAX_ENTRIES_PER_SYNC", 2)
     new, other = world.enclaves(2)
     *quarrels, last = sorted(range(1, 5), key=lambda number: entry(world, number).owner)
     put(new, *(entry(world, number) for number in quarrels))
@@ -127,8 +127,8 @@ def test_S33_what_too_few_members_store_does_not_spread(world: World) -> None:
     put(new, entry(world, 3))
     copying = copier(new, enclaves[1:])
     for _ in range(30):  # each comparison begins with a random member
-        copying._due = 0
-        asyncio.run(copying.look())
+        copying._next_sync_at = 0
+        asyncio.run(copying.sync_entries())
     assert kept(new) == {entry(world, 2).owner: 0, entry(world, 3).owner: 0}
 
 
@@ -146,7 +146,7 @@ def test_R14_a_new_member_fetches_all_entries_as_soon_as_its_roster_is_on_record
     replaced: Rosters, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It waits for no routine comparison. A liar lists later versions, and delivers nothing."""
-    monkeypatch.setattr(keystore_copier, "MOST", 2)
+    monkeypatch.setattr(keystore_copier, "MAX_ENTRIES_PER_SYNC", 2)
     world = replaced.later()
     new, (liar, honest, *_) = world.of(1)[0], world.of(0)
     after = liar._entries.after
@@ -154,23 +154,23 @@ def test_R14_a_new_member_fetches_all_entries_as_soon_as_its_roster_is_on_record
     monkeypatch.setattr(liar._entries, "get", lambda _: None)
     liar._handlers = liar._all_handlers()
     copying = copier(new, list(world.lives.values()))
-    copying._due = float("inf")
-    asyncio.run(copying.look())
+    copying._next_sync_at = float("inf")
+    asyncio.run(copying.sync_entries())
     assert kept(new) == kept(honest)
 
 
 def test_R14_a_new_member_tries_again_while_the_previous_roster_is_out_of_reach(
     replaced: Rosters, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(keystore_copier, "PAUSE", 0)
+    monkeypatch.setattr(keystore_copier, "POLL_SECONDS", 0)
     world = replaced.later()
     new, old, dead = world.of(1)[0], world.of(0), [0, 1]
     hosts = [Host(f"http://peer/{n}", "", each._key.public) for n, each in enumerate(old)]
     copying = EntryCopier(EnclaveHere(new), Peers(hosts, reach(old, dead)))
     with pytest.raises(Unavailable):
-        asyncio.run(copying.look())
+        asyncio.run(copying.sync_entries())
     dead.pop()
-    asyncio.run(copying.look())
+    asyncio.run(copying.sync_entries())
     assert kept(new) == kept(old[0])
 
 
@@ -181,7 +181,7 @@ def test_R14_a_new_member_that_users_filled_first_inherits_the_entries(
     new, old = world.of(1)[0], world.of(0)
     put(new, *(entry(world, number) for number in range(11, 17)))
     monkeypatch.setattr("grail_enclave.group.keystore.MAX_BYTES", new._entries._size)
-    asyncio.run(copier(new, old).look())
+    asyncio.run(copier(new, old).sync_entries())
     assert kept(old[0]).keys() < kept(new).keys()
 
 
@@ -201,5 +201,7 @@ def test_S33_a_liar_delivers_no_larger_entry_than_an_honest_member_has(world: Wo
     put(honest, small)
     put(liar, written_entry(world.network.id, group_key(4, 3), contents, READERS, 1))
     transport = reach([liar, honest])([Host(f"http://peer/{n}", "") for n in range(2)])
-    asyncio.run(copier(new, [])._copy(transport, [keystore_copier.Holders((0, 1), 2)]))
+    asyncio.run(
+        copier(new, [])._copy_missing_entries(transport, [keystore_copier.EntryHolders((0, 1), 2)])
+    )
     assert kept(new) == {small.owner: 0}

@@ -20,7 +20,7 @@ from grail_host.group import share_watcher
 from grail_host.group.share_watcher import ShareWatcher
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
-from grail_host.serving.service import SUMMARIES
+from grail_host.serving.service import RELAYED_FRAMES
 
 
 class Line(EnclaveClient):
@@ -40,7 +40,7 @@ class Relayed(InMemory):
     """Other operators' hosts, which bring their enclaves what they relay and nothing else."""
 
     async def ask(self, operator: int, frame: Frame) -> Reply:
-        assert frame.kind in SUMMARIES, f"{frame.kind} is not relayed"
+        assert frame.kind in RELAYED_FRAMES, f"{frame.kind} is not relayed"
         return await super().ask(operator, frame)
 
 
@@ -73,7 +73,7 @@ def look(world: Rosters, down: Sequence[XOnlyKey] = ()) -> None:
 
     async def main() -> None:
         for watcher in watchers(world, down).values():
-            await watcher.look()
+            await watcher.hand_over_if_due()
 
     asyncio.run(main())
 
@@ -108,7 +108,7 @@ def test_R14_a_newcomer_whose_share_is_good_for_nothing_gets_another() -> None:
     world.pass_on(dead=[newcomer], by=one)
 
     async def main() -> None:
-        await watchers(world)[newcomer].look()
+        await watchers(world)[newcomer].hand_over_if_due()
 
     asyncio.run(main())
     terms = terms_of(world.roster(1))
@@ -131,7 +131,7 @@ def test_F14_a_host_that_names_another_ones_key_keeps_nothing_from_it(world: Ros
     world.lives = {liar: Lying(), victim: honest, **others}  # type: ignore[dict-item]
 
     async def main() -> None:
-        await watchers(world)[victim].look()
+        await watchers(world)[victim].hand_over_if_due()
 
     asyncio.run(main())
     assert honest._keys.shares(terms_of(world.roster(1)))
@@ -143,10 +143,10 @@ def test_nobody_asks_others_while_there_is_nothing_to_do(
     async def main() -> None:
         hosts = watchers(world).values()
         for host in hosts:
-            await host.look()
-        monkeypatch.setattr(share_watcher, "pass_key_on", None)
+            await host.hand_over_if_due()
+        monkeypatch.setattr(share_watcher, "hand_over_group_key", None)
         for host in hosts:
-            await host.look()
+            await host.hand_over_if_due()
 
     asyncio.run(main())
 
@@ -161,12 +161,12 @@ def test_S12_another_roster_in_its_place_gets_the_key_too(world: Rosters) -> Non
     async def main() -> None:
         watcher = ShareWatcher(line, Peers([], reach([])), pause=0.01, turn=0)
         for each in watchers(world).values():
-            await each.look()
-        await watcher.look()
-        assert watcher._done == world.began(1)
+            await each.hand_over_if_due()
+        await watcher.hand_over_if_due()
+        assert watcher._completed_roster == world.began(1)
         line._enclave = other.lives[key]
         with pytest.raises(Unavailable):
-            await watcher.look()  # it sets out to carry the key, and meets nobody
+            await watcher.hand_over_if_due()  # it sets out to carry the key, and meets nobody
 
     asyncio.run(main())
 
@@ -198,7 +198,7 @@ def test_F17_the_key_is_not_dealt_again_for_one_that_never_takes_it(
     async def main() -> None:
         hosts = watchers(world)
         for key in others:
-            await hosts[key].look()
+            await hosts[key].hand_over_if_due()
 
     asyncio.run(main())
     terms = terms_of(world.roster(1))

@@ -8,9 +8,9 @@ import httpx
 import pytest
 from starlette.types import Message
 
-from grail_host.serving.access_checks import Guard
-from grail_host.serving.api import Endpoint
-from grail_host.serving.application import application
+from grail_host.serving.access_checks import AccessMiddleware
+from grail_host.serving.api import HostEndpoint
+from grail_host.serving.application import create_asgi_app
 
 PORT, TOKEN = 18_998, "t" * 32
 OWN = {"Host": f"127.0.0.1:{PORT}"}
@@ -21,10 +21,12 @@ async def _fine(_request: object) -> bytes:
     return b"fine"
 
 
-APP = application(
+APP = create_asgi_app(
     [
-        Endpoint("GET", "/read", "read", "Reads.", _fine),
-        Endpoint("POST", "/write", "write", "Writes.", _fine, takes="application/cbor"),
+        HostEndpoint("GET", "/read", "read", "Reads.", _fine),
+        HostEndpoint(
+            "POST", "/write", "write", "Writes.", _fine, request_media_type="application/cbor"
+        ),
     ],
     port=PORT,
     token=TOKEN,
@@ -82,7 +84,7 @@ def test_D1_two_names_at_once_are_refused():
 
         both = [(b"host", b"127.0.0.1"), (b"host", b"evil.example")]
         scope = {"type": "http", "method": "GET", "path": "/read", "headers": both}
-        await Guard(APP, port=PORT, token=TOKEN)(scope, receive, send)
+        await AccessMiddleware(APP, port=PORT, token=TOKEN)(scope, receive, send)
 
     asyncio.run(run())
     assert sent[0]["status"] == 421
@@ -98,7 +100,7 @@ def test_D1_websockets_are_closed_at_once():
         async def send(message: Message) -> None:
             sent.append(message)
 
-        await Guard(APP, port=PORT, token=TOKEN)({"type": "websocket"}, receive, send)
+        await AccessMiddleware(APP, port=PORT, token=TOKEN)({"type": "websocket"}, receive, send)
 
     asyncio.run(run())
     assert sent == [{"type": "websocket.close", "code": 1008}]

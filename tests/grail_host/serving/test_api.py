@@ -27,7 +27,7 @@ from grail_host.serving import api
 from grail_host.serving.api import NO_TOKEN_LIMIT, HostStatus
 from grail_host.serving.error_responses import Problem
 from grail_host.serving.quota import Quota
-from grail_host.serving.service import SUMMARIES
+from grail_host.serving.service import RELAYED_FRAMES
 from grail_host.storage.app_store import AppStore
 
 
@@ -407,7 +407,7 @@ def test_the_description_is_that_of_the_routes(host):
             told = {(path, method) for path, item in described["paths"].items() for method in item}
             assert told == served
             assert described["openapi"] == "3.1.0"
-            assert {f"/v1/{kind}" for kind in SUMMARIES} <= described["paths"].keys()
+            assert {f"/v1/{kind}" for kind in RELAYED_FRAMES} <= described["paths"].keys()
             names = [
                 operation["operationId"]
                 for item in described["paths"].values()

@@ -25,7 +25,7 @@ from grail.protocol.keystore.entry import (
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame, Reply
 from grail_devnet.local.operators import EnclaveHere
-from grail_host.serving.keystore_quota import DAYS, KeystoreQuota
+from grail_host.serving.keystore_quota import QUOTA_DAYS, KeystoreQuota
 
 READERS = Readers(Signer.of().passkey)
 
@@ -71,7 +71,7 @@ def test_only_growth_counts_and_the_quota_refills_in_a_month(world: World) -> No
 
     async def store(stored: Entry) -> None:
         frame = Frame(frames.KEYSTORE_PUT, stored.serialize())
-        await quota.take("alice", frame, line)
+        await quota.consume("alice", frame, line)
         (await line.ask(frame)).unwrap()
 
     for version in range(5):
@@ -81,5 +81,5 @@ def test_only_growth_counts_and_the_quota_refills_in_a_month(world: World) -> No
         with pytest.raises(Refused) as caught:
             asyncio.run(store(refused))
         assert caught.value.rule == "QuotaExceeded"
-    now[0] = DAYS * 86_400
+    now[0] = QUOTA_DAYS * 86_400
     asyncio.run(store(entry(world, 2_000)))

@@ -178,7 +178,7 @@ def test_a_host_on_standby_reports_that(world, tmp_path, monkeypatch) -> None:
         async with host.running():
             seen.append((await host.scrape())["grail_host_working"])
 
-    monkeypatch.setattr(host_process, "stand_by", stand_by)
+    monkeypatch.setattr(host_process, "wait_until_active", stand_by)
     asyncio.run(run())
     assert seen == [0, 1]
 

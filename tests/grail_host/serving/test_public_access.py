@@ -24,37 +24,39 @@ from grail.errors import InvalidInput
 from grail.protocol.keystore.entry import Contents, Readers, written_entry
 from grail.protocol.requests import frames, key_frames, link_frames
 from grail.protocol.requests.frames import Frame
-from grail_host.runtime.card_peers import CardPeers, Peer
+from grail_host.runtime.card_peers import CardPeer, CardPeers
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.settings import read_settings
 from grail_host.serving import access_checks
 from grail_host.serving.access_checks import Callers
 from grail_host.serving.addresses import Proxies
-from grail_host.serving.api import PUBLIC_FRAMES, RATION, Endpoint
+from grail_host.serving.api import PUBLIC_FRAMES, SCARCE_FRAME_LIMIT, HostEndpoint
 from grail_host.serving.enclave_turns import EnclaveTurns
-from grail_host.serving.keystore_quota import ADDRESSES, KeystoreQuota
+from grail_host.serving.keystore_quota import ADDRESS_SHARE_DIVISOR, KeystoreQuota
 from grail_host.serving.quota import Quota
-from grail_host.serving.service import SUMMARIES
+from grail_host.serving.service import RELAYED_FRAMES
 
 STATUS = Frame(frames.STATUS)
 ONE, OTHER = "192.0.2.1", "192.0.2.2"
 
 
 def token(network: bytes, caller=BOB, called=ANN) -> str:
-    return CardPeers(caller, network, list).host(Peer(called.public, "https://x", b"")).token
+    return (
+        CardPeers(caller, network, list).build_host(CardPeer(called.public, "https://x", b"")).token
+    )
 
 
 class Called:
     """Ann's host without a port. Its quotas do not refill."""
 
     def __init__(self, world, folder, *, requests=1_000, size=10**9, more=lambda _: (), **public):
-        peers = [Peer(BOB.public, "https://bob.invalid", b"")]
+        peers = [CardPeer(BOB.public, "https://bob.invalid", b"")]
         process = process_of(world, folder, settings_of(world, folder, 1, **public), peers)
         process.api = replace(
             process.api,
             strangers=Quota(requests, size, lambda: 0.0),
-            rations=Quota(RATION, 1, lambda: 0.0),
-            keystore=KeystoreQuota(ADDRESSES * 1_000, lambda: 0.0),
+            rations=Quota(SCARCE_FRAME_LIMIT, 1, lambda: 0.0),
+            keystore=KeystoreQuota(ADDRESS_SHARE_DIVISOR * 1_000, lambda: 0.0),
         )
         self.app, self.bob = process.application(more(process)), token(world.network.id)
         self._world, self._folder, self._process = world, folder, process
@@ -83,7 +85,7 @@ def test_D23_strangers_reach_these_frames_and_no_others(world, tmp_path):
     host = Called(world, tmp_path)
 
     async def reached(**how):
-        return {kind for kind in SUMMARIES if await host.ask(Frame(kind), **how) != 401}
+        return {kind for kind in RELAYED_FRAMES if await host.ask(Frame(kind), **how) != 401}
 
     async def main():
         assert await reached() == {
@@ -91,7 +93,7 @@ def test_D23_strangers_reach_these_frames_and_no_others(world, tmp_path):
             *("vote", "open", "promise", "ballot", "commit", "share"),
             *("keystore/put", "keystore/get", "keystore/ask", "keystore/open"),
         }
-        assert await reached(bearer=host.bob) == await reached(bearer=TOKEN) == set(SUMMARIES)
+        assert await reached(bearer=host.bob) == await reached(bearer=TOKEN) == set(RELAYED_FRAMES)
         described = (await host.call("GET", "/openapi.json")).json()["paths"]
         for path, operations in described.items():
             for method, operation in operations.items():
@@ -125,26 +127,26 @@ def test_D23_a_new_path_is_for_peers_unless_it_says_otherwise(world, tmp_path):
     async def fine(_request):
         return b"{}"
 
-    host = Called(world, tmp_path, more=lambda _: [Endpoint("GET", "/new", "new", "", fine)])
+    host = Called(world, tmp_path, more=lambda _: [HostEndpoint("GET", "/new", "new", "", fine)])
     for bearer, status in (("", 401), (host.bob, 200)):
         assert asyncio.run(host.call("GET", "/new", bearer=bearer)).status_code == status
 
 
 def test_D23_a_token_serves_one_network_one_pair_of_hosts_and_one_direction(world):
     network = world.network.id
-    peers = [Peer(each.public, "https://x", b"") for each in (ANN, BOB)]
+    peers = [CardPeer(each.public, "https://x", b"") for each in (ANN, BOB)]
     ann = CardPeers(ANN, network, lambda: peers)
-    assert ann.caller(token(network).encode()) == f"peer {BOB.public}"
+    assert ann.identify_caller(token(network).encode()) == f"peer {BOB.public}"
     others = token(bytes(32)), token(network, ANN, BOB), token(network, BOB, EVE)
     for wrong in (*others, token(network, EVE), "", "é"):
-        assert ann.caller(wrong.encode()) == ""
+        assert ann.identify_caller(wrong.encode()) == ""
 
 
 def test_D25_a_member_gets_no_new_quota_by_a_new_card_key(world):
     def name(card):
-        peers = [Peer(card.public, "https://x", b"", world.keys[0].public)]
+        peers = [CardPeer(card.public, "https://x", b"", world.keys[0].public)]
         ann = CardPeers(ANN, world.network.id, lambda: peers)
-        return ann.caller(token(world.network.id, card).encode())
+        return ann.identify_caller(token(world.network.id, card).encode())
 
     assert name(BOB) == name(EVE) != ""
 
@@ -169,14 +171,14 @@ def test_D25_a_peer_has_one_quota_at_all_addresses_and_a_ration_of_documents(wor
 
 def test_a_host_calls_itself_at_loopback_and_a_bad_card_hides_no_other_peer(world):
     peers = [
-        Peer(EVE.public, "http://eve.invalid", b"pinned, but without TLS"),
-        Peer(ANN.public, f"https://{NAME}", b"ann's"),
-        Peer(BOB.public, "https://bob.invalid", b"bob's"),
+        CardPeer(EVE.public, "http://eve.invalid", b"pinned, but without TLS"),
+        CardPeer(ANN.public, f"https://{NAME}", b"ann's"),
+        CardPeer(BOB.public, "https://bob.invalid", b"bob's"),
     ]
     ann = CardPeers(ANN, world.network.id, lambda: peers)
-    own, bob = ann.hosts("https://127.0.0.1:8443")
+    own, bob = ann.list_hosts("https://127.0.0.1:8443")
     assert (own.url, own.certificate) == ("https://127.0.0.1:8443", b"ann's")
-    assert ann.caller(own.token.encode())
+    assert ann.identify_caller(own.token.encode())
     assert (bob.url, bob.certificate) == ("https://bob.invalid", b"bob's")
 
 
@@ -244,7 +246,10 @@ def test_D25_behind_a_named_proxy_each_caller_has_his_quota(world, tmp_path):
     ],
 )
 def test_D25_only_what_a_proxy_wrote_names_the_caller(connected, forwarded, caller):
-    assert Proxies.of(["10.0.0.0/24"]).caller(connected, forwarded) == caller
+    assert (
+        Proxies.from_networks(["10.0.0.0/24"]).resolve_client_address(connected, forwarded)
+        == caller
+    )
 
 
 def test_D25_answers_count_and_scarce_frames_are_rationed(world, tmp_path):
@@ -259,8 +264,11 @@ def test_D25_answers_count_and_scarce_frames_are_rationed(world, tmp_path):
     async def main():
         assert [await host.ask(Frame("large")) for _ in range(3)] == [200, 200, 429]
         async with host.enclave():
-            said = [await host.ask(Frame(frames.KEYSTORE_ASK), at=OTHER) for _ in range(RATION + 1)]
-            assert said == [200] * RATION + [429]
+            said = [
+                await host.ask(Frame(frames.KEYSTORE_ASK), at=OTHER)
+                for _ in range(SCARCE_FRAME_LIMIT + 1)
+            ]
+            assert said == [200] * SCARCE_FRAME_LIMIT + [429]
             assert await host.ask(at=OTHER) == 200
 
     asyncio.run(main())
@@ -269,8 +277,8 @@ def test_D25_answers_count_and_scarce_frames_are_rationed(world, tmp_path):
 def test_D25_requests_that_wait_are_limited_for_each_address_and_for_all(
     world, tmp_path, monkeypatch
 ):
-    monkeypatch.setattr(access_checks, "MAX_OWN", 2)
-    monkeypatch.setattr(access_checks, "MAX_STRANGERS", 3)
+    monkeypatch.setattr(access_checks, "MAX_REQUESTS_PER_ADDRESS", 2)
+    monkeypatch.setattr(access_checks, "MAX_ANONYMOUS_REQUESTS", 3)
     entered, release = asyncio.Semaphore(0), asyncio.Event()
 
     async def slow(_body):
@@ -316,7 +324,7 @@ def test_S33_addresses_take_turns_at_the_enclave_and_peers_do_not_wait_for_them(
 
     async def main():
         turns, callers = EnclaveTurns(), "aaaabbbbc"
-        asked = [turns.client(Slow(), each).ask_raw(each) for each in callers]
+        asked = [turns.make_throttled_client(Slow(), each).ask_raw(each) for each in callers]
         done = asyncio.gather(*asked)
         await asyncio.sleep(0)
         assert order == ["a", "b"]  # two of the four connections stay free
@@ -340,8 +348,11 @@ def test_D25_strangers_cannot_fill_the_keystore(world, tmp_path):
     async def main():
         async with host.enclave():
             assert [await host.ask(put()) for _ in range(2)] == [200, 429]
-            said = [await host.ask(put(), at=f"198.51.100.{n}") for n in range(2 * ADDRESSES)]
-            assert ADDRESSES - 1 <= said.count(200) == said.index(429)
+            said = [
+                await host.ask(put(), at=f"198.51.100.{n}")
+                for n in range(2 * ADDRESS_SHARE_DIVISOR)
+            ]
+            assert ADDRESS_SHARE_DIVISOR - 1 <= said.count(200) == said.index(429)
             assert await host.ask(put(), bearer=TOKEN) == 200
 
     asyncio.run(main())

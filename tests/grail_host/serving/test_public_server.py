@@ -21,10 +21,10 @@ from grail.http import get_pinned_ssl_context
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame
 from grail.quorum.transport import Host, HttpTransport
-from grail_host.runtime.card_peers import Peer
-from grail_host.runtime.certificate import TlsIdentity, new_identity
+from grail_host.runtime.card_peers import CardPeer
+from grail_host.runtime.certificate import TlsIdentity, generate_tls_identity
 from grail_host.serving.access_checks import Callers
-from grail_host.serving.connections import Connections
+from grail_host.serving.connections import ConnectionLimiter
 
 STATUS, LIST = Frame(frames.STATUS), Frame(frames.KEYSTORE_LIST, bytes(32))
 
@@ -45,7 +45,7 @@ def test_D23_wallets_need_no_token_and_peers_are_known_by_their_card_keys(world,
                     await ask(host.seen_by(stranger), LIST)
             async with HttpTransport([host.seen_by(BOB), host.seen_by(EVE)]) as transport:
                 await transport.ask(0, LIST)
-                host.peers[:] = [Peer(EVE.public, "https://eve.invalid", b"")]
+                host.peers[:] = [CardPeer(EVE.public, "https://eve.invalid", b"")]
                 await transport.ask(1, LIST)
                 with pytest.raises(Unavailable, match="401"):  # even on his open connection
                     await transport.ask(0, LIST)
@@ -83,7 +83,7 @@ def test_further_routes_and_loops_run_with_the_host(world, tmp_path):
 def test_D24_only_the_pinned_certificate_is_accepted(world, tmp_path):
     async def main():
         async with public_host(world, tmp_path) as host:
-            wrong = replace(host.seen_by(BOB), certificate=new_identity(NAME).certificate)
+            wrong = replace(host.seen_by(BOB), certificate=generate_tls_identity(NAME).certificate)
             hosts = [host.seen_by(), Host(host.url, is_unchecked=True), wrong, Host(host.url)]
             async with HttpTransport(hosts) as transport:
                 for right in (0, 1):  # their idle connections must not serve the others
@@ -112,7 +112,7 @@ def test_D24_a_token_or_a_pin_is_never_used_without_the_check(given):
 
 
 def test_a_key_and_a_certificate_that_do_not_match_are_refused_at_the_start(world, tmp_path):
-    mixed = TlsIdentity(new_identity().key, IDENTITY.certificate)
+    mixed = TlsIdentity(generate_tls_identity().key, IDENTITY.certificate)
     with pytest.raises(InvalidInput, match=r"key\.pem"):
         process_of(world, tmp_path, settings_of(world, tmp_path, 1, mixed), [])
 
@@ -158,8 +158,8 @@ def test_a_standby_host_fails_a_health_check_until_it_takes_over(world, tmp_path
 
     async def main():
         process = process_of(world, tmp_path, settings_of(world, tmp_path, 1), [])
-        process._running = on_standby
-        server = process.server()
+        process._run_lifespan = on_standby
+        server = process.build_server()
         server.config.load()
         server.lifespan = server.config.lifespan_class(server.config)
         starting = asyncio.create_task(server.startup())
@@ -173,7 +173,7 @@ def test_a_standby_host_fails_a_health_check_until_it_takes_over(world, tmp_path
         await server.shutdown()
 
     with (
-        patch("grail_host.serving.public_server._listen", listen),
+        patch("grail_host.serving.public_server._create_listener", listen),
         patch("uvicorn.Config.configure_logging"),
     ):
         asyncio.run(main())
@@ -205,7 +205,7 @@ def test_D25_slow_strangers_do_not_shut_out_a_peer(world, tmp_path, kind):
             public_host(world, tmp_path) as host,
             HttpTransport([host.seen_by(BOB)]) as transport,
         ):
-            connections = host.server.connections = Connections(public=4, own=4)
+            connections = host.server.connections = ConnectionLimiter(max_public=4, max_per_owner=4)
             await transport.ask(0, LIST)
             (kept,) = connections._owners
             strangers = []

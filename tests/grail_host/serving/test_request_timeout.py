@@ -15,7 +15,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from grail_host.serving import request_timeout
-from grail_host.serving.request_timeout import Deadline
+from grail_host.serving.request_timeout import HeaderTimeoutProtocol
 
 WHOLE = b"GET / HTTP/1.1\r\nHost: x\r\n\r\n"
 
@@ -31,7 +31,7 @@ async def serving(seconds: float, most: int | None = None) -> AsyncIterator[int]
     app = Starlette(routes=[Route("/", slow)])
     config = uvicorn.Config(
         app,
-        http=Deadline,
+        http=HeaderTimeoutProtocol,
         ws="none",
         log_level="critical",
         lifespan="off",

@@ -6,7 +6,7 @@ import asyncio
 
 from simulator import outpoint, simulated
 
-from grail_host.serving.round_backoff import CAP, REMEMBERED, RoundBackoff
+from grail_host.serving.round_backoff import MAX_DELAY, MAX_OUTPOINTS, RoundBackoff
 
 A, B = outpoint("a"), outpoint("b")
 
@@ -25,12 +25,12 @@ def test_a_higher_round_waits_and_a_first_or_equal_one_does_not():
             await held.wait(outpoints, number)
             waited.append(loop.time() - before)
             if number == 7:
-                held.promised(outpoints, number)
+                held.record_promise(outpoints, number)
         return waited
 
     waited = simulated(main)
     assert waited[:3] == [0, 0, 0]
-    assert CAP / 2 <= waited[3] <= CAP
+    assert MAX_DELAY / 2 <= waited[3] <= MAX_DELAY
     assert waited[4] == 0
 
 
@@ -39,12 +39,12 @@ def test_the_pause_doubles_and_is_over_once_that_time_has_passed():
         loop, took = asyncio.get_running_loop(), []
         for number in (1, 3):
             held = RoundBackoff()
-            held.promised([A], number)
+            held.record_promise([A], number)
             before = loop.time()
             await held.wait([A], number + 1)
             took.append(loop.time() - before)
-        held.promised([A], 3)
-        await asyncio.sleep(CAP)
+        held.record_promise([A], 3)
+        await asyncio.sleep(MAX_DELAY)
         before = loop.time()
         await held.wait([A], 4)
         return took[0], took[1], loop.time() - before
@@ -58,8 +58,8 @@ def test_the_pause_doubles_and_is_over_once_that_time_has_passed():
 def test_S33_a_bounded_number_is_remembered():
     async def main() -> int:
         held = RoundBackoff()
-        for number in range(REMEMBERED + 5):
-            held.promised([outpoint(str(number))], 1)
+        for number in range(MAX_OUTPOINTS + 5):
+            held.record_promise([outpoint(str(number))], 1)
         return len(held._promised)
 
-    assert simulated(main) == REMEMBERED
+    assert simulated(main) == MAX_OUTPOINTS

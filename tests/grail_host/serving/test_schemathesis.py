@@ -23,7 +23,7 @@ from grail.calls.sync_calls import Portal
 from grail.codec import encode
 from grail.protocol.requests.frames import KINDS
 from grail_host.serving.api import CBOR
-from grail_host.serving.service import SUMMARIES
+from grail_host.serving.service import RELAYED_FRAMES
 
 EXAMPLES = int(os.environ.get("SCHEMATHESIS_EXAMPLES", "25"))
 """Requests for each path and mode."""
@@ -39,7 +39,12 @@ CHECKS = {
 }
 
 TURNS = ("POST /v1/turn", "POST /v1/turn/done")
-ASKED = ("GET /openapi.json", "GET /v1/status", *TURNS, *(f"POST /v1/{kind}" for kind in SUMMARIES))
+ASKED = (
+    "GET /openapi.json",
+    "GET /v1/status",
+    *TURNS,
+    *(f"POST /v1/{kind}" for kind in RELAYED_FRAMES),
+)
 
 # Bodies in CBOR are any bytes to the description, so there are no wrong ones.
 CASES = [(asked, "positive") for asked in ASKED] + [(asked, "negative") for asked in TURNS]

@@ -11,14 +11,14 @@ import uvicorn
 from starlette.applications import Starlette
 
 from grail_host.serving import server
-from grail_host.serving.server import Server
+from grail_host.serving.server import HostServer
 
 
 def test_a_signal_stops_a_server_between_two_ticks(monkeypatch) -> None:
     monkeypatch.setattr(server, "TICK_SECONDS", 3_600)
     ticks = []
 
-    class Counting(Server):
+    class Counting(HostServer):
         async def on_tick(self, counter: int) -> bool:
             ticks.append(counter)
             return await super().on_tick(counter)

@@ -27,7 +27,7 @@ from grail_host.serving.files import FileService
 from grail_host.storage import app_store, room
 from grail_host.storage.app_store import AppStore
 from grail_host.storage.file_store import FileStore
-from grail_host.storage.room import Claim, Room
+from grail_host.storage.room import StorageArea, StorageClaim
 
 ABOUT = b"how to use it" * 100
 
@@ -39,17 +39,17 @@ def app(about: bytes = ABOUT, kind: int = 0) -> Bundle:
 
 def test_it_keeps_descriptions_of_apps_that_were_signed_for(tmp_path: Path) -> None:
     shelf, mine = AppStore(tmp_path / "apps"), app()
-    assert shelf.part(mine.vk, "bundle") is None
+    assert shelf.read_part(mine.vk, "bundle") is None
     with pytest.raises(Refused, match="no bundle of the app"):
-        shelf.keep(mine.vk, compression.pack(ABOUT))
-    shelf.take([mine.serialize()])
+        shelf.put_description(mine.vk, compression.pack(ABOUT))
+    shelf.try_put_bundles([mine.serialize()])
     with pytest.raises(InvalidInput, match="not the one that its bundle names"):
-        shelf.keep(mine.vk, compression.pack(b"other"))
-    shelf.keep(mine.vk, compression.pack(ABOUT))
+        shelf.put_description(mine.vk, compression.pack(b"other"))
+    shelf.put_description(mine.vk, compression.pack(ABOUT))
     again = AppStore(tmp_path / "apps")  # after a restart
     for each in (shelf, again):
-        assert each.part(mine.vk, "bundle") == mine.serialize()
-        assert compression.unpack(each.part(mine.vk, "description") or b"") == ABOUT
+        assert each.read_part(mine.vk, "bundle") == mine.serialize()
+        assert compression.unpack(each.read_part(mine.vk, "description") or b"") == ABOUT
 
 
 def test_a_host_takes_an_app_that_a_transaction_names(host: Any, world: World) -> None:
@@ -85,7 +85,7 @@ def test_S33_wrong_descriptions_of_apps_leave_the_host_its_threads(
 ) -> None:
     """A description of 20 kB takes a second to check: a user stopped all votes with some dozens."""
     shelf, mine, ends = AppStore(), app(), threading.Event()
-    shelf.take([mine.serialize()])
+    shelf.try_put_bundles([mine.serialize()])
     unused: Any = None
     service = FileService(FileStore(shelf), unused, unused)
     monkeypatch.setattr(app_store, "MAX_WAITING", 4)
@@ -94,7 +94,7 @@ def test_S33_wrong_descriptions_of_apps_leave_the_host_its_threads(
 
     async def main() -> None:
         asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(2))
-        asked = [asyncio.create_task(service.keep_app(body)) for _ in range(6)]
+        asked = [asyncio.create_task(service.receive_app(body)) for _ in range(6)]
         try:
             assert await asyncio.wait_for(asyncio.to_thread(lambda: "a vote's check"), 10)
         finally:
@@ -121,60 +121,64 @@ def full():
 
 def stored(folder, mine):
     store = AppStore(folder)
-    store.put(mine, Claim.CONFIRMED)
-    store.keep(mine.vk, compression.pack(ABOUT))
+    store.put_bundle(mine, StorageClaim.CONFIRMED)
+    store.put_description(mine.vk, compression.pack(ABOUT))
     return store
 
 
 def test_a_damaged_file_is_not_served_but_wanted_again(tmp_path):
     store = stored(tmp_path / "apps", mine := app())
     for where, part in ((store.descriptions, "description"), (store.bundles, "bundle")):
-        assert store.part(mine.vk, part)
+        assert store.read_part(mine.vk, part)
         (where.folder / mine.vk.hex()).write_bytes(b"damaged")
-        assert store.part(mine.vk, part) is None
-        assert store.lacks(mine.vk) == [(where, mine.vk)]
-        assert [*map(store.wanted_vks, store.wanted)] == [[mine.vk]]
+        assert store.read_part(mine.vk, part) is None
+        assert store.list_missing_files(mine.vk) == [(where, mine.vk)]
+        assert [*map(store.read_wanted_vks, store.wanted)] == [[mine.vk]]
 
 
-CLAIMS = st.sampled_from([Claim.WAITING, Claim.CONFIRMED, Claim.URGENT, "keep", "reserve"])
+CLAIMS = st.sampled_from(
+    [StorageClaim.WAITING, StorageClaim.CONFIRMED, StorageClaim.URGENT, "keep", "reserve"]
+)
 
 
 @given(st.lists(st.tuples(CLAIMS, st.integers(0, 11)), max_size=40))
 def test_S36_a_room_stays_within_its_size_and_loses_no_kept_file(steps):
     block, kept = 4_096, set()
-    files = Room("bundles", None, 12 * block, share=3 * block, reserve=2 * block)
+    files = StorageArea("bundles", None, 12 * block, share=3 * block, reserve=2 * block)
     for claim, n in steps:
         name, raw = bytes([n]) * 32, bytes([n]) * (1 + 1_000 * n)
         if claim == "reserve":
-            files.reserve(name, len(raw))
+            files.reserve_space(name, len(raw))
         elif claim == "keep":
             kept |= {name} & {*files}
-            files.keep(name)
-        elif name in files or files.left(claim, name) >= apps.on_disk(len(raw)):
+            files.make_permanent(name)
+        elif name in files or files.get_free_bytes(claim, name) >= apps.on_disk(len(raw)):
             files.put(name, raw, claim)
-            kept |= set() if claim is Claim.WAITING else {name}
+            kept |= set() if claim is StorageClaim.WAITING else {name}
             assert files.read(name) == raw
         else:
             with full():
                 files.put(name, raw, claim)
         sizes = {each: apps.on_disk(files.get_size(each)) for each in files}
-        assert kept == {*filter(files.is_kept, sizes)}
-        assert files.used == sum(sizes.values()) <= files.capacity
+        assert kept == {*filter(files.is_permanent, sizes)}
+        assert files.used_bytes == sum(sizes.values()) <= files.capacity
         assert sum(sizes[each] for each in sizes.keys() - kept) <= files.share
 
 
 def test_S36_room_is_held_for_the_description_of_an_admitted_bundle(monkeypatch):
     store, mine, late = AppStore(None, Sizes(1, 1, 1)), app(), app(kind=1)
-    store.take([mine.serialize(), late.serialize()])
-    store.reserve(mine)
-    store.descriptions.put(bytes(32), bytes(store.left().descriptions - 4_095), Claim.CONFIRMED)
+    store.try_put_bundles([mine.serialize(), late.serialize()])
+    store.reserve_upload_space(mine)
+    store.descriptions.put(
+        bytes(32), bytes(store.get_free_bytes().descriptions - 4_095), StorageClaim.CONFIRMED
+    )
     with full():
-        store.keep(late.vk, compression.pack(ABOUT))
-    store.keep(mine.vk, compression.pack(ABOUT))
-    left = store.left()
+        store.put_description(late.vk, compression.pack(ABOUT))
+    store.put_description(mine.vk, compression.pack(ABOUT))
+    left = store.get_free_bytes()
     monkeypatch.setattr(room, "RESERVED_SECONDS", 0)
-    store.reserve(late)
-    assert store.left() == left, "a reservation lapses"
+    store.reserve_upload_space(late)
+    assert store.get_free_bytes() == left, "a reservation lapses"
 
 
 def test_S36_uploads_leave_disk_space_for_requests_and_these_for_the_sealed_store(
@@ -182,13 +186,13 @@ def test_S36_uploads_leave_disk_space_for_requests_and_these_for_the_sealed_stor
 ):
     store, usage, free = AppStore(tmp_path / "apps"), shutil.disk_usage(tmp_path), room.DISK_RESERVE
     monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(total=10**12, free=free))
-    assert store.left() == (0, 0, 0)
+    assert store.get_free_bytes() == (0, 0, 0)
     with full():
-        store.put(app(), Claim.CONFIRMED)
-    store.put(app(), Claim.URGENT)
+        store.put_bundle(app(), StorageClaim.CONFIRMED)
+    store.put_bundle(app(), StorageClaim.URGENT)
     free -= free // room.URGENT_SHARE
     with full():
-        store.put(app(kind=1), Claim.URGENT)
+        store.put_bundle(app(kind=1), StorageClaim.URGENT)
 
 
 def test_an_old_folder_is_taken_over_and_a_downgrade_deletes_nothing(tmp_path):
@@ -210,9 +214,9 @@ def test_an_old_folder_is_taken_over_and_a_downgrade_deletes_nothing(tmp_path):
         (old / name).unlink()
     store = AppStore(old)
     assert {*store.bundles} == {mine.vk, other.vk}
-    assert compression.unpack(store.part(mine.vk, "description")) == ABOUT
+    assert compression.unpack(store.read_part(mine.vk, "description")) == ABOUT
     assert ([*store.descriptions], store.keys.read(key)) == ([mine.vk], b"a key")
-    assert [each.used for each in store.rooms] == [each.used for each in first.rooms]
+    assert [each.used_bytes for each in store.areas] == [each.used_bytes for each in first.areas]
 
 
 def test_a_start_reads_no_stored_app(tmp_path, monkeypatch):
@@ -224,9 +228,13 @@ def test_a_start_reads_no_stored_app(tmp_path, monkeypatch):
 def test_a_removed_app_keeps_its_bundle_and_its_description_does_not_come_back(tmp_path):
     stored(tmp_path / "apps", mine := app())
     store = AppStore(tmp_path / "apps", removed=[mine.vk])
-    assert (store.bundle(mine.vk), store.descriptions.used, store.lacks(mine.vk)) == (mine, 0, [])
+    assert (
+        store.load_bundle(mine.vk),
+        store.descriptions.used_bytes,
+        store.list_missing_files(mine.vk),
+    ) == (mine, 0, [])
     with pytest.raises(Refused, check=lambda exc: exc.rule == "AppRemoved"):
-        store.keep(mine.vk, compression.pack(ABOUT))
+        store.put_description(mine.vk, compression.pack(ABOUT))
 
 
 FILES = st.frozensets(st.builds(apps.File, st.integers(0, 2), st.binary(min_size=32, max_size=32)))

@@ -24,7 +24,7 @@ from grail.zk.snarkjs import Zkey
 from grail_host.storage import file_store
 from grail_host.storage.app_store import AppStore
 from grail_host.storage.file_store import FileStore
-from grail_host.storage.room import Claim
+from grail_host.storage.room import StorageClaim
 
 
 def sha(raw):
@@ -46,7 +46,7 @@ def naming(raw, vk=b"vk"):
 def upload(store, bundle, raw, *, named=None, id_=bytes(16), offsets=None):
     for at in offsets or range(0, len(raw), PIECE):
         piece = Upload(id_, bundle.vk, sha(named or raw), len(raw), at, raw[at : at + PIECE])
-        asyncio.run(store.receive(wire.read_keep(wire.keep(piece))))
+        asyncio.run(store.receive_piece(wire.read_keep(wire.keep(piece))))
 
 
 @pytest.fixture
@@ -62,7 +62,7 @@ def test_only_the_key_that_a_known_bundle_names_is_kept(zkey, tmp_path):
     store = FileStore(apps)
     with pytest.raises(Refused, check=lambda exc: exc.rule == "AppUnknown"):
         upload(store, good, zkey)
-    apps.take(each.serialize() for each in (good, other, film))
+    apps.try_put_bundles(each.serialize() for each in (good, other, film))
     with pytest.raises(Refused, check=lambda exc: exc.rule == "FileUnnamed"):
         upload(store, good, junk)
     for bundle, raw, named in ((good, zkey[::-1], zkey), (other, zkey, zkey), (film, junk, junk)):
@@ -70,14 +70,14 @@ def test_only_the_key_that_a_known_bundle_names_is_kept(zkey, tmp_path):
             upload(store, bundle, raw, named=named)
     assert not [*store.keys]
     upload(store, good, zkey)
-    assert FileStore(AppStore(tmp_path / "apps")).piece(sha(zkey), 0) == (len(zkey), zkey)
+    assert FileStore(AppStore(tmp_path / "apps")).read_piece(sha(zkey), 0) == (len(zkey), zkey)
 
 
 @pytest.mark.usefixtures("any_file_is_a_key")
 def test_S36_a_full_room_refuses_new_keys_and_deletes_none():
     apps, raws = AppStore(None, Sizes(1, 1, 1)), [bytes([n]) * 240_000 for n in range(5)]
     store, large = FileStore(apps), bytes(250_001)
-    apps.take(naming(raw).serialize() for raw in (large, *raws))
+    apps.try_put_bundles(naming(raw).serialize() for raw in (large, *raws))
     with pytest.raises(Refused, check=lambda exc: exc.rule == "KeysTooLarge"):
         upload(store, naming(large), large)
     for raw in raws[:4]:
@@ -96,11 +96,11 @@ def test_S36_a_twin_that_is_evicted_or_removed_takes_no_key_of_another_app_along
         [bytes([n]) * 200_000 for n in range(3)],
     )
     store, twin = FileStore(apps), replace(naming(key), about=bytes(32))
-    apps.put(twin, Claim.WAITING)
+    apps.put_bundle(twin, StorageClaim.WAITING)
     upload(store, twin, key)
-    apps.put(naming(key), Claim.CONFIRMED)
+    apps.put_bundle(naming(key), StorageClaim.CONFIRMED)
     for raw in flood:
-        apps.put(naming(raw), Claim.WAITING)
+        apps.put_bundle(naming(raw), StorageClaim.WAITING)
         upload(store, naming(raw), raw)
     assert {*apps.keys} == {sha(key), sha(flood[1])}
     assert {*AppStore(tmp_path / "a", removed=[twin.vk, naming(flood[1]).vk]).keys} == {sha(key)}
@@ -109,18 +109,18 @@ def test_S36_a_twin_that_is_evicted_or_removed_takes_no_key_of_another_app_along
 @pytest.mark.usefixtures("any_file_is_a_key")
 def test_a_damaged_key_is_replaced_by_an_upload(tmp_path):
     store, key = FileStore(AppStore(tmp_path / "apps")), b"a key"
-    store.apps.put(naming(key), Claim.CONFIRMED)
+    store.apps.put_bundle(naming(key), StorageClaim.CONFIRMED)
     upload(store, naming(key), key)
     (store.keys.folder / sha(key).hex()).write_bytes(b"a kez")
     upload(store, naming(key), key)
-    assert store.piece(sha(key), 0).data == key
+    assert store.read_piece(sha(key), 0).data == key
 
 
 @pytest.mark.usefixtures("any_file_is_a_key")
 def test_a_stranger_s_pieces_spoil_no_upload_and_unfinished_ones_are_limited(monkeypatch):
     monkeypatch.setattr(file_store, "MAX_UPLOADS", 4)
     apps, raw = AppStore(), bytes(PIECE + 1)
-    apps.take([(bundle := naming(raw)).serialize()])
+    apps.try_put_bundles([(bundle := naming(raw)).serialize()])
     with closing(FileStore(apps)) as store:
         for n in range(4):
             upload(store, bundle, b"x" * len(raw), named=raw, id_=bytes([n + 1]) * 16, offsets=[0])
@@ -141,7 +141,7 @@ def test_a_wallet_without_a_token_sends_and_fetches_over_tls(world, tmp_path):
             with pytest.raises(GrailError):
                 await files.upload_proving_key(naming(raw).vk, raw, hosts, 0, id)
             assert not await files.has_file(sha(raw), hosts, 0)
-            host.process.host.service.apps.take([naming(raw).serialize()])
+            host.process.host.service.apps.try_put_bundles([naming(raw).serialize()])
             await files.upload_proving_key(naming(raw).vk, raw, hosts, 0, id)
             assert await files.has_file(sha(raw), hosts, 0)
             assert await files.download_file(sha(raw), hosts, cache=HashedFiles()) == raw

@@ -52,17 +52,17 @@ def test_S17_a_host_that_was_killed_finishes_what_it_waited_for(host, world, tmp
                     running.link,
                     world.network,
                     Peers(hosts, reach(enclaves)),
-                    patience=patience,
+                    grace_seconds=patience,
                     journal=FolderJournal(tmp_path / "journal"),
                 )
 
             killed = finisher(60)
-            killed.decided(frame)
+            killed.watch_decided_tx(frame)
             await asyncio.sleep(0)
             await killed.aclose()  # no more than a kill does: nothing is finished, nothing written
             assert txid not in running.node.mempool
             again = finisher(0.01)
-            again.resume()
+            again.resume_from_journal()
             async with asyncio.timeout(30):
                 await asyncio.gather(*again._pending.values())
             assert txid in running.node.mempool
@@ -76,7 +76,7 @@ def test_S33_a_restarted_host_drops_what_is_final_from_its_journal(tmp_path: Pat
     request = world.request(built)
     votes = [Vote.parse(reply.unwrap()) for reply in world.voted(request)]
     frame, folder = commit_frame(votes, request.serialize()), tmp_path / "journal"
-    FolderJournal(folder).keep(votes[0].family, frame)
+    FolderJournal(folder).put(votes[0].family, frame)
     world.confirm(built.tx)
 
     async def main() -> None:
@@ -88,14 +88,14 @@ def test_S33_a_restarted_host_drops_what_is_final_from_its_journal(tmp_path: Pat
                 host.link,
                 world.network,
                 Peers((), reach([])),
-                patience=60,
-                keeper=keeper,
+                grace_seconds=60,
+                rebroadcaster=keeper,
                 journal=journal,
-            ).resume()
-            await keeper.look()
+            ).resume_from_journal()
+            await keeper.rebroadcast_lost_txs()
             assert journal.frames() == [frame]
             world.chain.mine_many(world.network.k)
-            await keeper.look()
+            await keeper.rebroadcast_lost_txs()
 
     asyncio.run(main())
     assert FolderJournal(folder).frames() == []
@@ -107,10 +107,10 @@ def test_S17_a_wait_that_ends_in_a_bug_can_begin_again(host, world) -> None:
 
     async def main() -> None:
         async with host(peers=hosts, connect=reach(enclaves)) as running:
-            with patch.object(running.finisher, "_watch", side_effect=RuntimeError):
-                running.finisher.decided(frame)
+            with patch.object(running.finisher, "_finish_with_retries", side_effect=RuntimeError):
+                running.finisher.watch_decided_tx(frame)
                 await asyncio.gather(*running.finisher._pending.values(), return_exceptions=True)
-            running.finisher.decided(frame)
+            running.finisher.watch_decided_tx(frame)
             await asyncio.gather(*running.finisher._pending.values())
             assert txid in running.node.mempool
 
@@ -137,11 +137,11 @@ def test_S17_what_pays_more_is_finished_where_two_had_signed_it(host, tmp_path):
                 running.link,
                 world.network,
                 Peers(hosts, reach(enclaves, dead=(12, 13, 14, 15))),
-                patience=0.01,
+                grace_seconds=0.01,
                 journal=FolderJournal(tmp_path / "journal"),
             )
             for frame in commits:
-                finisher.decided(frame)
+                finisher.watch_decided_tx(frame)
             assert FolderJournal(tmp_path / "journal").frames() == commits[1:]
             async with asyncio.timeout(30):
                 await asyncio.gather(*finisher._pending.values())
@@ -154,7 +154,7 @@ def test_damaged_files_are_dropped_and_a_full_disk_hinders_nobody(world, tmp_pat
     frame, _, _ = decided(world)
     family = frames.read_sign(frame.body)[0][0].family
     journal = FolderJournal(tmp_path)
-    journal.keep(family, frame)
+    journal.put(family, frame)
     (tmp_path / ("0" * 64)).write_bytes(frame.raw)  # another's name
     (tmp_path / "junk").write_bytes(b"\x80")
     assert journal.frames() == [frame]
@@ -166,7 +166,7 @@ def test_damaged_files_are_dropped_and_a_full_disk_hinders_nobody(world, tmp_pat
         raise Unavailable("no room")
 
     monkeypatch.setattr(journals, "write_private", full)
-    journal.keep(family, frame)
+    journal.put(family, frame)
     assert journal.frames() == []
 
 
@@ -184,7 +184,7 @@ def test_the_machine_that_takes_over_finds_what_the_lost_one_had_to_finish(world
     family = frames.read_sign(frame.body)[0][0].family
     place = str(tmp_path / "store")
     lost = StoreJournal(place)
-    lost.keep(family, frame)
+    lost.put(family, frame)
     assert [each.raw for each in lost.frames()] == [frame.raw]
     following = StoreJournal(place)
     assert [each.raw for each in following.frames()] == [frame.raw]

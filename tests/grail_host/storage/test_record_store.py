@@ -51,7 +51,7 @@ def store(place):
 
 def everything(store, size=1 << 20):
     found, after = [], b""
-    while page := store.page(after, size):
+    while page := store.read_page(after, size):
         found += page
         after = page[-1][0]
     return found
@@ -128,7 +128,7 @@ def test_a_machine_that_is_lost_while_it_writes_keeps_the_next_from_the_store_fo
     server, monkeypatch
 ):
     """PostgreSQL would wait two hours for a client that is silent in the middle."""
-    monkeypatch.setattr(record_store, "GONE_SECONDS", 1)
+    monkeypatch.setattr(record_store, "DEAD_CLIENT_SECONDS", 1)
     lost, following = open_store(server), open_store(server)
     opened = []
 
@@ -159,16 +159,16 @@ def test_hosts_that_begin_a_store_at_once_begin_one(place):
 
 def test_of_several_zones_that_saw_the_same_lease_one_gets_it(store, place):
     other = open_store(place, durable=False)
-    nobody = store.lease()
+    nobody = store.read_lease()
     assert (nobody.holder, store.take_lease("zone-a", nobody)) == ("", True)
     assert not other.take_lease("zone-b", nobody)
-    seen = other.lease()
+    seen = other.read_lease()
     store.renew_lease("zone-a")
     assert not other.take_lease("zone-b", seen)
-    assert other.take_lease("zone-b", other.lease())
+    assert other.take_lease("zone-b", other.read_lease())
     with pytest.raises(StoreTaken, match="zone-a"):
         store.renew_lease("zone-a")
-    assert store.lease().holder == "zone-b"
+    assert store.read_lease().holder == "zone-b"
     other.close()
 
 

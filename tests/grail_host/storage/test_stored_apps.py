@@ -31,14 +31,14 @@ from grail.quorum import app_uploads
 from grail.storage import hashed_files
 from grail_host.chain import app_copier
 from grail_host.serving.files import FileService
-from grail_host.storage.room import Claim
+from grail_host.storage.room import StorageClaim
 
 SMALL = Sizes(1, 4, 1)
 
 
 @pytest.fixture
 def net(monkeypatch):
-    monkeypatch.setattr(app_copier, "PAUSE", 3_600)  # the tests say when hosts copy
+    monkeypatch.setattr(app_copier, "POLL_SECONDS", 3_600)  # the tests say when hosts copy
     with grail.local(4, 3, automine=True, proofs=False) as net:
         yield net
 
@@ -51,7 +51,7 @@ def hosts_of(net):
     return [each.host for each in net.network.operators]
 
 
-def fill(rooms, claim=Claim.CONFIRMED):
+def fill(rooms, claim=StorageClaim.CONFIRMED):
     for room in rooms:
         room.put(bytes([claim.value]) * 32, bytes(room.left(claim) - 4_095), claim)
 
@@ -118,7 +118,7 @@ def test_S36_one_transaction_admits_32_bundles_in_any_order(net):
 
     def upload(bundle):
         body = apps.keep(net.receipts[-1].txid, bundle.serialize(), b"")
-        net.portal.call(hosts_of(net)[0].service.files.keep_app, body)
+        net.portal.call(hosts_of(net)[0].service.files.receive_app, body)
 
     with refused("AppUnknown"):
         upload(line[2])
@@ -130,12 +130,12 @@ def test_S36_one_transaction_admits_32_bundles_in_any_order(net):
 
 
 def test_S36_only_an_unconfirmed_app_makes_way_for_another(monkeypatch):
-    monkeypatch.setattr(app_copier, "PAUSE", 3_600)
+    monkeypatch.setattr(app_copier, "POLL_SECONDS", 3_600)
     with grail.local(1, 1, proofs=False) as net:
         [store], alice = own_stores(net), net.wallet("alice")
         store.bundles.share = store.descriptions.share = 1
         confirmed = alice.deploy(Safe).contract.vk
-        assert not store.bundles.is_kept(confirmed)
+        assert not store.bundles.is_permanent(confirmed)
         net.mine()
         evicted = alice.deploy(Stamp).contract.vk
         newest = alice.deploy(Counter).contract.vk
@@ -143,7 +143,7 @@ def test_S36_only_an_unconfirmed_app_makes_way_for_another(monkeypatch):
         net.session.known_apps.unconfirmed.clear()  # the deployer's program ends
         net.mine()
         with net.connect() as later:
-            assert store.descriptions.is_kept(evicted)
+            assert store.descriptions.is_permanent(evicted)
             assert not later.session.known_apps.unconfirmed
 
 
@@ -157,11 +157,11 @@ def test_S33_an_address_has_a_quota_and_a_token_has_none(net):
     files = FileService(files.store, net.session.node, files.copier)
     for address in ("", "", "first", "second"):
         for _again in range(2):
-            net.portal.call(files.keep_app, body, address)
+            net.portal.call(files.receive_app, body, address)
         room.remove(vk)
     with refused("QuotaExceeded"):
-        net.portal.call(files.keep_app, body, "first")
-    stock = apps.Stock.parse(net.portal.call(files.stock, apps.ask_stock(), "first"))
+        net.portal.call(files.receive_app, body, "first")
+    stock = apps.Stock.parse(net.portal.call(files.serve_inventory, apps.ask_stock(), "first"))
     assert stock.left.descriptions < room.share / 2
 
 
@@ -183,16 +183,16 @@ def test_S36_no_request_is_relayed_whose_bundle_only_the_enclave_has(net, of_anc
 
 def test_S36_a_withdrawal_may_use_the_reserve_and_nothing_is_signed_beyond_it(net):
     prize, bob = paid_from_a_deploy(net)
-    fill([store.bundles for store in own_stores(net, SMALL)], Claim.URGENT)
+    fill([store.bundles for store in own_stores(net, SMALL)], StorageClaim.URGENT)
     with refused("StorageFull"):
         bob.peg_out(100_000)
     stores = own_stores(net, SMALL)
-    fill(room for store in stores for room in store.rooms)
+    fill(room for store in stores for room in store.areas)
     broken = patch.object(type(stores[0]), "put", side_effect=Unavailable("the disk fails"))
     with broken, refused("QuorumNotReached"):
         bob.peg_out(100_000)
     bob.peg_out(100_000)
-    assert sum(store.bundles.is_kept(prize.contract.vk) for store in stores) >= 3
+    assert sum(store.bundles.is_permanent(prize.contract.vk) for store in stores) >= 3
 
 
 def test_S36_a_new_host_copies_what_others_have_and_waits_for_nothing_else(net):
@@ -209,7 +209,7 @@ def test_S36_a_new_host_copies_what_others_have_and_waits_for_nothing_else(net):
     with patch.object(liar.files.apps, "part", return_value=b"junk"), pytest.raises(Unavailable):
         net.portal.call(host.copier.inherit, status)
     net.portal.call(host.copier.inherit, status)
-    assert [{*room} for room in new.rooms] == [{*room} for room in old[3].rooms]
+    assert [{*room} for room in new.areas] == [{*room} for room in old[3].areas]
     assert (len([*new.bundles]), host.copier.missing) == (3, {withheld})
 
 
@@ -228,10 +228,10 @@ def test_S36_a_burned_coin_that_names_a_missing_bundle_stays_spendable(net):
     request = replace(request_of(lambda: bob.peg_out(100_000)), bundles=()).serialize()
     needed = hosts_of(net)[0].service.needed
     with refused("BundleMissing"):
-        net.portal.call(needed.of_request, request)
+        net.portal.call(needed.find_for_request, request)
     too_many = SpellIncorrect("SpellInvalid", "too many apps on the inputs")
     with patch.object(spell_rules, "check_counts", side_effect=too_many):
-        assert net.portal.call(needed.of_request, request) == []
+        assert net.portal.call(needed.find_for_request, request) == []
 
 
 def test_a_wallet_returns_a_bundle_that_all_hosts_miss(net, monkeypatch):
@@ -275,7 +275,7 @@ def test_S36_no_order_is_placed_at_an_app_that_too_few_hosts_store(net):
 
 def test_hosts_of_0_6_count_as_having_room_and_get_what_they_lack(net):
     alice, unknown = net.wallet("alice"), AsyncMock(side_effect=InvalidInput("no such path"))
-    with patch.object(FileService, "stock", unknown):
+    with patch.object(FileService, "serve_inventory", unknown):
         app = alice.deploy(Safe)
         alice.use(app.put(5_000))
         stores = own_stores(net)
@@ -286,7 +286,7 @@ def test_hosts_of_0_6_count_as_having_room_and_get_what_they_lack(net):
 def test_a_call_downloads_no_description(net):
     alice = net.wallet("alice")
     app = alice.deploy(Safe)
-    with patch.object(FileService, "app", AsyncMock(side_effect=AssertionError)):
+    with patch.object(FileService, "serve_app_file", AsyncMock(side_effect=AssertionError)):
         alice.use(app.put(5_000))
         assert alice.use(app.take(4_000)).gets["sats"] == 4_000
 
@@ -325,18 +325,18 @@ def test_a_folder_brings_the_keys_of_a_factory_and_its_child_back(net, tmp_path,
     compiled = [pooled_compiler.describe(each).compiled for each in (Stamping, Stamp)]
     keys, [store, *_] = held(compiled, tmp_path, "ann", "ben"), own_stores(net)
     app = net.wallet("alice").deploy(Stamping, keys=keys)
-    whole = [{*room} for room in store.rooms]
+    whole = [{*room} for room in store.areas]
     assert [*map(len, whole)] == [2, 2, 5]
     store = own_stores(net)[0]
     shutil.rmtree(tmp_path / "cache")
     assert app.send_keys(keys).kept == 4
-    assert [{*room} for room in store.rooms] == whole
+    assert [{*room} for room in store.areas] == whole
     own_stores(net)
     with new_machine(net) as other:
         other.app(app.contract, Stamping, keys=keys)
     [store], host = own_stores(net, only=slice(1)), hosts_of(net)[0]
     net.portal.call(host.copier.inherit, net.portal.call(host.service.enclave.status))
-    assert [{*room} for room in store.rooms] == whole
+    assert [{*room} for room in store.areas] == whole
 
 
 def test_S36_a_missing_bundle_is_named_and_the_full_check_stays_on(net):

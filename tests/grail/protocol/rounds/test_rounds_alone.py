@@ -89,5 +89,7 @@ def test_G10_one_liar_must_not_decide_the_height_of_a_decision(height, broken):
 def test_S16_hosts_that_ignore_their_mempools_let_a_rival_be_signed_after_a_block():
     schedule = replace(REFUSED, events=(Event(3, BLOCK, empty=True),), refuses=0.0)
     assert play(schedule)["ended taken"] == 1
-    with changed(Prechecks._unspent, "elif not _same_family(other, tx):", "elif False:"):
+    with changed(
+        Prechecks._check_inputs_unspent, "elif not _same_family(other, tx):", "elif False:"
+    ):
         assert why(schedule, play) == "I3"
