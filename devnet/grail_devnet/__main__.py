@@ -55,7 +55,8 @@ def main() -> int:
     parser.add_argument("--upgrade", action="store_true", help="upgrade enclaves after the start")
     options = vars(parser.parse_args())
     options["node"] = sys.stdin.read() if options["node"] else None
-    name, folder = options.pop("name"), options.pop("folder")
+    name = options.pop("name")
+    folder = options.pop("folder")
     salvage, resume, upgrade = (options.pop(flag) for flag in ("salvage", "again", "upgrade"))
     start_devnet: Callable[..., Devnet] = (
         Devnet.salvage if salvage else Devnet.start if resume else Devnet

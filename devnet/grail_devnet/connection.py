@@ -126,7 +126,8 @@ class DevnetConnection(Connection):
             self._restore_state(to)
 
     def _restore_state(self, target: DevnetSnapshot | str) -> None:
-        devnet, name = self.network, target if isinstance(target, str) else target.name
+        devnet = self.network
+        name = target if isinstance(target, str) else target.name
         devnet.revert(name)
         for connection in self._list_open_connections():
             connection.session.file = devnet.file

@@ -175,7 +175,8 @@ class Devnet(Renderable):
         except BaseException:
             claim.release()
             raise
-        self._portal, self._nodes = Portal(), list[Node]()
+        self._portal = Portal()
+        self._nodes = list[Node]()
         self._end: Callable[[], object] = weakref.finalize(
             self, shut_down_network, claim, backend, self._portal, self._nodes
         )
@@ -203,7 +204,8 @@ class Devnet(Renderable):
         self, file: NetworkFile, backend: ProcessBackend, bitcoind: Path | None
     ) -> None:
         self._open_network(file, backend)
-        self._bitcoind, _OWNED_DEVNETS[file.folder] = bitcoind, self
+        self._bitcoind = bitcoind
+        _OWNED_DEVNETS[file.folder] = self
         self._portal.call(miner.start_mining, file)
 
     def _open_network(self, file: NetworkFile, backend: ProcessBackend) -> None:
@@ -288,7 +290,8 @@ class Devnet(Renderable):
         old_file = load(path)
         old_file = replace(old_file, name=name or old_file.name)
         self._claim = claim = Claim.take(path, daemon=daemon, keep=True)
-        self._portal, self._nodes = Portal(), []
+        self._portal = Portal()
+        self._nodes = []
         backend = backends.attach_backend(claim.folder.path)
         self._end = weakref.finalize(
             self, shut_down_network, claim, backend, self._portal, self._nodes
@@ -327,7 +330,8 @@ class Devnet(Renderable):
         return devnet if devnet is not None and devnet.folder.is_ours else None
 
     def _attach_to_network(self, file: NetworkFile) -> None:
-        self._portal, self._nodes = Portal(), []
+        self._portal = Portal()
+        self._nodes = []
         backend = backends.attach_backend(file.folder)
         self._end = weakref.finalize(self, detach_from_network, backend, self._portal, self._nodes)
         self._open_network(file, backend)
@@ -387,7 +391,8 @@ class Devnet(Renderable):
 
         Raises `InvalidInput` for an address of another chain, or an amount below the dust limit.
         """
-        payments, rate = [(address, whole(sats))], limit(fee_rate, "sat/vB")
+        payments = [(address, whole(sats))]
+        rate = limit(fee_rate, "sat/vB")
         return self._portal.call(self._open_faucet().pay, payments, confirm=confirm, fee_rate=rate)
 
     def mine(self, blocks: int = 1) -> list[BlockHash]:
@@ -565,7 +570,8 @@ class Devnet(Renderable):
             self.file = change.file
 
     def _make_roster_change(self, progress: Progress = lambda _: None) -> RosterChange:
-        node, configuration = self.node.inner, self.configuration
+        node = self.node.inner
+        configuration = self.configuration
         return RosterChange(self.file, self.folder, self.backend, node, configuration, progress)
 
     def accept_build(

@@ -87,7 +87,8 @@ class CoveragePlugin:
         from grail.contract.measure.coverage import Coverage
         from grail.contract.measure.recording import record_calls
 
-        self._config, cwd = config, config.invocation_params.dir
+        self._config = config
+        cwd = config.invocation_params.dir
         self._sources = [(cwd / p).resolve() for p in config.option.grail_coverage_source or ()]
         for path in self._sources:
             if not path.exists():
@@ -160,7 +161,8 @@ class CoveragePlugin:
         from grail.contract.measure.coverage import measure_app_coverage
         from grail.contract.measure.other_apps import find_callee_rejections
 
-        deployed_apps, imported_apps = self._recording.deployed, self._list_imported_apps()
+        deployed_apps = self._recording.deployed
+        imported_apps = self._list_imported_apps()
         with warnings.catch_warnings(action="ignore"):  # deploying has shown them
             apps = _deduplicate_apps([*deployed_apps, *imported_apps])
             endings = [*self._recording.endings]

@@ -124,7 +124,8 @@ def pytest_runtest_makereport(
     if call.excinfo is not None and not item.config.getoption("fulltrace"):
         _trim_traceback(call.excinfo.value, item.config.rootpath)
     report = yield
-    names, networks = getattr(item, "fixturenames", ()), item.config.stash.get(NETWORKS, {})
+    names = getattr(item, "fixturenames", ())
+    networks = item.config.stash.get(NETWORKS, {})
     used_networks = [network for name, network in networks.items() if name in names]
     setattr(report, USED, bool(used_networks))
     if (

@@ -100,7 +100,8 @@ def configure_machine() -> None:
     zone = _run_command("ec2-metadata", "--quiet", "--availability-zone").strip()
     if not zone or " " in zone:  # the tool prints "not available", and succeeds
         raise Unavailable(f"ec2-metadata: got {zone!r}, expected the name of a zone")
-    keys, keys_file = [os.environ["GRAIL_KEY"]], FILES / "kms-keys"
+    keys = [os.environ["GRAIL_KEY"]]
+    keys_file = FILES / "kms-keys"
     if keys_file.exists():
         keys = parse_key_arns(keys_file.read_text("utf-8-sig", errors="replace"))
     settings = build_host_settings(os.environ, zone, keys) | _read_extra_settings(
@@ -125,7 +126,8 @@ def _read_extra_settings(path: Path) -> dict[str, Any]:
 
 def _copy_home() -> None:
     for path in sorted(entry for entry in UPLOADED_HOME.rglob("*") if entry.is_file()):
-        name, raw = path.relative_to(UPLOADED_HOME), path.read_bytes()
+        name = path.relative_to(UPLOADED_HOME)
+        raw = path.read_bytes()
         copy = HOME / name
         if not (copy.exists() and (name.parts[0] in MUTABLE_FOLDERS or copy.read_bytes() == raw)):
             copy.parent.mkdir(parents=True, exist_ok=True)  # private, by the umask of `start`

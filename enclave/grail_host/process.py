@@ -67,7 +67,9 @@ class HostProcess:
         public = settings.public
         if peers is not None and public is None:
             raise InvalidInput("settings: a host whose peers have cards needs the setting `public`")
-        self._settings, self._path, self._cards = settings, path, peers
+        self._settings = settings
+        self._path = path
+        self._cards = peers
         self._tls = (
             create_server_ssl_context(Path(public.key), Path(public.certificate))
             if public is not None and public.key
@@ -147,7 +149,8 @@ class HostProcess:
 
         On a standby machine, the loops begin when the machine takes over.
         """
-        settings, public = self._settings, None
+        settings = self._settings
+        public = None
         if settings.public is not None:
             public = PublicAccess(
                 settings.public.hostname, proxies=Proxies.from_networks(settings.public.proxies)

@@ -26,7 +26,9 @@ OMIT_AFRESH_HINT: Final = "start it without --afresh, and do what `grail operato
 
 def check_no_pending_seat(board: Board) -> None:
     """Raise `InvalidInput` if another operator may be about to publish a seat for this enclave."""
-    own_notice, proposal, policy = board.state.own, board.pending_proposal, board.charter.policy
+    own_notice = board.state.own
+    proposal = board.pending_proposal
+    policy = board.charter.policy
     if own_notice is None:
         return
     if board.is_founding and own_notice.statement.founded:

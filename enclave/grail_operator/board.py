@@ -89,7 +89,8 @@ class Board:
     @property
     def pending_proposal(self) -> Proposal | None:
         """The proposal, until the chain has a roster for its epoch."""
-        proposal, epoch = self.proposal, self.state.epoch
+        proposal = self.proposal
+        epoch = self.state.epoch
         return proposal if proposal and proposal.last.epoch == epoch else None
 
     @property
@@ -114,7 +115,10 @@ class Board:
         An enclave vouches for whatever its host writes. So the card of a proposed seat must be the
         proposal's, and any other seat's card must have the name that the roster gives it.
         """
-        state, proposal, card, key = self.state, self.pending_proposal, notice.card, notice.enclave
+        state = self.state
+        proposal = self.pending_proposal
+        card = notice.card
+        key = notice.enclave
         if state.epoch is None:
             return card in self.charter.cards
         if proposal is not None:

@@ -87,7 +87,8 @@ class ProposalShown(Renderable):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         proposal = self.proposal
-        old_builds, new_builds = set(proposal.last.images), set(proposal.proposed.images)
+        old_builds = set(proposal.last.images)
+        new_builds = set(proposal.proposed.images)
         return [
             *(("joins", f"{card.name} at {card.url}") for card in proposal.cards),
             *(("leaves", seat.owner) for seat in proposal.leaving),
@@ -177,7 +178,8 @@ async def create_proposal(folder: OperatorFolder, change: RosterChange) -> Propo
     """Make a proposal, to which nobody has agreed yet. Raises `GrailError`."""
     async with connect_own_enclave(folder) as enclave:
         last, status = await _fetch_current_roster(enclave), await enclave.status()
-    charter, builds = folder.require_charter(), _compute_next_builds(last, change)
+    charter = folder.require_charter()
+    builds = _compute_next_builds(last, change)
     newcomer_notices = [await _fetch_newcomer_notice(card, charter) for card in change.add]
     newcomer_notices.sort(key=lambda notice: notice.enclave)
     proposed = next_roster.propose_roster(
@@ -209,7 +211,9 @@ async def agree_to_proposal(
 
     `cards` are those of the newcomers, from their owners. Raises `GrailError`.
     """
-    charter, own_card, last = folder.require_charter(), folder.read_card(), proposal.last
+    charter = folder.require_charter()
+    own_card = folder.read_card()
+    last = proposal.last
     if proposal.charter != charter.digest:
         raise FoundingInvalid("CharterDiffers", "the proposal is for another network")
     async with connect_own_enclave(folder) as enclave:
@@ -277,7 +281,8 @@ async def publish_agreed_roster(folder: OperatorFolder, fee_rate: int | None = N
     """Send the deploy, or the roster that a quorum has agreed to. Raises `GrailError`."""
     _check_running(folder)  # otherwise the board may name keys that are lost by now
     board = Board.load(folder)
-    charter, policy = board.charter, board.charter.policy
+    charter = board.charter
+    policy = board.charter.policy
     account = wallet.load_or_create_account(folder, policy.network.chain)
     if board.is_founding:
         state = first_roster.build_accepted_roster_state(policy, board.statements)

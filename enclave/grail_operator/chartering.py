@@ -59,7 +59,8 @@ class CharterShown(Renderable):
     keys: Keys | None = None
 
     def _title(self) -> str:
-        charter, policy = self.charter, self.charter.policy
+        charter = self.charter
+        policy = self.charter.policy
         chain = NodeChain(policy.network.chain, charter.challenge)
         quorum_text = f"any {policy.quorum} of {policy.operators} must sign"
         lines = [
@@ -184,7 +185,8 @@ async def check_node_chain(node: Node, charter: Charter) -> None:
     """Raise `NodeUnfit` unless the node is fit, and has the block from which enclaves start."""
     policy = charter.policy
     await check_node_requirements(node, NodeChain(policy.network.chain, charter.challenge))
-    height, header = policy.pinned.height, policy.pinned.header.serialize()
+    height = policy.pinned.height
+    header = policy.pinned.header.serialize()
     if await node.getblockcount() < height or await node.headers(height, height) != [header]:
         raise NodeUnfit(
             f"node {node.url}: it lacks the charter's block at height {height:,}",

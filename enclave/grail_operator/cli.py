@@ -248,10 +248,8 @@ def publish(*, fee_rate: FeeRate = None, home: Home = None, as_json: Json = Fals
     from grail_operator import changes
 
     folder = _open_operator_folder(home)
-    txid, k = (
-        _run_coroutine(changes.publish_agreed_roster(folder, fee_rate)),
-        folder.require_charter().policy.network.k,
-    )
+    txid = _run_coroutine(changes.publish_agreed_roster(folder, fee_rate))
+    k = folder.require_charter().policy.network.k
     text = f"published in transaction {txid}\nThe roster is in charge after {k} blocks."
     emit({"txid": str(txid), "blocks": k}, as_json=as_json, text=text)
 
@@ -271,14 +269,17 @@ def status(
     """Show what is missing and from whom, what to do next, and the network's invite."""
     from grail_operator.status import fetch_operator_status
 
-    folder, started_at, last_text = _open_operator_folder(home), time.monotonic(), ""
+    folder = _open_operator_folder(home)
+    started_at = time.monotonic()
+    last_text = ""
     while (report := _run_coroutine(fetch_operator_status(folder))).stage.waits and (
         wait or timeout is not None
     ):
         if timeout is not None and time.monotonic() - started_at > timeout:
             raise Unavailable(f"after {timeout:g} s: {report.stage.text}", hint=report.stage.hint)
         if report.stage.text != last_text:
-            last_text, hint = report.stage.text, report.stage.hint
+            last_text = report.stage.text
+            hint = report.stage.hint
             print_note(f"waiting: {last_text}" + (f"\nnext: {hint}" if hint else ""))
         time.sleep(POLL_SECONDS if time.monotonic() - started_at < 60 else 8 * POLL_SECONDS)
     print_result(report, as_json=as_json)

@@ -105,7 +105,9 @@ def check_charter_for_founder(
 
 def check_policy(charter: Charter) -> None:
     """Raise `FoundingInvalid` CharterInvalid if a limit or rule is not what `found` writes."""
-    policy, network, attesting = charter.policy, charter.policy.network, charter.attesting
+    policy = charter.policy
+    network = charter.policy.network
+    attesting = charter.attesting
     chain = CHAINS.get(network.chain.name, REGTEST)
     is_single_party = any(bundle.setup.single_party for bundle in charter.parsed_bundles)
     standard_policy = Configuration(

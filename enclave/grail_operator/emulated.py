@@ -86,7 +86,8 @@ class EmulatedHardware:
 
     def __init__(self, folder: OperatorFolder, charter: Charter) -> None:
         self._state = state = _get_state_folder(folder)
-        image, build = measure(state.image), folder.read_card().build
+        image = measure(state.image)
+        build = folder.read_card().build
         if image.registers != build:
             raise FoundingInvalid(
                 "BuildWrong",
@@ -103,7 +104,8 @@ class EmulatedHardware:
     @contextlib.contextmanager
     def prepare_devices(self) -> Iterator[dict[str, Any]]:
         """Prepare the devices, and yield the host's settings for them. `run` starts them."""
-        state, launcher = self._state, self._launcher
+        state = self._state
+        launcher = self._launcher
         for missing_feature in launcher.sandbox.missing:
             log.warning("the enclave is not isolated from this machine: %s", missing_feature)
         private_folder(state.store(NODE_NAME).parent)
@@ -132,7 +134,8 @@ class EmulatedHardware:
 
     async def run(self) -> None:
         """Start the devices and the enclave, and start each again when it ends."""
-        launcher, backend = self._launcher, self._backend
+        launcher = self._launcher
+        backend = self._backend
         while True:
             if self._has_ended("devices"):
                 arguments = launcher.modules_again([NODE_NAME], keys=True).arguments

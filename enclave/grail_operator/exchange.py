@@ -63,7 +63,8 @@ CALLED_SECONDS: Final = 45.0
 """Seconds for which a call shows that others reach this host. Each peer calls thrice as often."""
 
 ANSWER_SECONDS: Final = 15.0
-FILES_PAUSE, SETTLE_PAUSE = 10.0, 1.0
+FILES_PAUSE = 10.0
+SETTLE_PAUSE = 1.0
 
 PERMANENT_ERRORS: Final = (InvalidInput, StartAfresh, StatementInvalid)
 """The errors that do not end by waiting."""
@@ -78,7 +79,8 @@ class NoticeExchange:
         """`cards` name other URLs to try for peers whose hosts do not answer."""
         self._alternate_cards = {card.key: card for card in cards}
         self._last_called_at = -math.inf
-        self._folder, self._key = folder, folder.read_card_key()
+        self._folder = folder
+        self._key = folder.read_card_key()
         self.board = Board.load(folder)
         self._saved_state = self.board.state
         self._peers = self.board.list_peers()
@@ -103,7 +105,8 @@ class NoticeExchange:
         return notices.encode_notices(self.board.notices)
 
     def _merge_notices(self, new_notices: list[Notice]) -> None:
-        old_state, now = self.board.state, time.monotonic()
+        old_state = self.board.state
+        now = time.monotonic()
         cards = {notice.enclave: notice.card for notice in old_state.others}
         rate_limited_keys = {
             key
@@ -199,7 +202,8 @@ class NoticeExchange:
         self, enclave: EnclaveClient, node: Node, status: Status, own: Statement
     ) -> Statement:
         board = self.board
-        policy, others = board.charter.policy, [notice.statement for notice in board.state.others]
+        policy = board.charter.policy
+        others = [notice.statement for notice in board.state.others]
         if board.is_founding:
             # An enclave needs a moment to learn of the deploy. A founder who has lost his board
             # must not begin again in that moment.
@@ -218,7 +222,8 @@ class NoticeExchange:
         self, enclave: EnclaveClient, status: Status, statement: Statement
     ) -> Endorsements:
         """Return this founder's endorsement, and after the deploy those of all founders."""
-        charter, last_notice = self.board.charter, self.board.state.own
+        charter = self.board.charter
+        last_notice = self.board.state.own
         endorsements = (
             last_notice.endorsements if last_notice and last_notice.enclave == status.key else ()
         )
@@ -241,11 +246,9 @@ class NoticeExchange:
     ) -> None:
         """Sign a notice with this statement, store it, and send it to all contacts."""
         endorsements = await self._collect_endorsements(enclave, status, statement)
-        charter, card, last_notice = (
-            self.board.charter.digest,
-            self.board.card,
-            self.board.state.own,
-        )
+        charter = self.board.charter.digest
+        card = self.board.card
+        last_notice = self.board.state.own
         if last_notice and (last_notice.card, last_notice.statement, last_notice.endorsements) == (
             card,
             statement,

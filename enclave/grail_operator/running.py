@@ -80,7 +80,8 @@ async def accept_charter(
 
     Nothing changes unless all checks pass. The caller holds the folder's lock.
     """
-    old_charter, document = folder.read_charter(), options.network
+    old_charter = folder.read_charter()
+    document = options.network
     digest = document.charter if isinstance(document, Invite) else document and document.digest
     if old_charter is not None and digest not in (None, old_charter.digest) and not options.afresh:
         raise InvalidInput(
@@ -92,12 +93,14 @@ async def accept_charter(
             "--afresh cannot empty the store of an enclave on AWS Nitro",
             hint="make a new folder and a new stack, with a new database",
         )
-    summary, board_state = None, Known()
+    summary = None
+    board_state = Known()
     if document is not None and (old_charter is None or digest != old_charter.digest):
         if isinstance(document, Charter):
             summary = chartering.check_charter(folder, document, options.inputs)
         else:
-            node, progress = _resolve_node_login(folder, options), options.inputs.progress
+            node = _resolve_node_login(folder, options)
+            progress = options.inputs.progress
             summary, board_state = await chartering.check_invite(
                 folder, document, node, progress=progress
             )
@@ -162,10 +165,8 @@ def run_operator(
     folder: OperatorFolder, options: RunOptions, notify: Callable[[str], None]
 ) -> None:
     """Run the operator until a signal stops it. Raises `GrailError` if it cannot start."""
-    overrides, is_emulated = (
-        _read_setting_overrides(options.settings),
-        folder.read_config().emulated,
-    )
+    overrides = _read_setting_overrides(options.settings)
+    is_emulated = folder.read_config().emulated
     if not is_emulated and not {"socket", "calls", "store", "key"} <= overrides.keys():
         raise InvalidInput(
             "an operator on AWS Nitro needs the settings socket, calls, store and key",

@@ -137,7 +137,8 @@ def _find_existing_card(folder: OperatorFolder) -> Card | None:
         return folder.read_card()
     if (charter := folder.read_charter()) is None:
         return None
-    own_notice, key = Known.load(folder).own, folder.read_card_key().public
+    own_notice = Known.load(folder).own
+    key = folder.read_card_key().public
     cards = [own_notice.card, *charter.cards] if own_notice else list(charter.cards)
     for card in cards:
         if card.key == key:
@@ -186,7 +187,8 @@ async def _check_node_and_save_login(
     """Examine the node. A login in its URL is stored only if the node is fit."""
     if options.node is None:
         return None, None
-    charter, temp_login = folder.read_charter(), folder / f"{LOGIN}.new"
+    charter = folder.read_charter()
+    temp_login = folder / f"{LOGIN}.new"
     expected_chain = NodeChain(charter.policy.network.chain, charter.challenge) if charter else None
     try:
         async with Node(*move_login_to_file(options.node, options.cookie, temp_login)) as node:

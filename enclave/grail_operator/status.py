@@ -87,7 +87,9 @@ def _make_agreed_stage(facts: StatusFacts, summary: str, document: str) -> Stage
 
 def determine_stage(facts: StatusFacts) -> Stage:
     """Return where a running operator stands. Raises `StatementInvalid`."""
-    stage, alarm, error = _determine_base_stage(facts), facts.enclave.alarm, facts.report.own
+    stage = _determine_base_stage(facts)
+    alarm = facts.enclave.alarm
+    error = facts.report.own
     if error is not None and not error.stuck:
         text = f"{stage.text}; the host's last step failed: {error.text}"
         stage = replace(stage, text=text, hint=error.hint or stage.hint)
@@ -112,7 +114,9 @@ def _diagnose_spent_charter_coin(board: Board) -> Stage | None:
 
 
 def _determine_base_stage(facts: StatusFacts) -> Stage:
-    board, enclave, error = facts.board, facts.enclave, facts.report.own
+    board = facts.board
+    enclave = facts.enclave
+    error = facts.report.own
     k = board.charter.policy.network.k
     if facts.depth is not None and (spent_stage := _diagnose_spent_charter_coin(board)):
         return spent_stage
@@ -122,7 +126,8 @@ def _determine_base_stage(facts: StatusFacts) -> Stage:
     if facts.depth is not None or enclave.epoch != board.state.epoch:
         hint = "if this lasts, the host's log says why the enclave refuses a roster"
         return Stage("reading", "the enclave reads the rosters from the chain", hint)
-    own_notice, proposal = board.state.own, board.pending_proposal
+    own_notice = board.state.own
+    proposal = board.pending_proposal
     is_seen = proposal is None or facts.report.proposal == proposal.digest.hex()
     if own_notice is None or own_notice.enclave != enclave.key or not is_seen:
         return Stage("starting", "the host has not taken its next step yet")
@@ -164,7 +169,8 @@ def _determine_member_stage(facts: StatusFacts) -> Stage:
             or ("" if key in alive_keys else "no heartbeat")
         )
     }
-    ready_count, quorum = len(enclave.keys) - len(problems), enclave.quorum
+    ready_count = len(enclave.keys) - len(problems)
+    quorum = enclave.quorum
     counts = f"{ready_count} of {len(enclave.keys)} members are ready, and {quorum} must sign"
     if ready_count >= quorum:
         return Stage(
@@ -188,7 +194,8 @@ def _determine_member_stage(facts: StatusFacts) -> Stage:
 
 def _diagnose_own_host(facts: StatusFacts) -> Stage | None:
     """Return the stage of a member whose own host or node keeps users from the enclave."""
-    readiness, key = facts.readiness, facts.enclave.key
+    readiness = facts.readiness
+    key = facts.enclave.key
     if readiness is None or key not in readiness.probes:
         return None
     if error := readiness.probes[key].error:
@@ -219,7 +226,8 @@ def _determine_nonmember_stage(facts: StatusFacts) -> Stage:
     if not any(seat.index is not None for seat in facts.enclave.seats):
         hint = "give a member your card. He proposes, and you agree first"
         return Stage("outside", "the enclave has no seat", hint, waits=False)
-    board, enclave = facts.board, facts.enclave
+    board = facts.board
+    enclave = facts.enclave
     late_keys = handover.find_late_members(
         enclave.epoch or 0, enclave.keys, enclave.quorum, board.statements
     )
@@ -271,7 +279,9 @@ class OperatorStatus(Renderable):
 
 
 def _build_operator_rows(facts: StatusFacts) -> list[tuple[str, str, str]]:
-    board, errors, state = facts.board, facts.report.others, facts.roster_view.state
+    board = facts.board
+    errors = facts.report.others
+    state = facts.roster_view.state
     notices_by_key = {notice.enclave: notice for notice in board.notices}
     if board.state.epoch is None or state is None:
         responding_names = {notice.card.name for notice in board.notices}
@@ -284,9 +294,11 @@ def _build_operator_rows(facts: StatusFacts) -> list[tuple[str, str, str]]:
             )
             for c in sorted(cards, key=lambda card: card.name)
         ]
-    sights, rows = {sight.key: sight for sight in facts.roster_view.sights}, []
+    sights = {sight.key: sight for sight in facts.roster_view.sights}
+    rows = []
     for seat in (*state.seats, *(board.pending_proposal.joining if board.pending_proposal else ())):
-        sight, notice = sights.get(seat.key), notices_by_key.get(seat.key)
+        sight = sights.get(seat.key)
+        notice = notices_by_key.get(seat.key)
         has_agreed = (
             board.pending_proposal
             and notice
@@ -343,7 +355,8 @@ async def _fetch_enclave_facts(folder: OperatorFolder, board: Board) -> StatusFa
 async def _add_chain_facts(
     facts: StatusFacts, folder: OperatorFolder, script: bytes
 ) -> StatusFacts:
-    board, network = facts.board, facts.board.charter.policy.network
+    board = facts.board
+    network = facts.board.charter.policy.network
     async with folder.make_node_client() as node:
         depth = await _count_spend_confirmations(
             node, facts.enclave.port or network.grail_outpoint, network.k

@@ -133,7 +133,8 @@ async def sweep_plain_coins(
             "the wallet has only the charter's coin, which the deploy must spend",
             hint="publish first. If this network will never be founded, add --abandon",
         )
-    inputs, prevouts = tuple(TxIn(coin.outpoint) for coin in coins), [coin.output for coin in coins]
+    inputs = tuple(TxIn(coin.outpoint) for coin in coins)
+    prevouts = [coin.output for coin in coins]
     total = sum(coin.sats for coin in coins)
 
     def build_signed_tx(sats: int) -> Tx:

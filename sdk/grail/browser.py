@@ -67,7 +67,8 @@ def load_package(package: str, needed_by: str) -> None:
     """In a browser, fetch the package of this name from the site. Raises `Unavailable`."""
     if not IN_BROWSER or find_spec(package):
         return
-    pyodide, ffi = import_module("pyodide_js"), import_module("pyodide.ffi")
+    pyodide = import_module("pyodide_js")
+    ffi = import_module("pyodide.ffi")
     entries = pyodide.lockfile.packages.to_py()
     distribution = next(
         (name for name, entry in entries.items() if package in entry["imports"]), None
@@ -120,7 +121,8 @@ def pbkdf2_hmac(name: str, password: bytes, salt: bytes, iterations: int) -> byt
     """One block of PBKDF2 (RFC 8018, section 5.2), which is what seed words need."""
     import hmac
 
-    block, total = salt + (1).to_bytes(4), 0
+    block = salt + (1).to_bytes(4)
+    total = 0
     for _ in range(iterations):
         block = hmac.digest(password, block, name)
         total ^= int.from_bytes(block)

@@ -159,7 +159,8 @@ async def _send_and_read_response(
     try:
         if response.headers.get("content-encoding", "identity") != "identity":
             raise DecodeError(f"{server_name}: got a compressed answer, expected a plain one")
-        body, chunk_count = bytearray(), 0
+        body = bytearray()
+        chunk_count = 0
         async for chunk in response.stream:
             body += chunk
             chunk_count += 1

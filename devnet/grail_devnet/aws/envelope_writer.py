@@ -37,7 +37,8 @@ VERSION: Final = encode_ber(2, b"\2")
 
 def encrypt_envelope(data: bytes, recipient_key: RSAPublicKey) -> bytes:
     """Encrypt data to an RSA key."""
-    key, iv = secrets.token_bytes(32), secrets.token_bytes(16)
+    key = secrets.token_bytes(32)
+    iv = secrets.token_bytes(16)
     padder = PKCS7(128).padder()
     encryptor = Cipher(algorithms.AES256(key), modes.CBC(iv)).encryptor()
     content = encryptor.update(padder.update(data) + padder.finalize()) + encryptor.finalize()

@@ -187,7 +187,8 @@ class KmsKey:
     ) -> dict[str, Any]:
         if fields.get("KeySpec") != "AES_256":
             raise Complaint("ValidationException", "KeySpec: only AES_256 is known here")
-        data_key, nonce = secrets.token_bytes(32), secrets.token_bytes(NONCE_BYTES)
+        data_key = secrets.token_bytes(32)
+        nonce = secrets.token_bytes(NONCE_BYTES)
         ciphertext = AESGCM(bytes.fromhex(self.material)).encrypt(
             nonce, data_key, _encode_encryption_context(fields)
         )

@@ -63,8 +63,10 @@ class KmsServer(ThreadingHTTPServer):
 
     def __init__(self, folder: Path) -> None:
         settings = json.loads((folder / SETTINGS_FILE).read_bytes())
-        certified_key, port = Holder.from_dict(settings), int(settings["port"])
-        self.folder, self.root = folder, Root.of(certified_key.chain[0])
+        certified_key = Holder.from_dict(settings)
+        port = int(settings["port"])
+        self.folder = folder
+        self.root = Root.of(certified_key.chain[0])
         self._context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         with tempfile.NamedTemporaryFile() as file:  # `ssl` loads keys only from files
             file.write(certified_key.pem())

@@ -135,7 +135,8 @@ def builder(
 
 def draw_root(now: datetime) -> Holder:
     """Generate a root certificate with its key. Its validity began an hour before `now`."""
-    key, name = draw_key(), subject(ROOT_NAME)
+    key = draw_key()
+    name = subject(ROOT_NAME)
     certificate = (
         builder(name, name, key.public_key(), _make_validity_period(now))
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)

@@ -152,7 +152,9 @@ class Container(Child):
     """
 
     def __init__(self, client: Any, container_id: str, stdin_socket: Any) -> None:
-        self.identity, self._client, self._leash = container_id, client, stdin_socket
+        self.identity = container_id
+        self._client = client
+        self._leash = stdin_socket
         self.pid = int(client.api.inspect_container(container_id)["State"]["Pid"])
         self._started = start_time(self.pid) if self.pid else None
         self._code: int | None = None
@@ -179,7 +181,8 @@ class ContainerBackend(ProcessBackend):
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
         settings = json.loads((folder / CONTAINERS_FILE).read_bytes())
-        self.image, self._own_network = str(settings["image"]), settings["own_network"] is True
+        self.image = str(settings["image"])
+        self._own_network = settings["own_network"] is True
         self._client: Any = None
         self._keeper: subprocess.Popen[bytes] | None = None
         self._unlearned: set[str] = set()
@@ -310,7 +313,8 @@ class ContainerBackend(ProcessBackend):
         remove_containers(
             self.client, self.folder, [name]
         )  # an ended container keeps its name and port
-        api, types = self.client.api, importlib.import_module("docker.types")
+        api = self.client.api
+        types = importlib.import_module("docker.types")
         bindings = options.get("port_bindings") or {}
         try:
             response = api.create_container(
@@ -381,7 +385,8 @@ class ContainerBackend(ProcessBackend):
     def _resolve_relay_child(self, name: str) -> None:
         """Find the process that a relay has started, and list it instead of the relay."""
         self._unlearned.discard(name)
-        relay_process, deadline = self._children[name], time.monotonic() + KILL_SECONDS
+        relay_process = self._children[name]
+        deadline = time.monotonic() + KILL_SECONDS
         children_file = Path(f"/proc/{relay_process.pid}/task/{relay_process.pid}/children")
         while relay_process.poll() is None and time.monotonic() < deadline:
             try:

@@ -107,7 +107,8 @@ class Group:
     """
 
     def __init__(self, commands: Mapping[str, Confined], leash: int, spawn: Spawn) -> None:
-        self._commands, self._lifeline_fd = commands, leash
+        self._commands = commands
+        self._lifeline_fd = leash
         self._channels: dict[str, socket.socket] = {}
         try:
             with ExitStack() as child_ends:

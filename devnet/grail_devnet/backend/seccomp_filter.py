@@ -88,7 +88,8 @@ def engine_profile() -> str:
 
 
 def _add_deny_rules(syscall_filter: Any, seccomp: Any) -> None:
-    deny, not_implemented = seccomp.ERRNO(errno.EPERM), seccomp.ERRNO(errno.ENOSYS)
+    deny = seccomp.ERRNO(errno.EPERM)
+    not_implemented = seccomp.ERRNO(errno.ENOSYS)
     for name in DENIED:
         try:
             syscall_filter.add_rule(deny, name)

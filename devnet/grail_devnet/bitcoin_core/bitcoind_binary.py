@@ -137,7 +137,8 @@ def terminal_progress() -> Progress:
     step begins, and at most every ten seconds during a step.
     """
     is_terminal = sys.stderr.isatty()
-    last_subject, last_time = "", 0.0
+    last_subject = ""
+    last_time = 0.0
 
     def show_progress(text: str) -> None:
         nonlocal last_subject, last_time

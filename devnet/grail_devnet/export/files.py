@@ -45,13 +45,12 @@ def export_devnet(
     if destination.registry:
         steps += [f"docker push {name}" for name in image_names]
     if kind == "compose":
-        file, documents = (
-            out_dir / "compose.yaml",
-            [compose.build_compose_file(plan, destination.registry)],
-        )
+        file = out_dir / "compose.yaml"
+        documents = [compose.build_compose_file(plan, destination.registry)]
         steps += ["docker compose up --detach --wait", "docker compose logs lab"]
     else:
-        file, documents = out_dir / "kubernetes.yaml", kubernetes.build_manifests(plan, destination)
+        file = out_dir / "kubernetes.yaml"
+        documents = kubernetes.build_manifests(plan, destination)
         if not destination.registry:
             steps.append(
                 f"# load {' and '.join(image_names)} into every node, or export with --registry"

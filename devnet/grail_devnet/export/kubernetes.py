@@ -28,7 +28,10 @@ from grail_host.runtime.settings import METRICS_PORT
 ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 NETWORK_LABEL: Final = "grail/network"
 ROLE_LABEL: Final = "grail/role"
-OPERATOR, NODE, KEYS, LAB = "operator", "node", "keys", "lab"
+OPERATOR = "operator"
+NODE = "node"
+KEYS = "keys"
+LAB = "lab"
 
 CALLERS: Final = {NODE: (OPERATOR, LAB), KEYS: (OPERATOR,), OPERATOR: (OPERATOR, LAB), LAB: ()}
 """For each role of a pod: the roles of the pods that may connect to it."""
@@ -42,7 +45,8 @@ MEMORY_LIMITS: Final = {OPERATOR: "1Gi", NODE: "1Gi", KEYS: "512Mi", LAB: "4Gi"}
 
 def build_manifests(plan: ExportPlan, target: ExportTarget) -> list[dict[str, Any]]:
     """Return the Kubernetes objects, in the order in which they are created."""
-    registry, zones = target.registry, target.zones or ("",)
+    registry = target.registry
+    zones = target.zones or ("",)
     return [
         *_build_network_policies(plan),
         *_build_service_and_pod(plan, plan.node, NODE, [plan.node], registry),

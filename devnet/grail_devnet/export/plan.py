@@ -42,13 +42,16 @@ SHARED_DIR: Final = "/shared"
 """The folder that an operator's three containers share. The enclave's sockets are in its subfolder
 `e`, and the security module's socket is in `m`."""
 
-ENCLAVE_SOCKET, MODULE_SOCKET = f"{SHARED_DIR}/e/s", f"{SHARED_DIR}/m/s"
+ENCLAVE_SOCKET = f"{SHARED_DIR}/e/s"
+MODULE_SOCKET = f"{SHARED_DIR}/m/s"
 
 USER_ID: Final = 1000
 """The user id in the project's image. An operator's three containers need the same user, because
 they refuse connections from other users."""
 
-NODE, KEYS, LAB = "node", "keys", "lab"
+NODE = "node"
+KEYS = "keys"
+LAB = "lab"
 
 LAB_PORT: Final = 8888
 
@@ -176,7 +179,8 @@ def _write_build_context(folder: StateFolder, file: NetworkFile, out_dir: Path) 
     shutil.copytree(folder.kms, seed / KEYS)
     _write_client_files(folder, private_folder(seed / LAB), password)
     ports = {operator.name: _parse_port(operator.url) for operator in file.operators}
-    operators, metrics_token = [], secrets.token_hex(16)
+    operators = []
+    metrics_token = secrets.token_hex(16)
     for name in names:
         _write_host_files(folder, name, private_folder(seed / name), password, metrics_token)
         image = launcher.image_of(name)

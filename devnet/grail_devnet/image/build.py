@@ -31,7 +31,9 @@ from grail_devnet.image.elf import soname
 if TYPE_CHECKING:
     from grail.contract.key_cache import Cache
 
-FILE_MODE, PROGRAM_MODE, FOLDER_MODE = 0o400, 0o500, 0o500
+FILE_MODE = 0o400
+PROGRAM_MODE = 0o500
+FOLDER_MODE = 0o500
 
 PRELOAD = b"/etc/ld.so.preload"
 """A file that lists libraries which the dynamic loader adds to every program. The image's loader

@@ -30,7 +30,8 @@ def copied(image: Path, target: Path, file: str, more: bytes) -> Image:
         for name in files:
             os.link(Path(path, name), target_dir / name)
     changed_file = target / relative_path
-    raw, mode = changed_file.read_bytes(), changed_file.stat().st_mode
+    raw = changed_file.read_bytes()
+    mode = changed_file.stat().st_mode
     changed_file.unlink()
     changed_file.write_bytes(raw + more)
     changed_file.chmod(mode)
@@ -48,7 +49,8 @@ def _find_file_in_image(image: Path, file: Path) -> Path:
     if ".." not in file.parts and not file.is_absolute():
         if (image / file).is_file():
             return file
-        package, rest = image.joinpath(*file.parts[:2]), file.parts[2:]
+        package = image.joinpath(*file.parts[:2])
+        rest = file.parts[2:]
         nested_paths = [folder.joinpath(*rest) for folder in package.glob("*/")]
         matches = [
             candidate

@@ -70,7 +70,8 @@ def closure() -> Closure:
     interpreter = Path(sys.executable).resolve()
     standard_root = Path(importlib.import_module("os").__file__ or "").resolve().parent
     import_roots = [Path(entry).resolve() for entry in sys.path if Path(entry).is_dir()]
-    standard, application = dict[str, Path](), dict[str, Path]()
+    standard = dict[str, Path]()
+    application = dict[str, Path]()
     for file in files:
         root = max(
             (folder for folder in import_roots if file.is_relative_to(folder)),

@@ -37,7 +37,8 @@ def encode_eif(kernel: bytes, command_line: str, ramdisks: Sequence[bytes], name
         Section(METADATA, _encode_metadata(name)),
         *(Section(RAMDISK, ramdisk) for ramdisk in ramdisks),
     )
-    offsets, offset = [], FIRST
+    offsets = []
+    offset = FIRST
     for section in sections:
         offsets.append(offset)
         offset += SECTION.size + len(section.data)

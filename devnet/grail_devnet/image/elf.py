@@ -11,8 +11,11 @@ from typing import Final
 
 from grail.errors import DecodeError
 
-_PT_LOAD, _PT_DYNAMIC = 1, 2
-_DT_NULL, _DT_STRTAB, _DT_SONAME = 0, 5, 14
+_PT_LOAD = 1
+_PT_DYNAMIC = 2
+_DT_NULL = 0
+_DT_STRTAB = 5
+_DT_SONAME = 14
 
 _HEADER: Final = struct.Struct("<4sBB26xQ14xHH")
 """Start of an ELF file: magic, class, byte order, e_phoff, e_phentsize and e_phnum (System V ABI).

@@ -79,7 +79,8 @@ def build_kernel(tools: Path, recipe: Path, cache: Path, progress: Progress) -> 
         return folder
     work_dir = folder.with_suffix(".part")
     shutil.rmtree(work_dir, ignore_errors=True)
-    package, linux = work_dir / "package", work_dir / "linux"
+    package = work_dir / "package"
+    linux = work_dir / "linux"
     package.mkdir(parents=True)
     linux.mkdir()
     progress("the kernel's source")

@@ -89,7 +89,8 @@ class Image:
         """
         current_stats = look(self.folder)
         if current_stats != self.seen:
-            old_stats, new_stats = set(self.seen), set(current_stats)
+            old_stats = set(self.seen)
+            new_stats = set(current_stats)
             names = sorted({file_stat.path for file_stat in old_stats ^ new_stats})
             raise InvalidInput(
                 f"image: {names[0]} was changed after it was measured ({len(names)} files)",

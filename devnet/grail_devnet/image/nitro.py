@@ -49,7 +49,9 @@ CARGO_ENV = {
     "RUSTFLAGS": "-Cstrip=symbols",
 }
 
-FOLDER, LINK, DEVICE = stat.S_IFDIR, stat.S_IFLNK, stat.S_IFCHR
+FOLDER = stat.S_IFDIR
+LINK = stat.S_IFLNK
+DEVICE = stat.S_IFCHR
 
 
 def build_eif(root: Path, work_dir: Path, progress: Progress) -> bytes:
@@ -83,7 +85,8 @@ def _build_native_crate(
     sandbox: BuildSandbox, root: Path, work_dir: Path, progress: Progress
 ) -> bytes:
     """Build the Rust crate from vendored sources. Returns the shared library."""
-    vendor, target = work_dir / "vendor", work_dir / "target"
+    vendor = work_dir / "vendor"
+    target = work_dir / "target"
     lock = (root / "sdk/native/Cargo.lock").read_bytes()
     stamp = vendor / hashlib.sha256(lock).hexdigest()
     if not stamp.exists():
@@ -114,7 +117,9 @@ def _collect_enclave_files(
     sandbox: BuildSandbox, root: Path, work_dir: Path, library: bytes
 ) -> Path:
     """Return a folder with the enclave's files, in the same form as a devnet's image."""
-    site, source, out = work_dir / "site", work_dir / "source", work_dir / "files"
+    site = work_dir / "site"
+    source = work_dir / "source"
+    out = work_dir / "files"
     shutil.rmtree(site, ignore_errors=True)
     shutil.rmtree(source, ignore_errors=True)
     if out.exists():

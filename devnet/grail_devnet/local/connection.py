@@ -45,7 +45,8 @@ class LocalConnection(Connection):
     """
 
     def __init__(self, network: LocalNetwork, history: HistoryKind, funds: int) -> None:
-        session, portal = network.session(history), network.portal.shared()
+        session = network.session(history)
+        portal = network.portal.shared()
         super().__init__(session, portal, shown=False, funds=funds)
         self._network = network
         self._saved: dict[str, Snapshot] = {}
@@ -225,7 +226,8 @@ def local(
     `InvalidInput` for an impossible quorum or an unknown `history`.
     """
     check_history(history)
-    operators, quorum = whole(operators, "operators"), whole(quorum, "operators")
+    operators = whole(operators, "operators")
+    quorum = whole(quorum, "operators")
     notebook.end_earlier_run()
     network = LocalNetwork(operators, quorum, attested=attested, simulated=not proofs)
     connection = LocalConnection(network, history, funds)

@@ -139,7 +139,8 @@ class LocalNetwork:
         operators = [self._operator(index, key, attestation) for index, key in enumerate(keys)]
         self.operators = Operators(self.node, self.configuration, operators, self.traces)
         await self.operators.start()
-        enclaves, public_keys = EnclavesHere(operators), [key.public for key in keys]
+        enclaves = EnclavesHere(operators)
+        public_keys = [key.public for key in keys]
         roster = await genesis.agree_on_roster(enclaves, self.configuration, public_keys)
         # The deploy's proof is simulated from the secrets of the Groth16 setup, which is faster.
         app = replace(self.apps.zkbtc, simulated=True)
@@ -291,7 +292,8 @@ class LocalNetwork:
             self._ahead += block_interval
             bitcoin.mine(script)
             blocks -= 1
-        now, time_step = bitcoin.now, 0 if bitcoin.stopped_at else block_interval
+        now = bitcoin.now
+        time_step = 0 if bitcoin.stopped_at else block_interval
         bitcoin.chain.extend_empty(script, [now + time_step * n for n in range(1, blocks + 1)])
         self._ahead += block_interval * blocks
         bitcoin.mempool.mined((), bitcoin.now)

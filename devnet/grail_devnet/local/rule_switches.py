@@ -32,7 +32,9 @@ def _add_shared_cache(rule: RequestRule) -> RequestRule:
     cache: Bounded[bytes, tuple[object, object]] = Bounded(CACHE_SIZE)
 
     def check_with_cache(case: RequestCase) -> object:
-        tx, bundles, trusted = case.got(Witnessed).tx, case.got(Spent).bundles, case.trusted
+        tx = case.got(Witnessed).tx
+        bundles = case.got(Spent).bundles
+        trusted = case.trusted
         if not all(contract.vk in bundles for contract in case.got(Spell).contracts):
             return rule.check(case)
         context = (case.got(Charmed), trusted.record, trusted.agreed, trusted.configuration)

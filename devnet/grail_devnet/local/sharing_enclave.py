@@ -78,7 +78,8 @@ class SharingEnclave(Enclave):
 
     def set_rules(self, rules: tuple[RequestRule, ...], *, is_corrupt: bool = False) -> None:
         """Check requests by these rules. Enclaves with the same rules share cached results."""
-        self._rules, self.is_corrupt = rules, is_corrupt
+        self._rules = rules
+        self.is_corrupt = is_corrupt
 
     def _vote(self, raw: Request) -> Message:
         """Do the same as `Enclave._vote()`, but a lying operator forgets its votes and locks."""
@@ -115,8 +116,10 @@ class SharingEnclave(Enclave):
 
         Refusals and alarms are never shared: each enclave finds them itself.
         """
-        cache_key, record = hashlib.sha256(raw).digest(), self._members.record
-        cached_audit, height_of = self.audit_cache.get(cache_key), self._headers.height_of
+        cache_key = hashlib.sha256(raw).digest()
+        record = self._members.record
+        cached_audit = self.audit_cache.get(cache_key)
+        height_of = self._headers.height_of
         if (
             cached_audit is not None
             and cached_audit.record == record

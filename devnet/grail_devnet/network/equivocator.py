@@ -98,7 +98,8 @@ async def equivocate(operator: Operator) -> Equivocated:
 
     Raises `Refused` if the enclave is an honest build.
     """
-    name, sockets = operator.name, clusters.sockets([operator])
+    name = operator.name
+    sockets = clusters.sockets([operator])
     roster_view = RosterShown.from_fields((await sockets.ask(0, Frame(ROSTER_VIEW))).unwrap())
     if roster_view.state is None:
         raise Unavailable(f"{name} knows no roster yet")

@@ -98,7 +98,8 @@ async def _run_enclave(folder: StateFolder, image: Image, work_dir: Path) -> Asy
     build = image.measurement(folder.configuration.read_bytes())
     module = EmulatedModule.draw(Authority.load(folder.path), build.pcrs)
     module.save(work_dir / "module.json")
-    module_socket, socket = work_dir / "m" / "s", private_folder(work_dir / "e") / "s"
+    module_socket = work_dir / "m" / "s"
+    socket = private_folder(work_dir / "e") / "s"
     nsm_command = python(
         "grail_devnet.nsm",
         "--socket",

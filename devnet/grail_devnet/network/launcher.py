@@ -70,7 +70,8 @@ class Launcher:
         authority = Authority.draw(now())
         authority.save(folder.path)
         write_private(folder.sandbox, json.dumps({"missing": enclave_sandbox.missing}).encode())
-        image, rogue_images = launch.made(folder.image), dict[str, Image]()
+        image = launch.made(folder.image)
+        rogue_images = dict[str, Image]()
         if rogue is not None:
             rogue_images[rogue] = equivocator.build(folder.image, folder.rogue(rogue))
             image = measure(folder.image)  # the hard links made above changed the files' times
@@ -185,10 +186,12 @@ class Launcher:
 
     def _build_enclave_command(self, node: str) -> Command:
         image = self.image_of(node)
-        socket, module = self.folder.socket(node), self.folder.module_socket(node)
+        socket = self.folder.socket(node)
+        module = self.folder.module_socket(node)
         private_folder(socket.parent)
         if not self.sandbox.confines:
-            root, config = image.folder, self.folder.configuration
+            root = image.folder
+            config = self.folder.configuration
             command = _build_enclave_argv(image, root, socket, config, module)
             # The enclave gets no other environment variables than those of its image.
             variables = [f"{name}={value}" for name, value in launch.environment(root).items()]

@@ -100,7 +100,8 @@ async def _restart_security_modules(backend: ProcessBackend, name: str) -> None:
     The modules' keys and PCRs are in files. Enclaves make a new connection for each request, so the
     enclaves need no restart. Raises `Unavailable`.
     """
-    log, deadline = _get_log_path(backend, name), time.monotonic() + MODULE_SECONDS
+    log = _get_log_path(backend, name)
+    deadline = time.monotonic() + MODULE_SECONDS
     log_offset = log.stat().st_size
     backend.start_again(name)
     while ALL_READY not in _read_log_from(log, log_offset):
@@ -129,7 +130,8 @@ async def _wait_for_enclave_key(
 
     `nodes` are the operator's nodes that were started just now. Raises `Unavailable`.
     """
-    name, deadline = operator.name, time.monotonic() + ENCLAVE_SECONDS
+    name = operator.name
+    deadline = time.monotonic() + ENCLAVE_SECONDS
     while True:
         for node in nodes:
             backend.check_runs(f"{node}{ENCLAVE}")
@@ -202,7 +204,8 @@ async def _resume_bitcoin_node(
         return
     if binary is None:
         binary = await anyio.to_thread.run_sync(backend.node_binary, progress)
-    port, folder = int(file.node_url.rpartition(":")[2]), StateFolder(file.folder)
+    port = int(file.node_url.rpartition(":")[2])
+    folder = StateFolder(file.folder)
     command = bitcoind_process.command(binary, folder.node, port, again=True)
     start = partial(backend.start, bitcoind_process.NAME, {bitcoind_process.NAME: command})
     async with Node(file.node_url, file.node_cookie) as node:
@@ -227,7 +230,8 @@ async def _rebroadcast_unconfirmed(file: NetworkFile, node: Node) -> None:
 
     A transaction is left out if it was replaced, or if one of its inputs is spent.
     """
-    store, records = DiskStore.open(file.folder), list[Sent]()
+    store = DiskStore.open(file.folder)
+    records = list[Sent]()
     for name in store.names(SENT):
         with suppress(GrailError):  # the wallet reports a damaged file
             records.append(Sent.parse(store.read(f"{SENT}/{name}") or b""))

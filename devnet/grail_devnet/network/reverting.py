@@ -57,10 +57,8 @@ def revert_to_state(
         )
 
     def start_at_same_addresses() -> None:
-        restored_file, urls = (
-            network_file.load(current.folder),
-            {o.name: o.url for o in current.operators},
-        )
+        restored_file = network_file.load(current.folder)
+        urls = {o.name: o.url for o in current.operators}
         operators = tuple(replace(o, url=urls.get(o.name, o.url)) for o in restored_file.operators)
         replace(
             restored_file, name=current.name, node_url=current.node_url, operators=operators

@@ -257,7 +257,8 @@ class RosterChange:
         """Start an operator at each of these ports, and return when their enclaves answer."""
         operators = sorted(self.file.operators, key=lambda operator: operator.name)
         numbers = [int(operator.name.rpartition("-")[2]) for operator in operators]
-        first_index, count = max(numbers), len(ports)
+        first_index = max(numbers)
+        count = len(ports)
         # Skip the names of removed operators: a newcomer could not open the records that they left.
         while self.folder.credentials(genesis.operator_name(first_index)).exists():
             first_index += 1
@@ -368,10 +369,8 @@ class RosterChange:
         while True:
             answers = await self._gather_from_operators(operators, is_ready)
             ready = [operator for operator in operators if answers.get(operator.key)]
-            elapsed, ready_keys = (
-                time.monotonic() - start_time,
-                {operator.key for operator in ready},
-            )
+            elapsed = time.monotonic() - start_time
+            ready_keys = {operator.key for operator in ready}
             has_quorums = rosters and all(
                 len(ready_keys & {*roster.keys}) >= roster.quorum for roster in rosters
             )
@@ -456,16 +455,15 @@ class RosterChange:
             quorum=quorum or old_state.quorum,
             images=images,
         )
-        old_members, rejections = (
-            self._list_live_operators(set(old_state.keys) - equivocators),
-            list[str](),
-        )
+        old_members = self._list_live_operators(set(old_state.keys) - equivocators)
+        rejections = list[str]()
         statements = {
             operator.key: _make_seat_statement(operator) for operator in (*joined, *old_members)
         }
 
         async def request_agreement(operator: Operator) -> bool:
-            statement, others = statements[operator.key], list(statements.values())
+            statement = statements[operator.key]
+            others = list(statements.values())
             try:
                 statement = await next_roster.agree_to_roster(
                     _make_enclave_client(operator), old_state, state, statement, others
@@ -493,7 +491,8 @@ class RosterChange:
         The faucet cannot pay. Its coins are in blocks before the first header that enclaves know,
         so no enclave can check them.
         """
-        path, chain = self.folder.path / PAYER, session.network.chain
+        path = self.folder.path / PAYER
+        chain = session.network.chain
         return Account.load(path, chain) if path.exists() else Account.create(path, chain)
 
     async def _fund_payer(self, payer: Account, coin_count: int) -> None:
@@ -526,10 +525,8 @@ class RosterChange:
     async def _wait_for_key_shares(self, scope: Scope) -> None:
         """Return when the members of this scope's roster have their shares of the key."""
         _, equivocators = await self._wait_for_roster()
-        members, terms = (
-            self._list_live_operators(set(scope.keys) - equivocators),
-            KeyTerms(scope.keys, scope.quorum),
-        )
+        members = self._list_live_operators(set(scope.keys) - equivocators)
+        terms = KeyTerms(scope.keys, scope.quorum)
 
         async def has_active_share(operator: Operator) -> bool:
             enclave = _make_enclave_client(operator)
@@ -590,7 +587,8 @@ class RosterChange:
         old_names: Collection[str],
         images: Collection[Image] | None,
     ) -> RosterChanged:
-        old_roster, payer = session.context().roster, self._load_or_create_payer(session)
+        old_roster = session.context().roster
+        payer = self._load_or_create_payer(session)
         session.ledger.watch_scripts([payer.script])
         newcomers = [o for o in self.file.operators if o.name not in old_names]
         remaining_members = [

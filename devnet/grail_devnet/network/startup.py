@@ -250,7 +250,8 @@ class Started:
         peers = [{"url": host.url, "token": self.folder.hosts_token()} for host in hosts]
         first_nodes = []
         for index in which:
-            name, zones = operator_name(index), self.plan.zones_of(index)
+            name = operator_name(index)
+            zones = self.plan.zones_of(index)
             write_settings(
                 self.folder,
                 name,

@@ -237,7 +237,8 @@ async def gather(
             for index, operator in enumerate(file.operators):
                 group.start_soon(request_status, index, operator.name)
 
-    operators, folder = [], StateFolder(file.folder)
+    operators = []
+    folder = StateFolder(file.folder)
     for operator in sorted(file.operators, key=lambda operator: operator.name):
         answer = answers[operator.name]
         status = answer if isinstance(answer, frames.Status) else None

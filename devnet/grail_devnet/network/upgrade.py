@@ -97,7 +97,8 @@ class Upgrade:
                 raise failure
 
     async def _upgrade_operator(self, operator: Operator) -> None:
-        old_pcr0, new_pcr0 = self._read_running_pcr0(operator), self.image.pcrs[0]
+        old_pcr0 = self._read_running_pcr0(operator)
+        new_pcr0 = self.image.pcrs[0]
         nodes = list(nodes_of(operator.name, operator.zones).values())
         if old_pcr0 != new_pcr0:
             self._generate_next_kms_key(operator, old_pcr0, new_pcr0)

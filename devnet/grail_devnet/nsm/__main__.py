@@ -61,7 +61,8 @@ def serve_module(listener: socket.socket, module: EmulatedModule, file: Path) ->
     while True:
         stream, _ = listener.accept()
         if (mtime := file.stat().st_mtime_ns) != loaded_mtime:
-            module, loaded_mtime = EmulatedModule.load(file), mtime
+            module = EmulatedModule.load(file)
+            loaded_mtime = mtime
         with stream:
             stream.settimeout(TIMEOUT_SECONDS)
             try:

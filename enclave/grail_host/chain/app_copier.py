@@ -54,7 +54,10 @@ class AppCopier:
     def __init__(
         self, store: AppStore, chain: ConfirmedApps, enclave: EnclaveClient, peers: Peers
     ) -> None:
-        self._store, self.chain, self._enclave, self._peers = store, chain, enclave, peers
+        self._store = store
+        self.chain = chain
+        self._enclave = enclave
+        self._peers = peers
         self._epoch_file = store.folder and store.folder / "epoch"
         text = (self._epoch_file and read_private(self._epoch_file)) or b""
         self.epoch = int(text) if text.isdigit() else 0
@@ -73,7 +76,8 @@ class AppCopier:
     async def fetch_missing_files(self) -> float | None:
         """Read new blocks, and fetch what is due. Returns a longer pause if a handover is stuck."""
         await self.chain.scan_new_blocks()
-        status, now = await self._enclave.status(), time.monotonic()
+        status = await self._enclave.status()
+        now = time.monotonic()
         first_backoff = now + FIRST_WAIT, FIRST_WAIT
         self._backoffs = {
             name: self._backoffs.get(name, first_backoff) for name in self._store.wanted
@@ -128,7 +132,8 @@ class AppCopier:
         self, status: Status, names: Sequence[bytes], claim: StorageClaim
     ) -> dict[bytes, str]:
         """Fetch the files of these wanted entries. Returns the errors of those worth a retry."""
-        previous_seat, errors = status.seats[-2:][0], dict[bytes, str]()
+        previous_seat = status.seats[-2:][0]
+        errors = dict[bytes, str]()
         keys = sorted({key for seat in status.seats[-2:] for key in seat.keys} - {status.key})
         previous_members = {index for index, key in enumerate(keys) if key in previous_seat.keys}
         required_denials = previous_seat.quorum - (status.key in previous_seat.keys)
@@ -143,7 +148,9 @@ class AppCopier:
         return errors
 
     async def _fetch_entry_files(self, entry: bytes, members: _MemberDownloader) -> str:
-        store, tried, error = self._store, set[tuple[StorageArea, bytes]](), ""
+        store = self._store
+        tried = set[tuple[StorageArea, bytes]]()
+        error = ""
         vks = store.read_wanted_vks(entry)
 
         def list_missing_files() -> list[tuple[bytes, StorageArea, bytes]]:
@@ -193,7 +200,8 @@ class _MemberDownloader:
             raise self._quota_errors[area]
         denials = 0
         for host in sorted(self.seconds_by_host, key=self.seconds_by_host.__getitem__):
-            started_at, seconds = time.monotonic(), self.seconds_by_host.pop(host)
+            started_at = time.monotonic()
+            seconds = self.seconds_by_host.pop(host)
             try:
                 raw = await self._download_file(host, area, name)
             except (GrailError, TimeoutError):

@@ -134,7 +134,8 @@ class Auditor:
         """
         if not self._queue:
             return
-        tip, errors = await self.node.getbestblockhash(), list[GrailError]()
+        tip = await self.node.getbestblockhash()
+        errors = list[GrailError]()
         for txid, anchor in list(self._queue.items()):
             if txid not in self._queue or anchor.tip == tip or time.monotonic() < anchor.retry_at:
                 continue
@@ -221,7 +222,8 @@ class Auditor:
         output_counts: dict[
             Txid, int
         ] = {}  # for each transaction, how many outputs need its history
-        stack, seen = [OutPoint(tip, 0)], {tip}
+        stack = [OutPoint(tip, 0)]
+        seen = {tip}
         while stack:
             outpoint = stack.pop()
             txid = outpoint.txid

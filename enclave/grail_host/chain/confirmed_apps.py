@@ -22,7 +22,9 @@ class ConfirmedApps:
     """Tells a store which apps are confirmed. After a restart, it goes on at its last block."""
 
     def __init__(self, node: Node, store: AppStore, configuration: Configuration) -> None:
-        self._node, self._store, self._configuration = node, store, configuration
+        self._node = node
+        self._store = store
+        self._configuration = configuration
         # Votes wait while blocks are parsed, and only those of regtest are small.
         self._reader = BlockReader(node, 100 if configuration.network.chain == REGTEST else 1)
         self._file = store.folder and store.folder / "last-block"
@@ -77,7 +79,8 @@ class ConfirmedApps:
         return self._configuration.pinned.height
 
     def _confirm_apps(self, txs: Sequence[Tx]) -> None:
-        store, zkbtc = self._store, self._configuration.zkbtc_vk
+        store = self._store
+        zkbtc = self._configuration.zkbtc_vk
         for vks in {frozenset(spell.vks([tx]) - {zkbtc}) for tx in txs}:
             if missing_vks := {
                 vk for vk in store.confirm_family(vks) if store.list_missing_files(vk)

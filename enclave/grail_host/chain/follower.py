@@ -72,7 +72,8 @@ class Follower:
                 best = (await self._enclave.status()).best
                 if best.hash != tip:
                     await self._send_missing_headers(best)
-                self._synced_tip, self._checked_at = tip, now
+                self._synced_tip = tip
+                self._checked_at = now
             return tip
 
     async def _send_missing_headers(self, best: BestHeader) -> None:

@@ -52,7 +52,9 @@ class NeededBundles:
     def __init__(
         self, node: Node, enclave: EnclaveClient, store: AppStore, configuration: Configuration
     ) -> None:
-        self._node, self._enclave, self._store = node, enclave, store
+        self._node = node
+        self._enclave = enclave
+        self._store = store
         self._configuration = configuration
         self._record = build_roster_record(configuration, ())
         self._cleared: Bounded[Txid, bool] = Bounded(MAX_CLEARED)
@@ -98,7 +100,8 @@ class NeededBundles:
             return []  # such an enclave signs nothing
         history = _AncestorGraph(self._node, self._record, self._configuration.network, items)
         order = await history.walk_ancestors(tips, lambda txid: bool(self._cleared.get(txid)))
-        by_vk, new_bundles = {vk_of(raw): raw for raw in raw_bundles}, dict[bytes, Bundle]()
+        by_vk = {vk_of(raw): raw for raw in raw_bundles}
+        new_bundles = dict[bytes, Bundle]()
 
         def find_bundle(vk: bytes) -> Bundle | None:
             with contextlib.suppress(GrailError):  # no wallet can hold a malformed bundle
@@ -156,7 +159,8 @@ class _AncestorGraph:
         self, tips: Sequence[Txid], skip: Callable[[Txid], bool]
     ) -> list[Txid]:
         """Return the tips and the ancestors that may have passed charms on, parents first."""
-        sources, stack = dict[Txid, list[Txid]](), [*tips]
+        sources = dict[Txid, list[Txid]]()
+        stack = [*tips]
         while stack:
             if (txid := stack.pop()) not in sources and not skip(txid):
                 sources[txid] = await self._find_charm_parents(self.items[txid])
@@ -184,7 +188,8 @@ class _AncestorGraph:
     def _compute_charms(
         self, order: Sequence[Txid], find_bundle: Callable[[bytes], Bundle | None]
     ) -> None:
-        validator, height = Validator(self.network), self.record.epochs[0].start
+        validator = Validator(self.network)
+        height = self.record.epochs[0].start
         for txid in order:
             tx = self.items[txid].tx
             if txid not in self._prevouts:
@@ -194,7 +199,8 @@ class _AncestorGraph:
                 continue
             coins = []
             for txin, output in zip(tx.inputs, self._prevouts[txid], strict=True):
-                charms, vout = self._charms.get(txin.outpoint.txid, ()), txin.outpoint.vout
+                charms = self._charms.get(txin.outpoint.txid, ())
+                vout = txin.outpoint.vout
                 input_charms = charms[vout] if vout < len(charms) else NO_CHARMS
                 coins.append(Coin(output.sats, output.script, input_charms, None))
             vks = {*spell.vks([tx]), self.record.zkbtc.vk}
@@ -205,7 +211,9 @@ class _AncestorGraph:
             self._charms[txid] = validator.judge(tx, coins, bundles, self.record, height).charms
 
     async def _find_charm_parents(self, item: TxEvidence) -> list[Txid]:
-        tx, prevouts, sources = item.tx, list[TxOut](), list[Txid]()
+        tx = item.tx
+        prevouts = list[TxOut]()
+        sources = list[Txid]()
         if await _count_spell_outputs(item) is None or self._is_anchor(tx, item.prevouts):
             return []
         for outpoint in (txin.outpoint for txin in tx.inputs):

@@ -106,7 +106,8 @@ class Prechecks:
 
     async def _check_inputs_unspent(self, candidate: RequestedTx) -> set[Txid]:
         """Raise `Refused` if another transaction spends an input. Returns the confirmed parents."""
-        tx, confirmed_parents = candidate.tx, set[Txid]()
+        tx = candidate.tx
+        confirmed_parents = set[Txid]()
         coins: list[Coin | None] = []
         unknown: list[OutPoint] = []
         locks_a_coin = False
@@ -148,7 +149,9 @@ class Prechecks:
         Other hosts may then have the parents, and refuse all their rivals. If this host refused the
         child, nobody could raise the parents' fee, and nobody could spend their coins (threat S23).
         """
-        queue, seen, lookups = [outpoint.txid for outpoint in outpoints], set[Txid](), 0
+        queue = [outpoint.txid for outpoint in outpoints]
+        seen = set[Txid]()
+        lookups = 0
         while queue:
             if (txid := queue.pop()) in seen:
                 continue

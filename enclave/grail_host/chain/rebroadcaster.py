@@ -92,8 +92,10 @@ class Rebroadcaster:
         if not entries:
             return
         outpoints = [entry.outpoint for _, entry in entries]
-        height, spenders = await self.node.getblockcount(), await self.node.spenders(outpoints)
-        coins, lost_txids = await self.node.gettxouts(outpoints), set[Txid]()
+        height = await self.node.getblockcount()
+        spenders = await self.node.spenders(outpoints)
+        coins = await self.node.gettxouts(outpoints)
+        lost_txids = set[Txid]()
         for (family, entry), coin in zip(entries, coins, strict=True):
             entry.since = entry.since or height
             is_in_mempool = entry.outpoint in spenders
@@ -140,5 +142,6 @@ class Rebroadcaster:
             entry.tries += 1
             log.info("the node refuses to take transaction %s again: %s", tx.txid, exc)
         else:
-            entry.tries, entry.retry_at = 0, 0.0
+            entry.tries = 0
+            entry.retry_at = 0.0
             log.info("published %s again", tx.txid)

@@ -80,7 +80,9 @@ class RosterSpellWatcher:
         """Send the enclave new roster transactions. Raises `Unavailable` or `Refused`."""
         status = await self._enclave.status()
         if status.keys != self._members:  # a founder refuses the deploy until it accepts the roster
-            self._members, self._rejected_outpoint, self._last_synced = status.keys, None, None
+            self._members = status.keys
+            self._rejected_outpoint = None
+            self._last_synced = None
         tip = await self._node.getbestblockhash()
         if self._last_synced == (tip, status.port):
             return  # there is no new block
@@ -121,7 +123,8 @@ class RosterSpellWatcher:
                 or await self._node.getblockhash(roster_tx.height) != roster_tx.block
             ):
                 del self._roster_txs[index:]
-                self._scan_height, self._rejected_outpoint = 0, None
+                self._scan_height = 0
+                self._rejected_outpoint = None
                 return
 
     async def _find_first_unrecorded_tx(self, status: Status) -> RosterTx | None:

@@ -157,7 +157,8 @@ class _Founders:
 
     def build_roster_state(self, group: bytes) -> RosterState | None:
         """Return the first roster's `RosterState`. A network without attestation has none."""
-        attesting, seats = self.configuration.attesting, tuple(s.seat for s in self.statements)
+        attesting = self.configuration.attesting
+        seats = tuple(s.seat for s in self.statements)
         if attesting is None:
             return None
         key = GroupKey.parse(group).key
@@ -171,7 +172,8 @@ class _Founders:
 
     def check_signatures(self, group: bytes) -> None:
         """Raise `StatementInvalid` unless all have signed the roster with this group key."""
-        configuration, group_digest = self.configuration, hashlib.sha256(group).digest()
+        configuration = self.configuration
+        group_digest = hashlib.sha256(group).digest()
         digest = first_roster_digest(
             configuration.network.id, configuration.digest, self.build_roster(group), group_digest
         )
@@ -355,7 +357,8 @@ async def _begin_key_generation(
 
 
 async def _deal_key_parts(enclave: EnclaveClient, founders: _Founders, own: Statement) -> Statement:
-    configuration, terms = founders.configuration, founders.terms
+    configuration = founders.configuration
+    terms = founders.terms
     first_messages = [SignedFirst(s.first, s.first_signature).fields() for s in founders.statements]
     try:
         return replace(
@@ -383,7 +386,8 @@ async def _deal_key_parts(enclave: EnclaveClient, founders: _Founders, own: Stat
 async def _finish_key_generation(
     enclave: EnclaveClient, founders: _Founders, own: Statement
 ) -> Statement:
-    terms, count = founders.terms, len(founders.keys)
+    terms = founders.terms
+    count = len(founders.keys)
     founders.reject_invalid_statements(
         lambda statement: len(statement.parts) != count, f"expected {count} parts of the key"
     )
@@ -401,7 +405,8 @@ async def _finish_key_generation(
     session = session_digest(founders.configuration.network.id, first_messages)
 
     def has_unsigned_part(statement: Statement, receiver: int = seat) -> bool:
-        sender, part = terms.seat(statement.seat.key), statement.parts[receiver - 1]
+        sender = terms.seat(statement.seat.key)
+        part = statement.parts[receiver - 1]
         digest = packet_digest(session, sender, receiver, part[64:])
         return sender != receiver and not _is_valid_signature(statement.seat.key, digest, part[:64])
 

@@ -195,7 +195,8 @@ async def agree_to_roster(
     outdated or for other keys, `StatementInvalid`, and the enclave's `Refused` or `Unavailable`.
     """
     status = await enclave.status()
-    own, key = reset_if_key_changed(own, status.key), status.key
+    own = reset_if_key_changed(own, status.key)
+    key = status.key
     if status.epoch is None or status.epoch < last.epoch:
         raise Unavailable(f"the enclave has not seen the roster of epoch {last.epoch} on the chain")
     if status.epoch > last.epoch:
@@ -207,10 +208,8 @@ async def agree_to_roster(
             hint="a newcomer's enclave draws a new key at each start until it has agreed: "
             "make a new proposal",
         )
-    new_keys, link_status = (
-        [seat.key for seat in list_new_seats(last, proposed)],
-        await fetch_link_status(enclave),
-    )
+    new_keys = [seat.key for seat in list_new_seats(last, proposed)]
+    link_status = await fetch_link_status(enclave)
     if key in new_keys:
         check_seat_owner(proposed, own.seat)
         if own.next_signature and key not in link_status and not own.restarted:

@@ -150,9 +150,13 @@ async def _distribute_shares(
     A member counts as a liar if it received valid messages but does not confirm its share. Then the
     others try again with other dealers.
     """
-    dealers, deals, valid_dealers = parts.dealers, parts.dealt, parts.valid_dealers
-    old_terms, new_terms = dealers.terms, new_members.terms
-    disputes, liars = _find_disputes(parts, new_terms), set[XOnlyKey]()
+    dealers = parts.dealers
+    deals = parts.dealt
+    valid_dealers = parts.valid_dealers
+    old_terms = dealers.terms
+    new_terms = new_members.terms
+    disputes = _find_disputes(parts, new_terms)
+    liars = set[XOnlyKey]()
     while True:
         excluded_keys = _choose_excluded_members(
             disputes, liars | disputes[new_terms.keys[own_seat - 1]]
@@ -200,7 +204,8 @@ def _find_disputes(parts: _DealtParts, new_terms: KeyTerms) -> Mapping[XOnlyKey,
     for seat, valid_dealers in parts.valid_dealers.items():
         for deal in parts.dealt:
             if deal.dealer not in valid_dealers:
-                dealer, member = parts.dealers.terms.keys[deal.dealer - 1], new_terms.keys[seat - 1]
+                dealer = parts.dealers.terms.keys[deal.dealer - 1]
+                member = new_terms.keys[seat - 1]
                 disputes[dealer].add(member)
                 disputes[member].add(dealer)
     return disputes

@@ -124,9 +124,12 @@ class EntryCopier:
 
         Raises `Unavailable`, `Refused` or `DecodeError`.
         """
-        status, now = await self._enclave.status(), time.monotonic()
+        status = await self._enclave.status()
+        now = time.monotonic()
         if status.roster != self._roster and status.epoch and status.index is not None:
-            self._roster, self._tries_left, self._next_sync_at = status.roster, MAX_ATTEMPTS, now
+            self._roster = status.roster
+            self._tries_left = MAX_ATTEMPTS
+            self._next_sync_at = now
         if now < self._next_sync_at:
             return
         if not self._tries_left:
@@ -186,7 +189,8 @@ class EntryCopier:
         own_versions = {
             owner: version async for owner, version in iter_entry_versions(self._enclave.ask)
         }
-        offers, seconds = defaultdict[XOnlyKey, dict[int, int]](dict), dict[int, float]()
+        offers = defaultdict[XOnlyKey, dict[int, int]](dict)
+        seconds = dict[int, float]()
 
         async def fetch_member_list(member: int) -> None:
             with suppress(GrailError):  # the other members have the entries too
@@ -199,7 +203,8 @@ class EntryCopier:
         await asyncio.gather(
             *map(fetch_member_list, {p for roster in rosters for p in roster.indices})
         )
-        responders, missing_entries = set(seconds), []
+        responders = set(seconds)
+        missing_entries = []
         for owner, versions in offers.items():
             version, threshold = max(
                 (roster.compute_vouched_version(versions), roster.threshold) for roster in rosters
@@ -223,7 +228,8 @@ class EntryCopier:
         `seconds` has the time that each member has taken so far. The quickest member is asked
         first. A member that does not deliver the entry that it listed is removed from `seconds`.
         """
-        owner, copies = missing_entry.owner, list[tuple[int, Any]]()
+        owner = missing_entry.owner
+        copies = list[tuple[int, Any]]()
         for member in sorted(seconds.keys() & missing_entry.holders, key=seconds.__getitem__):
             started_at = time.monotonic()
             try:

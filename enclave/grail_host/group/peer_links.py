@@ -118,7 +118,8 @@ class LinkRelay:
         """The keys of the peers and the newest roster. When they change, all back-offs end."""
         self._tasks: set[asyncio.Task[None]] = set()
         self._seal_lock = asyncio.Lock()
-        self._tick_pause, self._alive = FAST_TICK, 0
+        self._tick_pause = FAST_TICK
+        self._alive = 0
         self._has_settled = False
         """Whether the pause between two ticks has ever reached `TICK_SECONDS`."""
         self._isolated_since: float | None = None
@@ -159,7 +160,8 @@ class LinkRelay:
         if pause >= FAST_TICK:
             max_pause = MAX_FAST_TICK if pause == FAST_TICK else TICK_SECONDS
             pause = max(pause, min(max_pause, PAUSE_FACTOR * (time.monotonic() - started_at)))
-        has_lost_link, self._has_lost_link = self._has_lost_link, False
+        has_lost_link = self._has_lost_link
+        self._has_lost_link = False
         return min(pause, RETRY_SECONDS) if has_lost_link else pause
 
     def _queue_outgoing_messages(self, tick: Tick) -> None:
@@ -257,7 +259,8 @@ class LinkRelay:
         """
         now = time.monotonic()
         failure = self._failures.setdefault(host, _DialFailure(now))
-        elapsed, message = now - failure.since, str(error) or "no answer in time"
+        elapsed = now - failure.since
+        message = str(error) or "no answer in time"
         if isinstance(error, Refused):
             failure.retry_at = now + min(MAX_BACKOFF_SECONDS, BACKOFF_FRACTION * elapsed)
         if message != failure.last_error and (
@@ -316,7 +319,8 @@ class LinkRelay:
         self, transport: Transport, index: int, link: PeerLink, incoming: Sequence[bytes] = ()
     ) -> None:
         """Carry the waiting messages of a link, and the answers to them, until none is left."""
-        host, is_complete = self._hosts[index], False
+        host = self._hosts[index]
+        is_complete = False
         link.busy = True
         try:
             await self._deliver_to_enclave(link, incoming)

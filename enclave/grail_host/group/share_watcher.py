@@ -91,7 +91,8 @@ class ShareWatcher:
     async def hand_over_if_due(self) -> None:
         """Hand the key over, if members lack it and it is this host's turn."""
         status = await self._enclave.status()
-        roster_id, index = status.roster, status.index
+        roster_id = status.roster
+        index = status.index
         if index is None or not status.epoch:
             return
         if roster_id == self._completed_roster and status.seats[-1].begun:
@@ -101,10 +102,8 @@ class ShareWatcher:
             return
         if self._next_attempt[0] != roster_id:
             hosts_ahead = (index + status.epoch) % len(status.keys)  # each epoch has another order
-            self._next_attempt, self._tries = (
-                (roster_id, time.monotonic() + hosts_ahead * self._turn),
-                0,
-            )
+            self._next_attempt = (roster_id, time.monotonic() + hosts_ahead * self._turn)
+            self._tries = 0
         if time.monotonic() < self._next_attempt[1]:
             return
         wait = min(self._turn * 2.0**self._tries, MAX_BACKOFF_SECONDS)

@@ -68,7 +68,8 @@ class Members:
     async def ask(self, frame: Frame, parse_reply: Callable[[Any], Read]) -> dict[int, Read]:
         """Send a request to all members. Returns the answers by seat, without rejections."""
         answers: dict[int, Read] = {}
-        started_at, pending_seats = anyio.current_time(), set(self.seats) - self._silent
+        started_at = anyio.current_time()
+        pending_seats = set(self.seats) - self._silent
         pending_at_quorum = len(pending_seats) - self.terms.quorum
 
         async with anyio.create_task_group() as group:

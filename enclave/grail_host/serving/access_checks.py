@@ -151,7 +151,8 @@ class AccessMiddleware:
         await self._app(scope, receive, send)
 
     async def _serve_anonymous(self, scope: Scope, receive: Receive, send: Send) -> None:
-        address, in_flight = scope[SCOPE_ADDRESS], self._anonymous_requests
+        address = scope[SCOPE_ADDRESS]
+        in_flight = self._anonymous_requests
         if (
             in_flight[address] >= MAX_REQUESTS_PER_ADDRESS
             or in_flight.total() >= MAX_ANONYMOUS_REQUESTS

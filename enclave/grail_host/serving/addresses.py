@@ -50,7 +50,8 @@ class Proxies:
         Each proxy appends the address from which it was called. So the last address that is no
         proxy's is the caller's. The caller may have invented all addresses before it.
         """
-        hops, caller = forwarded_for.split(","), socket_address
+        hops = forwarded_for.split(",")
+        caller = socket_address
         while hops and caller in self:
             hop = hops.pop().strip()
             if parse_address(hop) is None:

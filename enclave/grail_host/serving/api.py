@@ -367,7 +367,8 @@ class Api:
         if size > max_bytes:
             raise TooLarge(f"body: {content_length[:20]} bytes announced, at most {max_bytes}")
         self._charge_request(request, size)
-        chunks, received_bytes = [], 0
+        chunks = []
+        received_bytes = 0
         async with asyncio.timeout(BODY_SECONDS):
             async for chunk in request.stream():
                 received_bytes += len(chunk)

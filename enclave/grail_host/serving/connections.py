@@ -39,7 +39,8 @@ class ConnectionLimiter:
     """
 
     def __init__(self, max_public: int = MAX_PUBLIC, max_per_owner: int = MAX_PER_OWNER) -> None:
-        self._max_public, self._max_per_owner = max_public, max_per_owner
+        self._max_public = max_public
+        self._max_per_owner = max_per_owner
         self._owners: dict[EvictableConnection, str] = {}
         self._by_owner: dict[str, set[EvictableConnection]] = {}
         self._reserved: set[str] = set()

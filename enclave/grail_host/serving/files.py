@@ -32,7 +32,9 @@ class FileService:
     """
 
     def __init__(self, store: FileStore, node: Node, copier: AppCopier) -> None:
-        self.store, self.apps, self.copier = store, store.apps, copier
+        self.store = store
+        self.apps = store.apps
+        self.copier = copier
         self._node = node
         self._quotas = {
             area: Quota(area.share, area.share, seconds=QUOTA_DAYS * 86_400)
@@ -52,7 +54,8 @@ class FileService:
 
     async def serve_inventory(self, body: bytes, address: str = "") -> bytes:
         """Return the free capacity, and which of the named files are missing."""
-        areas, requested_files = self.apps.areas, apps.read_ask_stock(body)
+        areas = self.apps.areas
+        requested_files = apps.read_ask_stock(body)
         free_bytes = [area.get_free_bytes() for area in areas]
         if address:
             free_bytes = [
@@ -140,7 +143,8 @@ class FileService:
             return
         if area.would_evict(size):
             await self.copier.chain.confirm_all()
-        quota, size = self._quotas[area], apps.on_disk(size) if address else 0
+        quota = self._quotas[area]
+        size = apps.on_disk(size) if address else 0
         if size > quota.get_remaining_bytes(address):
             raise Refused(
                 "QuotaExceeded",

@@ -98,7 +98,8 @@ class Metrics:
             if scope["type"] != "http":
                 await app(scope, receive, send)
                 return
-            kind, started_at = kinds.get(scope["path"], OTHER), time.monotonic()
+            kind = kinds.get(scope["path"], OTHER)
+            started_at = time.monotonic()
             status, body = 500, b""  # what the caller gets if the application raises
 
             async def capture_and_send(message: Message) -> None:
@@ -226,7 +227,8 @@ class Metrics:
         config = build_server_config(
             self.build_application(settings.token), settings.address, settings.port
         )
-        config.lifespan, config.limit_concurrency = "off", MAX_CONNECTIONS
+        config.lifespan = "off"
+        config.limit_concurrency = MAX_CONNECTIONS
         config.load()
         # `Server.serve` would take the signals away from the API's server.
         server = uvicorn.Server(config)

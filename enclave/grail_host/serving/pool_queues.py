@@ -146,10 +146,13 @@ class _Queue:
         owner = next((name for name, line in self.lines.items() if target in line), None)
         if owner is None or target is self.head:
             return 0
-        rounds, count, earlier = self.lines[owner].index(target), len(called), 1
+        rounds = self.lines[owner].index(target)
+        count = len(called)
+        earlier = 1
         for name, line in self.lines.items():
             if name == owner:
-                count, earlier = count + rounds, 0
+                count = count + rounds
+                earlier = 0
             else:
                 count += min(len(line), rounds + earlier)
         return count
@@ -176,7 +179,8 @@ class _Queue:
         It passes only a place that has waited no longer, or one of the same requester. Otherwise a
         requester could store up turns in parked tickets, and take them all at once.
         """
-        head, first_owner = self.head, next(iter(self.lines), None)
+        head = self.head
+        first_owner = next(iter(self.lines), None)
         if head is not None and head.turn_started_at is not None:
             return
         now = next(self.ticks)
@@ -258,7 +262,8 @@ class TurnQueues:
 
     def _check_capacity(self, queue: _Queue, requester: str) -> None:
         owners = [name for name, _ in queue.places]
-        own_count, total = owners.count(requester), len(owners)
+        own_count = owners.count(requester)
+        total = len(owners)
         if own_count >= MAX_PLACES_PER_REQUESTER or total >= MAX_PLACES:
             raise Refused(
                 "QueueFull",

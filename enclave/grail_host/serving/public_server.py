@@ -40,7 +40,8 @@ class PublicServer(HostServer):
         config.limit_concurrency = None  # it would count peers and strangers together
         super().__init__(config)
         self.connections = ConnectionLimiter()
-        self._tls, self._proxies = tls, proxies
+        self._tls = tls
+        self._proxies = proxies
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
@@ -55,7 +56,8 @@ class PublicServer(HostServer):
             location = f"port {self.config.port} of {self.config.host}"
             log.error("the host cannot listen at %s: %s", location, exc.strerror)  # noqa: TRY400
             await self.lifespan.shutdown()
-            self.started, self.should_exit = False, True
+            self.started = False
+            self.should_exit = True
             return
         self._tasks |= {
             asyncio.create_task(self._accept_connections(listener)) for listener in listeners
@@ -97,7 +99,8 @@ class _CountedConnection(HeaderTimeoutProtocol):
         on_authenticated = partial(server.connections.assign_to_token, self)
         state = {**server.lifespan.state, STATE_ON_AUTHENTICATED: on_authenticated}
         super().__init__(server.config, server.server_state, state)
-        self._limiter, self._socket = server.connections, client_socket
+        self._limiter = server.connections
+        self._socket = client_socket
         self._last_data_at = self.loop.time()
 
     async def open(self, tls: ssl.SSLContext | None) -> None:

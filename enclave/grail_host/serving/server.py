@@ -54,7 +54,8 @@ class HostServer(uvicorn.Server):
 
     async def main_loop(self) -> None:
         """Return once the server is told to stop."""
-        loop, stopped = asyncio.get_running_loop(), asyncio.Event()
+        loop = asyncio.get_running_loop()
+        stopped = asyncio.Event()
         self._wake = lambda: loop.call_soon_threadsafe(stopped.set)
         try:
             while not await self.on_tick(0):

@@ -64,7 +64,8 @@ class AppStore:
         self.keys = make_area("keys", keys, 4)
         self.areas = self.bundles, self.descriptions, self.keys
         self.wanted = BlobFolder(self.folder and self.folder / "wanted")
-        self._check_limiter, self._waiting = anyio.CapacityLimiter(1), 0
+        self._check_limiter = anyio.CapacityLimiter(1)
+        self._waiting = 0
         if folder is not None:
             self._import_legacy_files(folder)
             self._purge_removed_apps(folder)
@@ -113,7 +114,8 @@ class AppStore:
         They are the named ones and their stored descendants, up to `MAX_FAMILY`. Below that number,
         the missing children follow. So no order of uploads gets more bundles stored.
         """
-        family, missing = sorted(vks), dict[bytes, None]()
+        family = sorted(vks)
+        missing = dict[bytes, None]()
         for vk in family:
             for child in bundle.children if (bundle := self.load_bundle(vk)) else ():
                 if child in family or len(family) >= MAX_FAMILY:

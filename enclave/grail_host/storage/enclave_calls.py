@@ -213,7 +213,8 @@ class EnclaveCallServer:
 
         The enclave counts as alive while this connection is open.
         """
-        lease, disconnect_task = self._lease, asyncio.create_task(reader.read(1))
+        lease = self._lease
+        disconnect_task = asyncio.create_task(reader.read(1))
         acquire_task = asyncio.create_task(lease.acquire() if kind == TURN else lease.try_renew())
         loss_task = asyncio.create_task(lease.lost.wait())
         try:

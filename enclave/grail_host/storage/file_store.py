@@ -33,14 +33,18 @@ class FileStore:
     """The operator's files in the folder `own`, and apps' proving keys in `apps`."""
 
     def __init__(self, apps: AppStore, own: Path | None = None) -> None:
-        self.own, self.apps, self.keys = HashedFiles(own), apps, apps.keys
+        self.own = HashedFiles(own)
+        self.apps = apps
+        self.keys = apps.keys
         self._uploads: OrderedDict[tuple[bytes, bytes, int], IO[bytes]] = OrderedDict()
-        self._check_limiter, self._pending_checks = anyio.CapacityLimiter(1), 0
+        self._check_limiter = anyio.CapacityLimiter(1)
+        self._pending_checks = 0
 
     def read_piece(self, digest: bytes, offset: int) -> Piece | None:
         """Return the piece of a file at this offset, or None if the host does not have the file."""
         for store, read in ((self.own, self.own.read_range), (self.keys, self.keys.read)):
-            size, data = store.get_size(digest), read(digest, offset, PIECE)
+            size = store.get_size(digest)
+            data = read(digest, offset, PIECE)
             if size is not None and data is not None:
                 return Piece(size, data)
         return None

@@ -116,12 +116,13 @@ class StorageArea:
     def __init__(
         self, kind: str, folder: Path | None, capacity: int, share: int, reserve: int = 0
     ) -> None:
-        self.kind, self.folder = kind, folder
-        self.capacity, self.share, self._reserve = capacity, share, reserve
-        self._permanent, self._waiting = (
-            BlobFolder(folder),
-            BlobFolder(folder and folder / "waiting"),
-        )
+        self.kind = kind
+        self.folder = folder
+        self.capacity = capacity
+        self.share = share
+        self._reserve = reserve
+        self._permanent = BlobFolder(folder)
+        self._waiting = BlobFolder(folder and folder / "waiting")
         self._waiting_sizes = {
             name: on_disk(self._waiting.size(name) or 0) for name in self._waiting
         }
@@ -154,7 +155,8 @@ class StorageArea:
         self, claim: StorageClaim = StorageClaim.CONFIRMED, name: bytes = b""
     ) -> int:
         """Return how many bytes a new file may take, with what is reserved for this `name`."""
-        free_capacity, free_disk = self.capacity - self.used_bytes, self.get_free_disk_bytes(claim)
+        free_capacity = self.capacity - self.used_bytes
+        free_disk = self.get_free_disk_bytes(claim)
         if claim is StorageClaim.URGENT:
             return max(0, min(free_capacity, free_disk))
         reserved_for_others = sum(

@@ -79,7 +79,8 @@ class ZoneLease:
 
     async def acquire(self) -> bool:
         """Wait until this machine gets the lease. Returns True."""
-        last_lease, unchanged_since = None, time.monotonic()
+        last_lease = None
+        unchanged_since = time.monotonic()
         not_before = unchanged_since
         while True:
             polled_at = time.monotonic()

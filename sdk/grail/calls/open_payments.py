@@ -159,7 +159,8 @@ def acknowledged_on_return(call: Callable[P, T]) -> Callable[P, T]:
 
     @wraps(call)
     def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
-        context, outer_context = CallContext(), _get_running_context()
+        context = CallContext()
+        outer_context = _get_running_context()
         if get_current_context() is None:
             _CURRENT_CALL.set(context)  # ignored once `acknowledged` or `failed` is set
         try:

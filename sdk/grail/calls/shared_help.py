@@ -35,7 +35,8 @@ def _copy_help(method: Any, source: Any, heading: str) -> None:
     method.__doc__ = (
         f"{getdoc(source)}\n\n{heading}:\n\n{difference}" if difference else getdoc(source)
     )
-    source_signature, own_signature = signature(source), signature(method)
+    source_signature = signature(source)
+    own_signature = signature(method)
     parameters = [*source_signature.parameters.values()]
     if parameters[-1].kind is not Parameter.VAR_KEYWORD:
         parameters += [

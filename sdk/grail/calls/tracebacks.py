@@ -22,15 +22,11 @@ def shorten_traceback(error: BaseException) -> None:
     """
     if not isinstance(error, Unsatisfied) and type(error) is not InvalidInput:
         return
-    app_entries, keeps_all = (
-        get_app_traceback_entries(error),
-        sys.flags.dev_mode or _is_in_notebook(),
-    )
-    app_frames, kept_entries, current = (
-        {entry.tb_frame for entry in app_entries},
-        [],
-        error.__traceback__,
-    )
+    app_entries = get_app_traceback_entries(error)
+    keeps_all = sys.flags.dev_mode or _is_in_notebook()
+    app_frames = {entry.tb_frame for entry in app_entries}
+    kept_entries = []
+    current = error.__traceback__
     while current is not None:
         package = str(current.tb_frame.f_globals.get("__name__")).partition(".")[0]
         if current.tb_frame not in app_frames and (keeps_all or package not in LIBRARY_PACKAGES):

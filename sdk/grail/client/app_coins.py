@@ -139,7 +139,8 @@ class CoinViews:
 
         Their handles have seen a coin at `NO_COIN`, so they follow that coin through later changes.
         """
-        app, main_fields = self._app, self._evaluate_main_fields(outcome)
+        app = self._app
+        main_fields = self._evaluate_main_fields(outcome)
         return [
             self.of(
                 Coin(
@@ -239,7 +240,8 @@ class CoinViews:
         Payments and payouts to the script `sender` are left out, because `gets` has them.
         """
         sender_id = None if sender is None else script_fe(sender)
-        path, main_fields = outcome.way, self._evaluate_main_fields(outcome)
+        path = outcome.way
+        main_fields = self._evaluate_main_fields(outcome)
         owners = [script_fe(escrow.terms.owner_script) for escrow in answered]
         outputs: list[tuple[int, PaymentOut | Payout]] = [*zip(owners, path.payouts, strict=False)]
         outputs += [(outcome.value(payment.to), payment) for payment in path.payments]
@@ -263,7 +265,8 @@ class CoinViews:
     def _build_view(
         self, state: Sequence[Any], units: Mapping[App, int], sats: int, coin: Coin
     ) -> CoinView:
-        app, kind = self._app, state[0]
+        app = self._app
+        kind = state[0]
         coin_class = app.description.coins[kind]
         fields = coin_class.shown(
             join_field_pieces(coin_class.means, state[1:]), self._decode_field
@@ -298,7 +301,8 @@ class CoinViews:
             name, script = self._wallet_owners.get(number) or self._app_owners.get(
                 number, ("", None)
             )
-            script, address = script or self._session.ledger.owner_script(number), ""
+            script = script or self._session.ledger.owner_script(number)
+            address = ""
             if script is not None:
                 with suppress(InvalidInput):  # a prover may name any output, such as an OP_RETURN
                     address = addresses.to_address(script, self._session.network.chain.hrp)
@@ -316,7 +320,8 @@ class CoinViews:
     @cached_property
     def _app_owners(self) -> dict[int, tuple[str, bytes | None]]:
         """The apps that can be owners, and that have a name on this machine."""
-        ledger, app_owners = self._session.ledger, dict[int, tuple[str, bytes | None]]()
+        ledger = self._session.ledger
+        app_owners = dict[int, tuple[str, bytes | None]]()
         receiving_vks = {vk for vk, bundle in ledger.bundles.items() if bundle.receives}
         for contract in (
             (candidate for candidate in ledger.contracts() if candidate.vk in receiving_vks)

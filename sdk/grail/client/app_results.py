@@ -256,7 +256,9 @@ class Returned:
 
     def __init__(self, session: Session, nft: App, call: bytes) -> None:
         """`call` identifies the wallet, the action and its arguments."""
-        self._session, self._nft, self._call_id = session, nft, call
+        self._session = session
+        self._nft = nft
+        self._call_id = call
 
     def keep(self, tx: Tx, value: Answer) -> None:
         """Store the return value of a transaction that may not have its proof yet."""
@@ -356,7 +358,8 @@ def compute_sender_gains(
     """
     tx_spell = spell.parse(tx)
     assert tx_spell is not None  # every action has one
-    inputs, spent = tx_spell.inputs(contract), find_spent_coins(session, tx)
+    inputs = tx_spell.inputs(contract)
+    spent = find_spent_coins(session, tx)
     part = past_calls.CallFootprint.from_tx(session, tx, tx_spell, contract)
     outputs = {
         i: Coin(tx.outpoint(i), tx.outputs[i], charms) for i, charms in enumerate(tx_spell.outs)
@@ -414,7 +417,8 @@ def opened_by(session: Session, views: CoinViews, nft: App, tx: Tx) -> Positions
     """The guarded coins that a published transaction opened, read from the chain."""
 
     def find_position(outpoint: OutPoint) -> Coin | None:
-        source, charms = session.ledger.ever_seen(outpoint.txid), charms_at(session, outpoint)
+        source = session.ledger.ever_seen(outpoint.txid)
+        charms = charms_at(session, outpoint)
         if source is None or nft not in charms or not kind_of(charms[nft]):
             return None
         return Coin(outpoint, source.outputs[outpoint.vout], charms)

@@ -89,7 +89,8 @@ class Holdings(Table):
         }
 
     def _sum_dropped_amounts(self) -> dict[str, int]:
-        balance, sats = self.dropped, self.dropped.sats + self.dropped.carriers
+        balance = self.dropped
+        sats = self.dropped.sats + self.dropped.carriers
         return {"sats": sats, **{self.labels[app]: n for app, n in sorted(balance.tokens.items())}}
 
     def _title(self) -> str:

@@ -205,7 +205,8 @@ class AsyncKeystore:
     ) -> tuple[Entry, Contents, bytes | None]:
         """Open an entry; returns the entry, its contents, and the secret of the passkey (`prf`)."""
         _check_reader_types(credentials)
-        network, group_key = self._session.network.id, await self._fetch_group_key()
+        network = self._session.network.id
+        group_key = await self._fetch_group_key()
         with self._open_operator_client() as operators:
             opening = await DecryptionRequest.begin(operators, group_key)
             assertion, document = await _present_credentials(name, opening, credentials)
@@ -243,7 +244,8 @@ class AsyncKeystore:
     @contextmanager
     def _open_operator_client(self) -> Iterator[Operators]:
         """A client for the operators of the current roster. Errors show the operators' names."""
-        session, scope = self._session, self._session.scope()
+        session = self._session
+        scope = self._session.scope()
         operators = Operators(scope, session.ranked(scope.keys), session.limits)
         try:
             yield operators

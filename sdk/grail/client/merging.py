@@ -28,7 +28,8 @@ MAX_CHARM_SETS = 32
 
 def _split_into_batches(coins: Sequence[Coin]) -> Iterator[list[Coin]]:
     """Cut a list of coins into parts that each fit into one transaction."""
-    batch, charm_sets = list[Coin](), set[frozenset[App]]()
+    batch = list[Coin]()
+    charm_sets = set[frozenset[App]]()
     for coin in coins:
         charms = frozenset(coin.charms)
         fits = charms in charm_sets or (
@@ -36,7 +37,8 @@ def _split_into_batches(coins: Sequence[Coin]) -> Iterator[list[Coin]]:
         )
         if batch and (len(batch) == MOST_COINS or not fits):
             yield batch
-            batch, charm_sets = [], set()
+            batch = []
+            charm_sets = set()
         batch.append(coin)
         charm_sets.add(charms)
     if batch:
@@ -76,7 +78,8 @@ class CoinMerger:
             Coins.OLD if self.token is None else Coins.USABLE,
         )
         funding = self.wallet.session.at_rate(funding, self.fee_rate)
-        coins, fee_coins = self._select_coins(funding), Shortlist()
+        coins = self._select_coins(funding)
+        fee_coins = Shortlist()
         if self.token is not None:
             fee_coins.fill(funding.coins)
         for batch in _split_into_batches(coins):
@@ -93,7 +96,9 @@ class CoinMerger:
 
     async def _resume_interrupted(self) -> Receipts:
         """Finish an interrupted call. With `once`, finish only the transactions under this key."""
-        session, script, receipts = self.wallet.session, self.wallet.account.script, Receipts()
+        session = self.wallet.session
+        script = self.wallet.account.script
+        receipts = Receipts()
         if self.once is None:
             for job in session.outbox.find_pending(script):
                 if (
@@ -140,7 +145,8 @@ class CoinMerger:
         Tokens are not checked, because their value is unknown.
         """
         if self.token is None:
-            total, label = sum(coin.sats for coin in batch), f"merging {len(batch):,} coins"
+            total = sum(coin.sats for coin in batch)
+            label = f"merging {len(batch):,} coins"
             cost = self._draft_batch(batch, funding).assemble().vsize * funding.rate
             check_worth(label, total, cost, self.fee_limit)
 

@@ -49,7 +49,8 @@ async def restore_from_passkey(
             f"this passkey is for {backup.name!r}, which is not a wallet",
             hint=f"read that entry with net.keystore.get({backup.name!r})",
         )
-    file, original_name = f"{WALLETS}/{name}.json", backup.name.removeprefix(WALLET)
+    file = f"{WALLETS}/{name}.json"
+    original_name = backup.name.removeprefix(WALLET)
     account = Account.restore_in(session.store, file, session.network.chain, backup.value)
     if name != original_name:  # the user may have chosen another one of his passkeys
         notebook.note(f"{name} is the wallet that was backed up as {original_name}")
@@ -114,7 +115,8 @@ def _derive_scripts_to_gap_limit(
     paid_scripts = {output.script for tx in ledger.newest() for output in tx.outputs}
     is_used = dict[bytes, bool]()
     for branch in (RECEIVE, CHANGE):
-        next_index, end_index = 0, GAP_LIMIT
+        next_index = 0
+        end_index = GAP_LIMIT
         while next_index < end_index:
             count = max(end_index, 2 * next_index)  # doubling keeps the time linear
             secrets = derive_secrets(mnemonic, ledger.network.chain, branch, count, passphrase)

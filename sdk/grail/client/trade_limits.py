@@ -132,7 +132,8 @@ class Quoted:
         main_outpoints = {
             used_app.contract.nft: used_app.pool.outpoint for used_app in apps if used_app.pool
         }
-        own, others = {**gets, **quote.own}, {**paid, **quote.others}
+        own = {**gets, **quote.own}
+        others = {**paid, **quote.others}
         quote = replace(quote, own=own, others=others, sender=planned.sender, pools=main_outpoints)
         children = planned.children
         return quote.with_children({str(e.contract.token): e.description.name for e in children})
@@ -241,7 +242,8 @@ class Quoted:
                 raise stale(f"{action} is not what you were shown: {change}", value, expected)
         current_writes = self._align_writes(now)
         for name in {**self.written, **current_writes}:
-            expected_write, entry = self.written.get(name), current_writes.get(name)
+            expected_write = self.written.get(name)
+            entry = current_writes.get(name)
             if not (
                 expected_write
                 and entry
@@ -277,7 +279,8 @@ class Quoted:
 
         That serial changes whenever somebody else opens a coin first.
         """
-        unmatched, aligned = dict(current.written), {}
+        unmatched = dict(current.written)
+        aligned = {}
         for name, expected in self.written.items():
             moved_names = (
                 n
@@ -353,7 +356,8 @@ def quote_app_changes(
     `uses_others` says that the app calls or deploys another. `passed_on` is None for the app that
     the user calls. For a callee, it has its payments, and what it mints with a minus sign.
     """
-    own, others = dict[tuple[str, str], int](), dict[tuple[str, str], int]()
+    own = dict[tuple[str, str], int]()
+    others = dict[tuple[str, str], int]()
     fields: dict[tuple[str, str], Value] = {}
     if not changes.before:
         own |= {("the pool", token): units for token, units in changes.gains.items()}
@@ -362,12 +366,11 @@ def quote_app_changes(
         }
     elif uses_others:  # the app may trade badly
         others |= {("the app", token): units for token, units in changes.gains.items()}
-    holdings_before, new_serials = (
-        {serial_of(coin): coin.holds for coin in changes.before[1:]},
-        list[int](),
-    )
+    holdings_before = {serial_of(coin): coin.holds for coin in changes.before[1:]}
+    new_serials = list[int]()
     for coin in changes.after[1:]:
-        old_holdings, label = holdings_before.get(serial_of(coin)), f"{coin.what} {coin.serial}"
+        old_holdings = holdings_before.get(serial_of(coin))
+        label = f"{coin.what} {coin.serial}"
         if old_holdings is None:  # its serial number changes if somebody else opens a coin first
             new_serials.append(coin.serial)
             label = f"the new {coin.what}" + f" ({len(new_serials)})" * (len(new_serials) > 1)
@@ -403,7 +406,8 @@ def _has_owner_field(coin: CoinView, owner: int) -> bool:
 
 def _quote_call_changes(call: Planned | Called, views: CoinViews, sender: bytes) -> Quoted:
     """Return `quote_app_changes` for a call on a chain. `sender` is the user's script."""
-    links, passed_on = call.outcome.way.links, None
+    links = call.outcome.way.links
+    passed_on = None
     if isinstance(call, Called):
         minted = {call.app.shown(call.app.contract.token): -call.outcome.minted}
         passed_on = [minted, *views.paid(call.outcome, ()).values()]
@@ -443,7 +447,8 @@ def _attribute_calls_between(
     session: Session, nft: App, outpoint: OutPoint, target: OutPoint | None, sender: bytes
 ) -> str:
     """Say who made the calls between two versions of an app's main UTXO; empty if none."""
-    ledger, cause = session.ledger, ""
+    ledger = session.ledger
+    cause = ""
     while outpoint != target:
         txid = ledger.spender(outpoint)
         if txid is None or (tx := ledger.ever_seen(txid)) is None:
@@ -455,7 +460,8 @@ def _attribute_calls_between(
         main_outpoints = (
             output for output in outputs if kind_of(charms_at(session, output).get(nft)) == 0
         )
-        outpoint, cause = next(main_outpoints, tx.outpoint(0)), _CAUSE_OWN_CALL
+        outpoint = next(main_outpoints, tx.outpoint(0))
+        cause = _CAUSE_OWN_CALL
     return cause
 
 
@@ -491,7 +497,8 @@ def _iter_writes(
     sender = OWNER, script_fe(user)
     relative_writes = find_relative_writes(call.outcome, call.app.description.maps)
     for write in call.outcome.writes:
-        shape, name = write.shape, entry_name(write.shape, write.key, views.part)
+        shape = write.shape
+        name = entry_name(write.shape, write.key, views.part)
         is_own = sender in zip((c.abi for c in shape.keys), write.key, strict=True)
         parts = zip(shape.values, write.old or shape.zeros, write.new or shape.zeros, strict=True)
         for i, (column, old, new) in enumerate(parts):
@@ -507,10 +514,8 @@ def _iter_writes(
 
 def _check_amounts(expected: Units, current: Units, action: str, slippage: int) -> None:
     for receiver, token in {**expected, **current}:
-        expected_units, units = (
-            expected.get((receiver, token), 0),
-            current.get((receiver, token), 0),
-        )
+        expected_units = expected.get((receiver, token), 0)
+        units = current.get((receiver, token), 0)
         if units < expected_units - abs(expected_units) * slippage // 10_000:
             gives = f"gives {receiver}".strip()
             outcome = f"{gives} {amount(units, token)} in place of {expected_units:,}"

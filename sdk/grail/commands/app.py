@@ -289,10 +289,8 @@ def _parse_order_arguments(words: list[str]) -> tuple[list[tuple[str, int]], dic
     """Read an order's TOKEN:UNITS and its NAME=VALUE. Raises `InvalidInput`."""
     from grail.contract.abi.scalars import U64
 
-    units, fields = (
-        [parse_token_amount(word) for word in words if "=" not in word],
-        dict[str, Any](),
-    )
+    units = [parse_token_amount(word) for word in words if "=" not in word]
+    fields = dict[str, Any]()
     for name, _, text in (word.partition("=") for word in words if "=" in word):
         if name in fields:
             raise InvalidInput(f"{name} is given twice", hint="give it once")

@@ -57,7 +57,8 @@ def parse_method_arguments(
         name, equals, text = word.partition("=")
         is_named = bool(equals) and name.isidentifier()
         if not is_named:
-            name, text = next(positional_names, ""), word
+            name = next(positional_names, "")
+            text = word
         elif name in keywords:
             raise InvalidInput(f"{method.name}: {name} is given twice", hint="give it once")
         type_ = method.types.get(name)  # the app's own reader reports an unknown parameter

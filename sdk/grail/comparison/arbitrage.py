@@ -49,7 +49,8 @@ def find_best_trade(
             return None
         return fill.taken * unit_value - fill.paid - UNSPENT_PENALTY * (fill.offered - fill.paid)
 
-    amount, factor = _clamp_amount(guess), 3.0
+    amount = _clamp_amount(guess)
+    factor = 3.0
     if probe is not None and (
         estimate := _estimate_constant_product_trade(market, side, unit_value, guess, probe)
     ):
@@ -58,7 +59,8 @@ def find_best_trade(
         if profit > 20 * max(unit_value, 1):
             if error <= PRECISION * profit:
                 return minimize_payment(market, side, fill)
-            amount, factor = fill.offered, 1.05 if error < profit / 10 else 3.0
+            amount = fill.offered
+            factor = 1.05 if error < profit / 10 else 3.0
 
     def compute_sell_profit(units: int) -> float | None:
         return compute_profit(market.tried(side, units))
@@ -159,7 +161,8 @@ def find_best_amount(profit: ProfitFunction, guess: int, factor: float = 3.0) ->
 
     amount = max(1, guess)
     while factor > 1 + PRECISION:
-        low, high = max(1, int(amount / factor)), math.ceil(amount * factor)
+        low = max(1, int(amount / factor))
+        high = math.ceil(amount * factor)
         if score_amount(low) > score_amount(amount):
             amount = low
         elif score_amount(high) > score_amount(amount):

@@ -39,7 +39,8 @@ class Arbitrageur:
     """Trades on a venue against a market, in which the first token costs `price` of the second."""
 
     def __init__(self, venue: Venue, price: float) -> None:
-        self.venue, self.price = venue, price
+        self.venue = venue
+        self.price = price
         self._cached_market: Market | None = None
         self._rates: dict[int, MarginalRate] = {}
         self._probes_work = True
@@ -51,7 +52,8 @@ class Arbitrageur:
 
     def measure_depth(self, side: int, price: float) -> int:
         """Return the units that arbitrage would pay at another price, without trading."""
-        trial, payments = Arbitrageur(self.venue.copy(), self.price), []
+        trial = Arbitrageur(self.venue.copy(), self.price)
+        payments = []
         trial._probes_work, trial._size_factors = self._probes_work, self._depth_size_factors
         trial._cached_market, trial._rates = trial.venue.market, {side: self.get_rate(side)}
 
@@ -69,7 +71,8 @@ class Arbitrageur:
 
     def check_probes(self) -> None:
         """Use small trades only while they agree with a full measurement. A flat fee ends that."""
-        self._probes_work, self._cached_market = True, None
+        self._probes_work = True
+        self._cached_market = None
         for side in (0, 1):
             if (rate := self.get_rate(side)).probe is not None:
                 exact_rate = self.venue.market.rate(side)
@@ -79,14 +82,16 @@ class Arbitrageur:
     def get_rate(self, side: int) -> MarginalRate:
         """The rate for paying one of the tokens, in the venue's present state."""
         if self._cached_market is not self.venue.market:
-            self._cached_market, self._rates = self.venue.market, {}
+            self._cached_market = self.venue.market
+            self._rates = {}
         if (rate := self._rates.get(side)) is None:
             rate = self._rates[side] = self._measure_rate(side)
         return rate
 
     def measure_mid_price(self) -> float | None:
         """The exchange's price, midway between buying and selling. None if nothing shows it."""
-        forward, reverse = self.get_rate(0), self.get_rate(1)
+        forward = self.get_rate(0)
+        reverse = self.get_rate(1)
         if (
             forward.units
             and reverse.units
@@ -105,7 +110,8 @@ class Arbitrageur:
         return max(int(2 * size / math.sqrt(coarse_size + 1)), 1), coarse_size
 
     def _measure_rate(self, side: int) -> MarginalRate:
-        venue, (units, coarse_size) = self.venue, self._choose_probe_size(side)
+        venue = self.venue
+        units, coarse_size = self._choose_probe_size(side)
         probe = venue.market.tried(side, units)
         if probe is None or (probe.taken < COARSE_UNITS and 2 * probe.paid <= units):
             if (rate_past_gap := self._measure_rate_past_gap(side, units)) is not None:
@@ -145,7 +151,8 @@ class Arbitrageur:
 
         With `once`, he goes on only where the exchange has limited a trade.
         """
-        unit_value, min_margin = price if side else 1 / price, -1.0
+        unit_value = price if side else 1 / price
+        min_margin = -1.0
         for _ in range(MAX_TRADES * (10 if once else 1)):
             rate = self.get_rate(side)
             margin = rate.units * unit_value - 1

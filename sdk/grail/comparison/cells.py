@@ -207,7 +207,8 @@ def _parse_date(text: str, field_order: str) -> date:
     text = re.sub(r"[\s/.,年月년월-]+", " ", text).strip("日일 ")
     digits = re.findall(r"\d+", text)
     has_year_first = bool(digits) and len(digits[0]) > 2
-    day_first, year_first = field_order == "dmy" and not has_year_first, field_order == "ymd"
+    day_first = field_order == "dmy" and not has_year_first
+    year_first = field_order == "ymd"
     moment = parser.parse(text, default=_NO_DAY, dayfirst=day_first, yearfirst=year_first)
     # dateutil tries another order where this one gives no date, and fills in what is missing.
     is_swapped = len(digits) == 3 and moment.month != int(

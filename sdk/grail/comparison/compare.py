@@ -104,7 +104,8 @@ def compare(
         raise InvalidInput(
             f"runs: got {runs:,}, expected 2 to {MAX_RUNS:,}", hint="for one run, leave it out"
         )
-    prices, seed = random_walk() if prices is None else prices, resolve_seed(seed)
+    prices = random_walk() if prices is None else prices
+    seed = resolve_seed(seed)
     price_factory = _make_price_factory(prices, seed)
     series = read_prices(prices if price_factory is None else price_factory(0), column, order)
     entries, names = _build_exchange_entries(_index_exchanges_by_name(exchanges), token)
@@ -206,7 +207,8 @@ class _Game:
         self, path: Sequence[float], run: int, advance: Callable[[str], None] | None
     ) -> dict[str, Played]:
         """Play a run on each exchange. With `advance`, all steps are kept."""
-        first_entry, results = next(iter(self.entries.values())), {}
+        first_entry = next(iter(self.entries.values()))
+        results = {}
         scale = first_entry.market / path[0]
         prices = [first_entry.market, *(price * scale for price in path[1:])]
         traders = replace(self.traders, seed=_derive_run_seed(self.traders.seed, self.seed, run))
@@ -222,7 +224,9 @@ def _warn_and_count_rejections(runs: Sequence[Mapping[str, Played]]) -> dict[str
     """Issue each warning of the runs once, and return their total counts of rejections."""
     rejections = {}
     for name in runs[0]:
-        messages, first_reasons, counts = dict[str, str](), dict[str, str](), Counter[str]()
+        messages = dict[str, str]()
+        first_reasons = dict[str, str]()
+        counts = Counter[str]()
         for result in (run[name] for run in runs):
             messages = result.warnings | messages
             for reason, count in result.refused.items():
@@ -259,7 +263,8 @@ def _build_exchange_entries(
 ) -> tuple[dict[str, Entry], tuple[str, str]]:
     """An entry for each exchange, and the names of the priced token and of the other one."""
     entries: dict[str, Entry] = {}
-    names, market_price = None, None
+    names = None
+    market_price = None
     sims = {name: app._simulation for name, app in apps.items()}  # noqa: SLF001 -- an app's public names are its methods
     pools = {
         n: build_market(s.world, get_exchange_state(s.world, apps[n].contract))

@@ -35,13 +35,16 @@ def estimate_mean(values: Sequence[float | None]) -> Estimate:
 @cache
 def compute_t_quantile(degrees_of_freedom: int) -> float:
     """The two-sided quantile of Student's t (Abramowitz and Stegun, 26.7.3 and 26.7.4)."""
-    grid, is_odd = 10**12, degrees_of_freedom % 2
+    grid = 10**12
+    is_odd = degrees_of_freedom % 2
 
     def compute_central_probability(step: int) -> float:
         angle = step / grid * math.pi / 2
-        total, term = 0.0, math.cos(angle) if is_odd else 1.0
+        total = 0.0
+        term = math.cos(angle) if is_odd else 1.0
         for power in range(is_odd, degrees_of_freedom - 1, 2):
-            total, term = total + term, term * math.cos(angle) ** 2 * (power + 1) / (power + 2)
+            total = total + term
+            term = term * math.cos(angle) ** 2 * (power + 1) / (power + 2)
         total *= math.sin(angle)
         return (angle + total) * 2 / math.pi if is_odd else total
 

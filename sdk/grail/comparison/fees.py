@@ -68,9 +68,12 @@ class StatedFee:
 
     def __init__(self, venue: Venue, trades: Trades) -> None:
         """Raises `InvalidInput` if the class lacks the field or the method."""
-        self._fee, self.on_output = trades.fee, trades.fee_on == "output"
-        app, fee = venue.state.app.plain, trades.fee
-        main_kind, self._name = app.kinds[0], venue.name
+        self._fee = trades.fee
+        self.on_output = trades.fee_on == "output"
+        app = venue.state.app.plain
+        fee = trades.fee
+        main_kind = app.kinds[0]
+        self._name = venue.name
         if isinstance(fee, str):
             method = getattr(main_kind.plain, fee, None)
             if not inspect.isfunction(method) or getattr(method, "is_action", False):
@@ -93,7 +96,8 @@ class StatedFee:
         self, method: Callable[..., object], name: str, app: type
     ) -> dict[str, str]:
         """Return the role of each parameter without a default: which argument it gets."""
-        hints, roles = get_own_annotations(method), dict[str, str]()
+        hints = get_own_annotations(method)
+        roles = dict[str, str]()
         is_static = isinstance(inspect.getattr_static(app, name), staticmethod)
         for parameter in [*inspect.signature(method).parameters.values()][not is_static :]:
             hint = hints.get(parameter.name)
@@ -118,7 +122,8 @@ class StatedFee:
             units = self._call_fee_method(venue, fee, side, fill.paid)
             if isinstance(units, int | float) and (self.on_output or units <= fill.paid):
                 return (0, units) if self.on_output else (units, 0)
-            got, expected = repr(units), f"at most the {fill.paid:,} units that are paid"
+            got = repr(units)
+            expected = f"at most the {fill.paid:,} units that are paid"
         else:
             if isinstance(fee, tuple | list):
                 main_utxo = _run_before_hook(venue).after[0] if self._has_hook else venue.state.pool
@@ -128,7 +133,8 @@ class StatedFee:
                 return _fee_share_to_units(
                     float(fee), fill.paid, fill.taken, on_output=self.on_output
                 )
-            got, expected = f"{fee:g}", "a share below 1"
+            got = f"{fee:g}"
+            expected = "a share below 1"
         raise InvalidInput(f"{self._name} states a fee of {got:.40}, expected {expected}")
 
     def _call_fee_method(self, venue: Venue, name: str, side: int, amount_in: int) -> object:
@@ -157,7 +163,8 @@ class StatedFee:
 
 def _run_before_hook(venue: Venue) -> PlainCall:
     """Run the app's `before`, as the next trade will."""
-    world, state = venue.world, venue.state
+    world = venue.world
+    state = venue.state
     app = state.app
     return app.plain.run(
         STATE,
@@ -175,20 +182,17 @@ def describe_round_trip_mismatch(fee: StatedFee, venue: Venue, side: int, units:
     venue = venue.copy()
     if (forward := venue.market.tried(side, units)) is None:
         return ""
-    net_share, rate_before = (
-        _compute_share_after_fee(fee.compute_fee(venue, side, forward), forward),
-        venue.market.rate(side),
-    )
+    net_share = _compute_share_after_fee(fee.compute_fee(venue, side, forward), forward)
+    rate_before = venue.market.rate(side)
     venue.execute_trade(side, forward)
     if (
         reverse := venue.market.tried(1 - side, forward.taken)
     ) is None or reverse.paid != forward.taken:
         return ""
-    stated_loss, actual_loss = (
-        1
-        - net_share * _compute_share_after_fee(fee.compute_fee(venue, 1 - side, reverse), reverse),
-        1 - reverse.taken / forward.paid,
+    stated_loss = 1 - net_share * _compute_share_after_fee(
+        fee.compute_fee(venue, 1 - side, reverse), reverse
     )
+    actual_loss = 1 - reverse.taken / forward.paid
     # A fee is worth more or less on the way back, by as much as the trade has moved the price.
     min_rate, max_rate = sorted((rate_before, venue.market.rate(side)))
     price_move = max_rate / min_rate - 1 if min_rate else 1
@@ -230,20 +234,24 @@ class MeasuredFee:
 
     def __init__(self, venue: Venue, sizes: tuple[float, float]) -> None:
         """`sizes` has the value of both reserves in units of each token."""
-        self._on_output, self._has_changed = False, False
+        self._on_output = False
+        self._has_changed = False
         self._product_fees = _fit_constant_product_fees(venue.market, on_output=False)
         if self._product_fees is None and (
             output_fees := _fit_constant_product_fees(venue.market, on_output=True)
         ):
-            self._product_fees, self._on_output = output_fees, True
+            self._product_fees = output_fees
+            self._on_output = True
         self._share: float | None = None
-        (a, b), price = venue.market.reserves, venue.market.price
+        a, b = venue.market.reserves
+        price = venue.market.price
         self._is_balanced = bool(a and b) and math.isclose(price or 0, b / a, rel_tol=1e-4)
         self.unknown_reason = ""
         """Why the fees are unknown, once they are."""
         self.estimate: tuple[float, float] | None = None
         """The fee and its error, where few units blur it. Of several, the least certain one."""
-        self._sizes, self._error = sizes, 0.0
+        self._sizes = sizes
+        self._error = 0.0
         if self._product_fees is None:
             if _has_asymmetric_fee(venue.market, min(sizes)):
                 self.unknown_reason = "its fee depends on the direction"
@@ -270,12 +278,14 @@ class MeasuredFee:
 
     def _estimate_from_round_trips(self, venue: Venue) -> float | None:
         """The fee that fits reversals of growing sizes, where tiny trades show only roundings."""
-        low, high = -1.0, 1.0
+        low = -1.0
+        high = 1.0
         for shift, side in product(range(13, 1, -1), (0, 1)):
             if limits := _bound_fee_by_reversal(
                 venue.copy(), side, int(self._sizes[side]) >> shift
             ):
-                low, high = max(low, limits[0]), min(high, limits[1])
+                low = max(low, limits[0])
+                high = min(high, limits[1])
             if high - low < high / 50:
                 break
         if low > high:
@@ -283,7 +293,8 @@ class MeasuredFee:
         elif high == 1:
             self.unknown_reason = "its reserves have too few units to show the fee"
         else:
-            share, self._error = (low + high) / 2, (high - low) / 2
+            share = (low + high) / 2
+            self._error = (high - low) / 2
             if self.estimate is None or self._error > self.estimate[1]:
                 self.estimate = share, self._error
             return share
@@ -293,7 +304,8 @@ class MeasuredFee:
         """The fee of the last trade, before which a tiny one had this `rate`."""
         if self.unknown_reason:
             return None
-        amount_in, amount_out = trade.quoted.paid, trade.quoted.taken
+        amount_in = trade.quoted.paid
+        amount_out = trade.quoted.taken
         if not amount_out:
             share: float | None = 0.0
         elif self._product_fees is not None:
@@ -322,7 +334,8 @@ class MeasuredFee:
         return _compute_implied_fee(trade.before, side, trade.quoted, 0, on_output=self._on_output)
 
     def _confirm_fee_by_reversal(self, venue: Venue, trade: Trade, rate: float) -> float | None:
-        fill, market_after = trade.quoted, venue.market
+        fill = trade.quoted
+        market_after = venue.market
         reverse = market_after.tried(1 - trade.side, fill.taken)
         if reverse is None or reverse.paid != fill.taken:
             return None if self._has_changed else self._share
@@ -341,7 +354,8 @@ class MeasuredFee:
                 self._estimate_from_round_trips(venue) if self.estimate else market_after.fee
             )
             if not matches_loss(self._share):
-                self.unknown_reason, self._share = "its fee changes with the trades", None
+                self.unknown_reason = "its fee changes with the trades"
+                self._share = None
         return self._share
 
 
@@ -351,7 +365,8 @@ def _bound_fee_by_reversal(venue: Venue, side: int, units: int) -> tuple[float, 
         return None
     opposite = venue.market.tried(1 - side, forward.taken)
     venue.execute_trade(side, forward)
-    reverse, repeat = venue.market.tried(1 - side, forward.taken), venue.market.tried(side, units)
+    reverse = venue.market.tried(1 - side, forward.taken)
+    repeat = venue.market.tried(side, units)
     if reverse is None or repeat is None or reverse.paid != forward.taken:
         return None
     loss = 1 - math.sqrt(reverse.taken / forward.paid)
@@ -369,12 +384,10 @@ def _compute_implied_fee(
     reserves: tuple[int, int], side: int, fill: Fill, rounding: int, *, on_output: bool
 ) -> float:
     """Return a trade's fee in a constant product, if each rounding had cost `rounding` units."""
-    x, y, amount_in, amount_out = (
-        reserves[side],
-        reserves[1 - side],
-        fill.paid,
-        fill.taken + rounding,
-    )
+    x = reserves[side]
+    y = reserves[1 - side]
+    amount_in = fill.paid
+    amount_out = fill.taken + rounding
     if on_output:
         return 1 - (amount_out + rounding) * (x + amount_in) / (y * amount_in)
     return (
@@ -411,7 +424,8 @@ def _fit_constant_product_fees(market: Market, *, on_output: bool) -> tuple[floa
         ]
         if len(limits) < 2:
             return None
-        low, high = max(bounds[0] for bounds in limits), min(bounds[1] for bounds in limits)
+        low = max(bounds[0] for bounds in limits)
+        high = min(bounds[1] for bounds in limits)
         middle = (low + high) / 2
         if not 0 <= high - low <= max(1e-5, middle / 10):
             return None

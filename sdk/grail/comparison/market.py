@@ -121,7 +121,8 @@ class Traders:
         rng = random.Random(f"traders {self.seed}")  # noqa: S311 -- no secret
         wait = rng.expovariate(1) if self.per_step else math.inf
         while True:
-            step, wait = [], wait - self.per_step
+            step = []
+            wait = wait - self.per_step
             while wait < 0:
                 size = self.size * rng.lognormvariate(0, 1)
                 tolerance = self.tolerance * rng.expovariate(1)

@@ -63,11 +63,9 @@ class Backtest:
 
     def __init__(self, entry: Entry) -> None:
         self.venue = venue = Venue(copy_without_history(entry.world), entry.contract, entry.index)
-        self.base, self.market_price, self.initial_reserves = (
-            entry.base,
-            entry.market,
-            venue.market.reserves,
-        )
+        self.base = entry.base
+        self.market_price = entry.market
+        self.initial_reserves = venue.market.reserves
         self.arbitrageur = Arbitrageur(venue, self._orient_price(self.market_price))
         self.growth = 1.0  # the factor by which fees have grown the reserves
         self.rebalancing_loss = self.volume = self.arbitrage = 0.0
@@ -127,7 +125,8 @@ class Backtest:
         value_before = self.value_reserves(venue.market.reserves)
         venue.mine()
         self.market_price, self.arbitrageur.price = market_price, self._orient_price(market_price)
-        untraded_value, growth = self.value_reserves(venue.market.reserves), self.growth
+        untraded_value = self.value_reserves(venue.market.reserves)
+        growth = self.growth
         self.take_arbitrage()
         for order in orders:
             side = self.base if order.sells else 1 - self.base
@@ -213,10 +212,8 @@ class Backtest:
 
     def compute_measures(self) -> tuple[float | None, ...]:
         """`MEASURES` without the depth. Gains are shares of what the first reserves are worth."""
-        value, hold_value = (
-            self.value_reserves(self.venue.market.reserves),
-            self.value_reserves(self.initial_reserves),
-        )
+        value = self.value_reserves(self.venue.market.reserves)
+        hold_value = self.value_reserves(self.initial_reserves)
         value_without_fees = value / self.growth
         flows = self.volume, self.arbitrage
         shares = (
@@ -278,7 +275,9 @@ def run_backtest(  # noqa: PLR0917 -- one caller
 
     Without `advance`, only these steps are kept.
     """
-    backtest, sample_steps, check_steps = Backtest(entry), {*sampled}, {*sampled[::5]}
+    backtest = Backtest(entry)
+    sample_steps = {*sampled}
+    check_steps = {*sampled[::5]}
     columns: Columns = {key: [] for key in MEASURES}
     for step, price in enumerate(path):
         if step:

@@ -46,7 +46,8 @@ def plot_figure(draw: Draw) -> Any:
 
 def render_svg(draw: Draw, label: str) -> Html:
     """Draw a picture without a background. Raises `Unavailable` without matplotlib."""
-    matplotlib, buffer = import_optional("matplotlib", "a plot"), io.StringIO()
+    matplotlib = import_optional("matplotlib", "a plot")
+    buffer = io.StringIO()
     colour_keys = ("text.color", "axes.edgecolor", "axes.labelcolor", "xtick.color", "ytick.color")
     style = dict.fromkeys((*colour_keys, "grid.color"), INK)
     style |= {"svg.fonttype": "none", "svg.hashsalt": "grail", "font.size": "11"}
@@ -136,7 +137,8 @@ def _add_units_and_legend(
     figure: Any, panels: Mapping[str, Any], names: list[str], *, has_dates: bool
 ) -> Any:
     """Add the units and the legend, and return the axes in three rows."""
-    ticker, axes = import_module("matplotlib.ticker"), [*panels.values()]
+    ticker = import_module("matplotlib.ticker")
+    axes = [*panels.values()]
     for key, axis in panels.items():
         if key == "depth":
             axis.set_ylim(0, 1.1 * max(axis.dataLim.y1, 1))

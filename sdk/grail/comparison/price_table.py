@@ -69,7 +69,8 @@ class PriceTable:
     def find_column(self, selector: object, argument: str) -> int:
         """The column with this name, or at this position from 0. Raises `InvalidInput`."""
         parts = selector if isinstance(selector, tuple | list) else (selector,)
-        names, indices = {str(part).strip().casefold() for part in parts}, range(len(self.labels))
+        names = {str(part).strip().casefold() for part in parts}
+        indices = range(len(self.labels))
         spellings = [_list_label_spellings(label) for label in self.labels]
         matches = [index for index in indices if names == {self.name(index).casefold()}]
         matches = matches or [index for index in indices if names <= spellings[index]]
@@ -129,7 +130,9 @@ def load_price_table(data: Any) -> PriceTable:
 
 def _load_pandas_table(data: Any) -> PriceTable:
     frame = data.to_frame(data.name or "price") if data.ndim == 1 else data
-    index, labels, columns = frame.index, list[Label](), []
+    index = frame.index
+    labels = list[Label]()
+    columns = []
     for level, name in enumerate(index.names):
         level_values = index.get_level_values(level)
         is_numbers = level_values.dtype.kind in "iuf"

@@ -93,7 +93,8 @@ def _extract_price_series(
 ) -> tuple[PriceSeries, list[str]]:
     table, close = _label_candle_close(table)
     if column is not None:
-        index, guess = table.find_column(column, "column"), ""
+        index = table.find_column(column, "column")
+        guess = ""
     elif close is not None:
         index = close
         guess = (
@@ -151,7 +152,8 @@ def _label_candle_close(table: PriceTable) -> tuple[PriceTable, int | None]:
     ):
         return table, None
     rows: list[Any] = [*zip(*ohlc.values(), strict=False)]
-    highs, lows = [*map(max, rows)], [*map(min, rows)]
+    highs = [*map(max, rows)]
+    lows = [*map(min, rows)]
     for high, low, close in ((2, 3, 4), (2, 1, 4), (3, 4, 2)):
         if rows and ohlc[high] == highs and ohlc[low] == lows:
             labels = [*table.labels]
@@ -219,7 +221,8 @@ def _guess_price_column(table: PriceTable) -> tuple[int, str]:
 
 def _is_kind_of_price(name: str) -> bool:
     """Whether a quantity only says which price it is: in `tick price`, but not in `last size`."""
-    word, parts = find_price_keyword(name).rpartition(" ")[2], split_words(name)
+    word = find_price_keyword(name).rpartition(" ")[2]
+    parts = split_words(name)
     if word in {"", "rate"} or _DERIVED_WORDS.intersection(parts):
         return False
     return QUANTITIES.isdisjoint(takewhile("per".__ne__, parts[parts.index(word) :]))
@@ -237,7 +240,8 @@ def _is_clear_price_name(name: str) -> bool:
 
 def _parse_price_column(table: PriceTable, index: int) -> tuple[dict[int, float], str]:
     """The price of each row that has one, and what to tell the user of the other rows."""
-    column, prices = table.columns[index], {}
+    column = table.columns[index]
+    prices = {}
     rows = [n for n, cell in enumerate(column) if not cells.is_missing(cell)]
     rows = [n for n in rows if not _is_summary_row(table, n)]
     for row, value in zip(rows, cells.parse_numbers([column[n] for n in rows]), strict=True):
@@ -249,7 +253,8 @@ def _parse_price_column(table: PriceTable, index: int) -> tuple[dict[int, float]
         if value:  # data sites write 0 for the days before the first trade
             prices[row] = value
     _check_price_count(len(prices))
-    lowest, highest = min(prices.values()), max(prices.values())
+    lowest = min(prices.values())
+    highest = max(prices.values())
     if highest > MAX_PRICE_RATIO * lowest:
         raise InvalidInput(f"got {lowest:g} and {highest:g}: over {MAX_PRICE_RATIO:,} times more")
     if not (gaps := [row for row in range(len(column)) if row not in prices]):

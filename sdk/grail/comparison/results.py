@@ -34,7 +34,8 @@ class Comparison(Table):
 
     def to_frame(self) -> Any:
         """A DataFrame with a row for each exchange and step. It needs pandas."""
-        pd, frames = pandas(), []
+        pd = pandas()
+        frames = []
         for name, columns in self.measured.items():
             labels: dict[str, Any] = {"exchange": name, "step": range(len(columns["market"]))}
             if self.times:

@@ -77,7 +77,8 @@ class Comparisons(Table):
 
     def to_frame(self) -> Any:
         """A DataFrame with the last step of each exchange and run. It needs pandas."""
-        pd, frames = pandas(), []
+        pd = pandas()
+        frames = []
         for name, runs in self.measured.items():
             last = {key: self._collect_run_values(name, key) for key in MEASURES}
             frames.append(pd.DataFrame({"exchange": name, "run": range(len(runs)), **last}))
@@ -88,7 +89,8 @@ class Comparisons(Table):
         return plots.plot_figure(self._draw_figure)
 
     def _draw_figure(self, figure: Any) -> Any:
-        first, indices = next(iter(self.measured)), range(len(self.steps))
+        first = next(iter(self.measured))
+        indices = range(len(self.steps))
         bands = {
             name: {
                 key: [

@@ -43,29 +43,35 @@ class Trade(NamedTuple):
 def copy_without_history(world: World) -> World:
     """Return a copy of a world that lacks what only a replay and an undo need."""
     clone = world.copy()
-    clone.steps, clone.count, clone.done = Log(), 0, {}
+    clone.steps = Log()
+    clone.count = 0
+    clone.done = {}
     _drop_logs(clone)
     return clone
 
 
 def _drop_logs(world: World) -> None:
     for state in world.apps.values():
-        state.log, state.actions = Log(), 0
+        state.log = Log()
+        state.actions = 0
 
 
 class Venue:
     """An exchange that changes `world`. `market` quotes it, and holds until the next change."""
 
     def __init__(self, world: World, contract: Contract, index: int = 0) -> None:
-        self.world, self.state = world, get_exchange_state(world, contract)
-        self.market, self._index = build_market(world, self.state, index=index), index
+        self.world = world
+        self.state = get_exchange_state(world, contract)
+        self.market = build_market(world, self.state, index=index)
+        self._index = index
         self.name, fields = self.market.name, self.state.pool.fields
         self.sales = get_pair_sales(self.state.app.outline, self.name, index)
         self.tokens = [fields[sale.field] for sale in self.sales]
         self._token_indices = [self.state.tokens.index(token, 1) for token in self.tokens]
         self._calls = []
         for sale, token, other in zip(self.sales, self.tokens, self.tokens[::-1], strict=True):
-            values_by_name, names = sale.build_arguments(token, 0, other), [*sale.method.parameters]
+            values_by_name = sale.build_arguments(token, 0, other)
+            names = [*sale.method.parameters]
             arguments = [values_by_name[name] for name in names]
             self._calls.append((sale.method.name, arguments, names.index(sale.amount)))
         self._rebuild_market()
@@ -98,12 +104,14 @@ class Venue:
             run = self._simulate_swap(side, units)
         except GrailError:
             return None
-        amount_in, is_free = -run.gets[side], not (run.sats or run.takes_more or run.gets[1 - side])
+        amount_in = -run.gets[side]
+        is_free = not (run.sats or run.takes_more or run.gets[1 - side])
         return Fill(units, amount_in, 0, run) if is_free and 0 <= 2 * amount_in <= units else None
 
     def changes_state(self, fill: Fill) -> bool:
         """Whether a call changes more than the app's clock."""
-        tx, names = _get_quoted_plan(fill).tx, self.state.app.plain.kinds[0].names
+        tx = _get_quoted_plan(fill).tx
+        names = self.state.app.plain.kinds[0].names
         fields = zip(names, self.state.pool.fields, tx.after[0].fields, strict=True)
         return any(a != b for name, a, b in fields if name != "last_block") or any(
             map(get_map_writes, tx.maps)
@@ -114,7 +122,9 @@ class Venue:
 
         Raises `InvalidInput` if the app treats the trader worse than it has quoted.
         """
-        plan, run, old_reserves = _get_quoted_plan(quote), quote.run, self.market.reserves
+        plan = _get_quoted_plan(quote)
+        run = quote.run
+        old_reserves = self.market.reserves
         if plan.tx.reads_sender or plan.others or plan.called or plan.coins:
             run = self._rerun_as_trader(side, quote)
             plan = _get_quoted_plan(quote._replace(run=run))
@@ -123,7 +133,8 @@ class Venue:
         for effect, arguments in collect_effects([plan]):
             effect(*arguments)
         self._rebuild_market()
-        gets, new_reserves = run.gets, run.reserves
+        gets = run.gets
+        new_reserves = run.reserves
         to_others = (
             old_reserves[0] - gets[0] - new_reserves[0],
             old_reserves[1] - gets[1] - new_reserves[1],
@@ -144,7 +155,9 @@ class Venue:
         return run
 
     def _rebuild_market(self) -> None:
-        old, holds, (first, second) = self.market, self.state.pool.holds, self._token_indices
+        old = self.market
+        holds = self.state.pool.holds
+        first, second = self._token_indices
         reserves = holds[first], holds[second]
         self._reads_height = self.state.app.plain.uses_others
         self.market = Market(
@@ -152,13 +165,15 @@ class Venue:
         )
 
     def _simulate_swap(self, side: int, units: int, sender: int = NO_SENDER) -> Run:
-        (name, arguments, amount_index), (first, second) = self._calls[side], self._token_indices
+        name, arguments, amount_index = self._calls[side]
+        first, second = self._token_indices
         arguments = [*arguments]
         arguments[amount_index] = units
         had_read, self._reads_height = self._reads_height, True  # a refusal may have read it
         plan = _Quoted(self.world, self.state, name, arguments, sender, show_prints=False)
         self._reads_height = had_read or getattr(plan.tx, "reads_height", True)
-        gets, holds = plan.gets, plan.tx.after[0].holds
+        gets = plan.gets
+        holds = plan.tx.after[0].holds
         other_deltas = gets[:-1]
         other_deltas[first] = other_deltas[second] = 0
         return Run(

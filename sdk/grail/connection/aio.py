@@ -40,7 +40,8 @@ class _AwaitableProperty:
     """A property that is read when awaited. Tab completion may drop it without a warning."""
 
     def __init__(self, blocking: object, name: str) -> None:
-        self._blocking, self._name = blocking, name
+        self._blocking = blocking
+        self._name = name
 
     def __await__(self) -> Generator[Any, None, Any]:
         return _make_coroutine(partial(getattr, self._blocking, self._name), self._name).__await__()
@@ -194,7 +195,8 @@ def _make_coroutine(call: Callable[[], Any], name: str) -> Coroutine[Any, Any, A
 
 async def _run_in_thread(call: Callable[[], Any], context_vars: Context) -> Any:
     """Run a blocking call in a thread. Its payments stay open until this task has the result."""
-    context, thread_future = CallContext(), Future[Any]()
+    context = CallContext()
+    thread_future = Future[Any]()
 
     def run_call() -> None:
         context.thread = get_ident()

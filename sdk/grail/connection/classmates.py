@@ -67,7 +67,8 @@ class Classmates:
 
     async def _send_new_names(self) -> None:
         session = self._session
-        store, chain = session.store, session.network.chain
+        store = session.store
+        chain = session.network.chain
         files = [FAUCET, *(f"{WALLETS}/{name}.json" for name in wallet_names(store))]
         wallets = [path for path in files if path not in self._sent][:MAX_NAMES_PER_REQUEST]
         tokens = [
@@ -181,8 +182,10 @@ def post_to_teacher(
     if not isinstance(payload, dict):
         raise DecodeError(f"{url}: this is not a shared network")
     if response.status_code != httpx.codes.OK:
-        title, detail = str(payload.get("title", "Refused")), str(payload.get("detail", ""))
-        detail, hint = detail.removeprefix(f"{title}: ")[:200], str(payload.get("hint", ""))[:200]
+        title = str(payload.get("title", "Refused"))
+        detail = str(payload.get("detail", ""))
+        detail = detail.removeprefix(f"{title}: ")[:200]
+        hint = str(payload.get("hint", ""))[:200]
         if title == "InvalidInput":
             raise InvalidInput(detail, hint=hint)
         raise Refused(title[:40], detail, hint=hint)

@@ -158,7 +158,9 @@ def _make_unpinned_hosts(urls: Sequence[str]) -> list[Host]:
 
 async def _download_charter(invite: Invite) -> bytes:
     """Request the charter from all of an invite's hosts at once, since most may be gone."""
-    downloads, errors, urls_without_charter = list[bytes](), list[str](), list[str]()
+    downloads = list[bytes]()
+    errors = list[str]()
+    urls_without_charter = list[str]()
 
     async def download_from(host: Host) -> None:
         async with HttpTransport([host]) as transport:
@@ -250,7 +252,8 @@ def get_active_roster(session: Session) -> Roster:
 
     Raises `FoundingInvalid` DeployMissing, DeployNotFinal or CharterDiffers.
     """
-    ledger, network = session.ledger, session.network
+    ledger = session.ledger
+    network = session.network
     if (epoch := ledger.record.deciding(ledger.height + 1)) is not None:
         return epoch.roster
     deploy = ledger.spender(network.grail_outpoint)

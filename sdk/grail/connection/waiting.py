@@ -32,7 +32,8 @@ async def wait_for_confirmations(
             if is_slow
             else REGTEST_TIMEOUT
         )
-    deadline, reported_depth = anyio.current_time() + timeout, 0
+    deadline = anyio.current_time() + timeout
+    reported_depth = 0
     with showing("confirmations", confirmations, shown=show_progress and is_slow) as step:
         while True:
             status = await session.fate(txid)

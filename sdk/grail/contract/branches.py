@@ -168,7 +168,8 @@ def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> T
 def _trace_forked_or_merged(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
     if not Correction.MERGED_BRANCHES.applies:
         return _trace_all_list_lengths(layout, name, trial=trial)
-    attempt, paths = _attempt.get(), None
+    attempt = _attempt.get()
+    paths = None
     if attempt is None or attempt.app is not layout.app:
         attempt = _CompileAttempt(layout.app, layout.app in _merging_all)
     if not attempt.merges_all and name not in plan.plans_by_layout.get(layout, {}):
@@ -200,7 +201,8 @@ def _trace_merged(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
 
 
 def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
-    merge_plan, first_error = enable_merging(layout, name), None
+    merge_plan = enable_merging(layout, name)
+    first_error = None
     trace = partial(
         trace_without_leaks, merge_plan, partial(_trace_all_list_lengths, layout, name, trial=trial)
     )
@@ -376,7 +378,8 @@ def _explore_paths(
     pending: list[tuple[bool, ...]] = [()]
     runs = Counter[tuple[int, ...]]()
     while pending:
-        decisions, inputs = pending.pop(), Trial(order_count)
+        decisions = pending.pop()
+        inputs = Trial(order_count)
         call = TracedCall(layout, inputs, decisions, trial=trial, places=places)
         try:
             call.run(name)

@@ -106,7 +106,8 @@ class Files:
 
     def compiled(self) -> CompiledCircuit:
         """Trace the action and make its verifying key, without serializing all constraints."""
-        traced, raw = self.traced, self.raw
+        traced = self.traced
+        raw = self.raw
         assert isinstance(raw, TracedBytes)  # nothing has loaded the circuit from the cache
         return CompiledCircuit(
             name=traced.spec.name,
@@ -144,7 +145,8 @@ class Files:
 
     def load_prover(self) -> groth16.Prover:
         """Load the circuit with its proving key. A cached key that is damaged is made anew."""
-        (r1cs, program), sha256 = self.made, self.raw.sha256
+        r1cs, program = self.made
+        sha256 = self.raw.sha256
         try:
             return groth16.Prover(r1cs, self._load_or_make_proving_key(r1cs, sha256), program)
         except DecodeError:
@@ -445,7 +447,8 @@ def _hash_files(*files: Path) -> bytes:
     """
     stats = [(str(path), path.stat()) for path in files]
     fingerprints = [(name, stat.st_size, stat.st_mtime_ns) for name, stat in stats]
-    store, name = Cache(), f"{hashlib.sha256(repr(fingerprints).encode()).hexdigest()}.files"
+    store = Cache()
+    name = f"{hashlib.sha256(repr(fingerprints).encode()).hexdigest()}.files"
     digest = store.load(name)
     if digest is None:
         hasher = hashlib.sha256()

@@ -105,7 +105,8 @@ class _ChunkReader(io.RawIOBase):
     """A readable file over an iterator of byte chunks."""
 
     def __init__(self, chunks: Iterator[bytes]) -> None:
-        self._chunks, self._rest = filter(None, chunks), memoryview(b"")
+        self._chunks = filter(None, chunks)
+        self._rest = memoryview(b"")
 
     def readable(self) -> bool:
         return True
@@ -130,7 +131,8 @@ def _decompress_chunks(packed: bytes) -> Iterator[bytes]:
         raise TooLarge(
             f"an app's description has {len(packed):,} bytes, expected at most {MAX_PACKED:,}"
         )
-    reader, size = _make_decompressor(packed), 0
+    reader = _make_decompressor(packed)
+    size = 0
     try:
         while not reader.eof:
             chunk = reader.decompress(packed, max_length=_CHUNK_SIZE)

@@ -72,7 +72,8 @@ class Cache:
                     self._evict_old_files()
 
     def _evict_old_files(self) -> None:
-        files, limit = [], memory.get_quota_bytes(memory.DISK_FACTOR)
+        files = []
+        limit = memory.get_quota_bytes(memory.DISK_FACTOR)
         for entry in os.scandir(self.folder):
             if _CACHE_FILE_NAME.fullmatch(entry.name):
                 with contextlib.suppress(OSError):  # another process has deleted it

@@ -65,7 +65,8 @@ class Several:
     """
 
     def __init__(self, name: str, start: Sequence[Any]) -> None:
-        self.name, self.start = name, tuple(start)
+        self.name = name
+        self.start = tuple(start)
         self.assigned: Callable[[object], Any] = Number.assigned
         """Converts an item to the declared type. `fields_of` sets it."""
         self.check_changeable: Callable[[], None] = lambda: None
@@ -142,7 +143,8 @@ class Item:
     """The descriptor of one item's field, such as `votes_0`, which aliases `votes[0]`."""
 
     def __init__(self, of: str, at: int) -> None:
-        self._of, self._at = of, at
+        self._of = of
+        self._at = at
 
     def __get__(self, coin: object, _: object = None) -> Any:
         return self if coin is None else object.__getattribute__(coin, self._of)[self._at]
@@ -165,7 +167,8 @@ class Cells(MutableSequence[Any]):
     """
 
     def __init__(self, field: Several, items: list[Any], converted: Sequence[Any]) -> None:
-        self._of, self.items = field, items
+        self._of = field
+        self.items = items
         self._converted = {
             id(item): (item, value) for item, value in zip(items, converted, strict=True)
         }

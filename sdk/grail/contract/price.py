@@ -155,7 +155,8 @@ class AgreedPrice(Price):
         x1, y1, x2, y2, x3, y3, salt, first, last, rx, ry, s, rx2, ry2, s2 = self._signed
         poseidon([x1, y1, x2, y2, x3, y3, salt]).assert_equal(key.field, WRONG_ORACLE)
         # `one` is oracle 1 if `is_first`, `other` is oracle 3 if `is_last`; otherwise oracle 2
-        is_first, is_last = Bool.checked(first), Bool.checked(last)
+        is_first = Bool.checked(first)
+        is_last = Bool.checked(last)
         (is_first | is_last).assert_true("one oracle signed twice")
         one = select(is_first, x1, x2), select(is_first, y1, y2)
         other = select(is_last, x3, x2), select(is_last, y3, y2)
@@ -183,10 +184,12 @@ class MedianPrice(AgreedPrice):
         inputs = {part: private(part) for part in cls.PARTS}
         first, second, height, *signature_parts = inputs.values()
         prices = Number.read(first), Number.read(second)
-        mean, name = ((prices[0] + prices[1]) // 2).uint, first.name.partition(".")[0]
+        mean = ((prices[0] + prices[1]) // 2).uint
+        name = first.name.partition(".")[0]
         value = Number(UInt(mean.field.named(name), mean.bound))
         price = cls(call, value, Number(UInt.awaiting(height, 32)), signature_parts)
-        price._both, price.inputs = prices, inputs
+        price._both = prices
+        price.inputs = inputs
         return price
 
     @property
@@ -251,7 +254,8 @@ class Signer:
         Raises `InvalidInput` for a price of 0, which a broken price feed may report. At that price,
         anybody could take all collateral for nothing.
         """
-        value, token_id = whole(value, "units"), 0 if of is None else of.fe
+        value = whole(value, "units")
+        token_id = 0 if of is None else of.fe
         if not 0 < value < 1 << 64:
             raise InvalidInput(
                 f"price: got {value:,}, expected 1 to 2^64 - 1",

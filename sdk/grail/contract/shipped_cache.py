@@ -23,14 +23,16 @@ from grail.protocol.charms.bundle import Bundle
 
 def load_or_compile(app: type[PooledApp]) -> tuple[Bundle, bytes]:
     """Return the bundle and the compressed description of an app of `grail.apps`."""
-    cache, name = Cache(), manifest_name(app)
+    cache = Cache()
+    name = manifest_name(app)
     with suppress(DecodeError, SpellIncorrect, TypeError, ValueError):
         bundle, packed = codec.decode(cache.load(name) or b"", max_bytes=compression.MAX_PACKED)
         return Bundle.parse(bundle), packed
     from grail.contract.pooled_compiler import describe, packed_description
 
     description = describe(app)
-    bundle, packed = description.compiled.bundle, packed_description(description)
+    bundle = description.compiled.bundle
+    packed = packed_description(description)
     cache.store(name, codec.encode([bundle.serialize(), packed]))
     return bundle, packed
 

@@ -143,7 +143,8 @@ def check_app(app: type[Pooled]) -> list[Doubt]:
     This also guards the app's prints and breakpoints, which may use any form. Returns a doubt for
     each function that has no source, and for which that matters, and for misleading forms.
     """
-    code, doubts = collect_app_code(app), list[Doubt]()
+    code = collect_app_code(app)
+    doubts = list[Doubt]()
     for _, error in find_errors(code):
         raise error
     for function in _list_compiled_functions(code):
@@ -205,8 +206,10 @@ def _find_precedence_mistakes(function: FunctionType, tree: source.FunctionNode)
 
 def _find_missing_source_risks(function: FunctionType) -> Iterator[Doubt]:
     """Yield a warning for each risk that cannot be checked without the function's source."""
-    code, referenced = function.__code__, [*source.iter_referenced_values(function)]
-    position, prefix = (code.co_filename, code.co_firstlineno), f"{code.co_name} has no source"
+    code = function.__code__
+    referenced = [*source.iter_referenced_values(function)]
+    position = (code.co_filename, code.co_firstlineno)
+    prefix = f"{code.co_name} has no source"
     if printing.uses_debug_function(code) and printing.find_print_guard(code) is None:
         message = (
             f"{prefix}, so what its `print` computes is part of the app, which gets another id"
@@ -248,7 +251,8 @@ def _check_breakpoints(function: FunctionType) -> None:
 
 def _check_bytecode(function: FunctionType) -> None:
     """Check a function without source. Its bytecode shows only some forbidden syntax."""
-    code, bytecode = function.__code__, summarize_bytecode(function.__code__)
+    code = function.__code__
+    bytecode = summarize_bytecode(function.__code__)
     constructs = [
         _FORBIDDEN_OPCODES[opname] for opname in bytecode.opnames if opname in _FORBIDDEN_OPCODES
     ]
@@ -265,7 +269,10 @@ class _FunctionChecker:
     """Checks the syntax tree of one function."""
 
     def __init__(self, function: FunctionType, tree: source.FunctionNode, code: AppCode) -> None:
-        self._function, self._tree, self._app, self._code = function, tree, code.app, code
+        self._function = function
+        self._tree = tree
+        self._app = code.app
+        self._code = code
         args = tree.args
         self._local_names = {node.arg for node in ast.walk(args) if isinstance(node, ast.arg)}
         self._local_names |= {

@@ -138,7 +138,8 @@ class Condition(Immutable):
     def __invert__(self) -> Condition:
         return Condition(name_condition(~self.yes, "~{}", self.yes))
 
-    __rand__, __ror__ = __and__, __or__
+    __rand__ = __and__
+    __ror__ = __or__
 
     def __eq__(self, other: object) -> Condition:  # type: ignore[override]
         if other is None:
@@ -215,7 +216,8 @@ class Number(Immutable):
         for callback in self._on_use:
             callback(True)
         ceiling = wide.add(self._uint, UInt((~is_zero(self._left_over)).field, 1))
-        self._paid, self._was_paid = ceiling if Correction.ONE_ROUNDING.applies else None, True
+        self._paid = ceiling if Correction.ONE_ROUNDING.applies else None
+        self._was_paid = True
         return Number(ceiling)
 
     @classmethod
@@ -249,11 +251,13 @@ class Number(Immutable):
             return signs.record_scaling(Signed(as_signed(self) * as_signed(other)), self, other)
         return Number(wide.multiply(self.uint, as_number(other).uint))
 
-    __radd__, __rmul__ = __add__, __mul__
+    __radd__ = __add__
+    __rmul__ = __mul__
 
     def __sub__(self, other: object) -> Number:
         if _is_any_signed(self, other):
-            a, b = as_signed(self), as_signed(other)
+            a = as_signed(self)
+            b = as_signed(other)
             return signs.record_difference(a.unchecked, b.unchecked, Signed(a - b))
         right = as_number(other).uint
         signs.record_difference(self.element, right.unchecked, None)
@@ -285,7 +289,8 @@ class Number(Immutable):
     def __rdivmod__(self, other: object) -> tuple[Number, Number]:
         return divide(other, self)
 
-    __pow__, __rpow__ = powers.raise_to_power, powers.reject_symbolic_exponent
+    __pow__ = powers.raise_to_power
+    __rpow__ = powers.reject_symbolic_exponent
     __lshift__, __rlshift__, __rshift__, __rrshift__ = powers.make_shift_operators(
         _require_unsigned_below
     )
@@ -432,8 +437,11 @@ class Signed(Number):
         return Signed(SInt.of(self.sint.parts()[1]))
 
 
-Wide.__name__, Signed.__name__ = "U128", "I64"
-Number.__qualname__, Wide.__qualname__, Signed.__qualname__ = "U64", "U128", "I64"
+Wide.__name__ = "U128"
+Signed.__name__ = "I64"
+Number.__qualname__ = "U64"
+Wide.__qualname__ = "U128"
+Signed.__qualname__ = "I64"
 
 NUMBERS: Mapping[str, type[Number]] = {
     number_class.__name__: number_class for number_class in (Number, Wide, Signed)
@@ -592,7 +600,9 @@ if TYPE_CHECKING:
     U128 = int
     I64 = int
 else:
-    U64, U128, I64 = Number, Wide, Signed
+    U64 = Number
+    U128 = Wide
+    I64 = Signed
 
 
 def _check_constant_fits(value: object, type_: type[Number], capacity: str) -> None:
@@ -673,7 +683,8 @@ def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, N
     """
     if _is_any_signed(left, right):
         return _exact_divmod(left, 1, right)
-    a, b = as_number(left).uint, as_number(right).uint
+    a = as_number(left).uint
+    b = as_number(right).uint
     if probing_empty_slots.get() and a.field.is_constant and not a.field.value:
         return as_number(0), as_number(0)
     is_constant = b.field.is_constant
@@ -793,7 +804,8 @@ def where(condition: bool, if_true: Any, if_false: Any) -> Any:
     if _is_any_signed(if_true, if_false):
         sides = as_signed(if_true), as_signed(if_false)
         return cast(U64, Signed(signed.select_sint(as_condition(condition).yes, *sides)))
-    a, b = as_number(if_true).uint, as_number(if_false).uint
+    a = as_number(if_true).uint
+    b = as_number(if_false).uint
     selector = as_condition(condition).yes
     chosen = select(selector, a.field, b.field)
     if not selector.field.is_constant:

@@ -80,7 +80,8 @@ def _doublings(double: Callable[[int], int]) -> Iterator[Tried]:
                 pool, net.zkbtc, amount_in, least=net.pool(pool).quote(net.zkbtc, amount_in).taken
             )
             after = net.pool(pool).reserves
-        (x, y), (x2, y2) = before.values(), after.values()
+        x, y = before.values()
+        x2, y2 = after.values()
         ratio = (x2 / y2) / (x / y)
         label = f"{sats:,} sats in the pool, you pay {amount_in:,}: the price doubles"
         is_doubled = 1.97 < ratio < 2.03

@@ -19,7 +19,8 @@ from grail.errors import GrailError
 PACKAGE_FOLDER = str(Path(__file__).parents[1])
 """The folder of this project's code. In a traceback, code outside it counts as the student's."""
 
-PASS_MARK, FAIL_MARK = "\N{CHECK MARK}", "\N{BALLOT X}"
+PASS_MARK = "\N{CHECK MARK}"
+FAIL_MARK = "\N{BALLOT X}"
 
 
 @dataclass(frozen=True)

@@ -47,10 +47,8 @@ def open_bank(net: LocalConnection, alice: Wallet, bob: Wallet) -> tuple[Bank, g
 
 def _falls(falls_at: Callable[[int, int], float]) -> Iterator[Tried]:
     for debt, collateral in ((70_000, 1_000_000), (20_000, 400_000), (1_500_000, 20_000_000)):
-        answer, expected = (
-            normalize_answer(falls_at(debt, collateral)),
-            debt * 100_000_000 * 100 // (collateral * 80),
-        )
+        answer = normalize_answer(falls_at(debt, collateral))
+        expected = debt * 100_000_000 * 100 // (collateral * 80)
         is_close = is_finite_number(answer) and abs(answer - expected) <= expected / 1_000
         problem = (
             "" if is_close else f"{describe_return_value(answer)}; the right answer is {expected:,}"
@@ -85,7 +83,8 @@ def _safe(safe: Callable[[int, int], float]) -> Iterator[Tried]:
             if not is_finite_number(answer):
                 yield Tried(label, f"{describe_return_value(answer)}, expected a number of dollars")
                 continue
-            dollars, problem = int(answer), ""
+            dollars = int(answer)
+            problem = ""
             price_after_fall = PRICE * (100 - fall) // 100
             try:
                 with net.undo():

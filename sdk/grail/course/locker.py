@@ -60,7 +60,8 @@ class Locker(Renderable):
     """
 
     def __init__(self, door: int, forgotten: int = 0) -> None:
-        self.door, self.forgotten = whole(door, ""), forgotten
+        self.door = whole(door, "")
+        self.forgotten = forgotten
 
     def _title(self) -> str:
         return f"a locker with {self.door:,} on its door"
@@ -106,10 +107,8 @@ def _opened(locker: Locker, x: int, a: int, b: int) -> Iterator[Tried]:
     for number, line in locker.lines.items():
         left_side, _, right_side = line.partition(" == ")
         substitution = " ".join(str(values.get(word, word)) for word in left_side.split())
-        actual, expected = (
-            _evaluate_expression(left_side, values),
-            _evaluate_expression(right_side, values),
-        )
+        actual = _evaluate_expression(left_side, values)
+        expected = _evaluate_expression(right_side, values)
         problem = "" if actual == expected else f"{substitution} is {actual}, and not {expected}"
         all_hold = all_hold and not problem
         yield Tried(f"line {number}: {line}", problem)

@@ -54,7 +54,8 @@ def _expect_balance(label: str, wallet: Wallet, token: str, units: int) -> Tried
 def _find_missing_actions(app: type[PooledApp], **actions: str) -> Iterator[Tried]:
     """The actions that the student's class lacks, or that have the wrong parameters."""
     for name, parameter in actions.items():
-        method, header = getattr(app, name, None), f"def {name}(self, tx{parameter}):"
+        method = getattr(app, name, None)
+        header = f"def {name}(self, tx{parameter}):"
         if method is None or not is_action(method):
             problem = f"begin with @action, and below it {header}"
             yield Tried(f"the class has an action {name}", problem)

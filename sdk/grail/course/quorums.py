@@ -129,7 +129,8 @@ def _beliefs(**beliefs: bool) -> Iterator[Tried]:
         _stop_operators(net, 5)
         outcomes["five_switched_off_stop_it"] = not _can_operators_sign(net)
     for name, statement in STATEMENTS.items():
-        answer, expected = beliefs.get(name), outcomes[name]
+        answer = beliefs.get(name)
+        expected = outcomes[name]
         truth = statement.format("can" if expected else "cannot")
         if answer is expected:
             yield Tried(truth)

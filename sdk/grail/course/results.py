@@ -92,7 +92,8 @@ def _read_results_file(path: Path) -> tuple[str, dict[str, Any]]:
         content = None
     student = ""
     if isinstance(content, dict) and isinstance(content.get("student"), str):
-        student, content = content["student"][:MAX_NAME_LENGTH], content.get("results")
+        student = content["student"][:MAX_NAME_LENGTH]
+        content = content.get("results")
     if not isinstance(content, dict) or not all(
         isinstance(result, dict) and isinstance(result.get("tries", 0), int)
         for result in content.values()
@@ -226,7 +227,8 @@ def collect(folder: str | Path) -> ClassResults:
     student without results gets an empty row. Two files with one student's name get two rows,
     and each row names its file. The files of several students in one subfolder get their own rows.
     """
-    students, unread = dict[str, dict[str, Any]](), dict[str, str]()
+    students = dict[str, dict[str, Any]]()
+    unread = dict[str, str]()
     own_name = Path(folder).resolve().name
     folders = {entry.name for entry in Path(folder).glob("*/")}
     paths = sorted(entry for entry in Path(folder).rglob("*.json") if _has_results(entry))

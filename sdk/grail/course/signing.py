@@ -60,10 +60,8 @@ def _can_both_reach_quorum(count: int, quorum: int, liars: int) -> bool:
 
 def _lied(liars: Callable[[int, int], int]) -> Iterator[Tried]:
     for count, quorum in ((16, 12), (4, 3), (7, 5), (5, 5)):
-        label, answer = (
-            f"{count} operators, {quorum} must vote",
-            normalize_answer(liars(count, quorum)),
-        )
+        label = f"{count} operators, {quorum} must vote"
+        answer = normalize_answer(liars(count, quorum))
         problem = ""
         if type(answer) is not int or not 0 <= answer <= count:
             problem = f"{describe_return_value(answer)}, expected 0 to {count}"

@@ -135,7 +135,8 @@ def _make_comparison_method(op: Callable[[Any, Any], Any]) -> Any:
         gaps = self.gaps
         if _is_integer_operand(other):
             other = self._broadcast_operand(other)
-            gaps, other = gaps | other.gaps, other.numbers
+            gaps = gaps | other.gaps
+            other = other.numbers
         mask = np.asarray(op(self.numbers, other), bool)
         return pd.arrays.BooleanArray(mask, gaps.copy()) if gaps.any() else mask
 
@@ -220,7 +221,8 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
         return type(self)(self.numbers[key], self.gaps[key])
 
     def __setitem__(self, key: Any, value: Any) -> None:
-        key, is_sequence = pd.api.indexers.check_array_indexer(self, key), np.ndim(value) > 0
+        key = pd.api.indexers.check_array_indexer(self, key)
+        is_sequence = np.ndim(value) > 0
         source = self._from_sequence(value if is_sequence else [value])
         if source.numbers.dtype == object:
             self.numbers = self.numbers.astype(object)
@@ -311,7 +313,8 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
         compact = self.copy()
         if compact.numbers.dtype != object:
             return compact.astype("Int64").__arrow_array__(type)
-        pa, digits = import_module("pyarrow"), len(str(self._find_max_magnitude()))
+        pa = import_module("pyarrow")
+        digits = len(str(self._find_max_magnitude()))
         if digits > _MAX_DIGITS[1]:
             raise OverflowError(
                 f"got a number of {digits} digits, expected at most {_MAX_DIGITS[1]}: convert "
@@ -378,7 +381,8 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
 
     def _sum_groups_exactly(self, how: str, groups: dict[str, Any]) -> Any:
         """Add 31 bits of each value at a time, so that no sum overflows."""
-        magnitudes, signs = abs(self).numbers, np.where(self.numbers < 0, -1, 1)
+        magnitudes = abs(self).numbers
+        signs = np.where(self.numbers < 0, -1, 1)
         total: Any = 0
         for shift in range(0, self._find_max_magnitude().bit_length() or 1, 31):
             limb = (magnitudes >> shift & (1 << 31) - 1).astype(np.int64) * signs

@@ -126,9 +126,11 @@ def draw_coin_bands(inputs: Sequence[CoinBand], outputs: Sequence[CoinBand]) -> 
 def _draw_band(
     start: tuple[int, float], end: tuple[int, float], thickness: float, css_class: str
 ) -> Html:
-    (x1, y1), (x2, y2) = start, end
+    x1, y1 = start
+    x2, y2 = end
     middle = (x1 + x2) / 2
     upper_edge = f"M{x1},{y1:.1f} C{middle},{y1:.1f} {middle},{y2:.1f} {x2},{y2:.1f}"
-    start_bottom, end_bottom = y1 + thickness, y2 + thickness
+    start_bottom = y1 + thickness
+    end_bottom = y2 + thickness
     lower_edge = f"V{end_bottom:.1f} C{middle},{end_bottom:.1f} {middle},{start_bottom:.1f} {x1},{start_bottom:.1f}Z"
     return tag("path", d=upper_edge + lower_edge, class_=css_class)

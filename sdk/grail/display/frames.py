@@ -95,7 +95,8 @@ def plot_columns(table: Any, names: Iterable[str], *, x: str | None = None, **st
     without matplotlib.
     """
     import_optional("matplotlib", "a plot")
-    names, numeric_names = list(names), list_numeric_columns(table)
+    names = list(names)
+    numeric_names = list_numeric_columns(table)
     invalid_names = [name for name in [*names, *[x] * (x is not None)] if name not in numeric_names]
     if invalid_names or not names:
         raise InvalidInput(

@@ -109,7 +109,8 @@ class Terms:
 
 def check_delay(delay: int) -> None:
     """Raise `InvalidInput` unless an escrow can have this delay in blocks."""
-    minimum, maximum = addresses.MIN_RECOVERY, addresses.MAX_RECOVERY
+    minimum = addresses.MIN_RECOVERY
+    maximum = addresses.MAX_RECOVERY
     if not minimum <= delay <= maximum:
         raise InvalidInput(f"delay of {delay} blocks, expected {minimum} to {maximum}")
 
@@ -221,7 +222,9 @@ def draft_take_back(
     purse pays the fee. Raises `InvalidInput` before `take_back_at` or for another owner's escrow,
     and `InsufficientFunds` if the fee cannot be paid.
     """
-    coin, terms, unlock_height = escrow.coin, escrow.terms, escrow.take_back_at
+    coin = escrow.coin
+    terms = escrow.terms
+    unlock_height = escrow.take_back_at
     if account.internal_key != terms.user_key:
         raise InvalidInput(f"wallet {account.name!r} does not hold the escrow's recovery key")
     if unlock_height is None or context.height < unlock_height:

@@ -88,7 +88,8 @@ DryRunner = Callable[[Callee, bytes], DryRunResult]
 
 def resolve_callee(app: Any, request: Invoke | Child, outcome: Outcome) -> Callee:
     """Return the app, method and inputs that a request calls. Raises `Unsatisfied`."""
-    route, transit = request.route, app.transit
+    route = request.route
+    transit = app.transit
     *outer_callers, caller = (
         other_apps.follow_route(app, route[:depth]) for depth in range(len(route) + 1)
     )
@@ -145,7 +146,9 @@ class DraftAppResolver:
     """Supplies a call's inputs from other apps, and records them in `met` for a trace."""
 
     def __init__(self, app: Any, foreign: Mapping[str, Coin], dry_run: DryRunner) -> None:
-        self._app, self._foreign, self._dry_run = app, foreign, dry_run
+        self._app = app
+        self._foreign = foreign
+        self._dry_run = dry_run
         self.met = ReplayResolver({}, {})
 
     def __call__(
@@ -174,7 +177,8 @@ class DraftAppResolver:
         return {request.prefix + name: number % MODULUS for name, number in inputs.items()}
 
     def _make_child_inputs(self, child: Any) -> dict[str, int]:
-        token, owner = child.contract.token.fe, script_fe(child.script)
+        token = child.contract.token.fe
+        owner = script_fe(child.script)
         scope = child.contract.fe, fe(child.context.network.id)
         context = CallContext(token, owner, {}, {})
         self.met.children[child.description.name] = ResolvedApp(None, None, (), scope, context)
@@ -182,7 +186,8 @@ class DraftAppResolver:
 
     def _dry_run_cached(self, callee: Callee, sender: bytes) -> DryRunResult:
         """Run a callee only once, or the work would double with each app in a chain of calls."""
-        app, transit = callee.app, callee.app.transit
+        app = callee.app
+        transit = callee.app.transit
         key = app.contract, transit.callers, callee.method.name, *callee.private.values()
         if (result := transit.tried.get(key)) is None:
             if len(transit.tried) + 1 >= MAX_CONTRACTS:
@@ -197,7 +202,8 @@ class DraftAppResolver:
     def _make_invoke_inputs(
         self, request: Invoke, outcome: Outcome, callee: Callee
     ) -> dict[str, int]:
-        app, path = self._app, outcome.way
+        app = self._app
+        path = outcome.way
         try:
             callee_outcome, released = self._dry_run_cached(
                 callee, other_apps.follow_route(app, request.route).script

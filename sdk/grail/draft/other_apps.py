@@ -140,7 +140,8 @@ def check_read_order(calls: Sequence[tuple[AppLike, ExecutionPath]]) -> None:
     """Raise `InvalidInput` if no order of a transaction's actions agrees with their reads."""
     calls_by_contract = {app.contract: (app, path) for app, path in calls}
     callers = dict[Contract, Contract | None].fromkeys(calls_by_contract)
-    reads, invoked = [], []
+    reads = []
+    invoked = []
     for app, path in calls:
         if app.transit is not None and app.transit.callers:
             callers[app.contract] = app.transit.callers[-1]

@@ -89,7 +89,8 @@ class Handler:
         """
         if (self.events and self.events.id) != (old.events and old.events.id):
             return False
-        new_function, old_function = inspect.unwrap(self.function), inspect.unwrap(old.function)
+        new_function = inspect.unwrap(self.function)
+        old_function = inspect.unwrap(old.function)
         if (
             not (inspect.isfunction(new_function) and inspect.isfunction(old_function))
             or new_function is old_function
@@ -186,7 +187,8 @@ class Subscription:
 
     def begin(self) -> None:
         """Give a new handler its cursor. An earlier `since` rewinds a keyed handler's cursor."""
-        cursors, height = self.backend.progress.state.cursors, self.backend.height
+        cursors = self.backend.progress.state.cursors
+        height = self.backend.height
         self._failed.clear()
         if self.since is not None:
             cursor = cursors.setdefault(self.id, Cursor(self.since, self.since))
@@ -204,7 +206,8 @@ class Subscription:
         cursor = self.cursor
         if not cursor.call or self.feed.get_confirmations(cursor.call) is not None:
             return
-        call, height = cursor.call, cursor.height
+        call = cursor.call
+        height = cursor.height
         cursor.call, cursor.height = "", max(cursor.start, height - BLOCKS_PER_DAY)
         if height > cursor.start:
             raise Reorganised(
@@ -215,7 +218,8 @@ class Subscription:
 
     def iter_due_events(self, tip: int) -> Iterator[Delivery]:
         """Yield the events to handle at the height `tip`: first the repeats, then the new ones."""
-        cursor, feed = self.cursor, self.feed
+        cursor = self.cursor
+        feed = self.feed
         self._reconcile_payments()
         # Blocks may arrive during a round, but all positions must count from the same last call.
         max_height = tip + 1 - self.confirmations
@@ -241,7 +245,8 @@ class Subscription:
                     oldest = cursor.delivered.pop(next(iter(cursor.delivered)))
                     cursor.start = max(cursor.start, oldest)
             cursor.due += new_ids
-            cursor.call, cursor.height = call, height
+            cursor.call = call
+            cursor.height = height
             yield from self._iter_deliveries(new_ids, index, action)
 
     def _iter_deliveries(

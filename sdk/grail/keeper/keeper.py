@@ -47,11 +47,14 @@ class Keeper(StaysHere, Renderable):
     """
 
     def __init__(self, wallet: Any, backend: Backend) -> None:
-        self.wallet, self._backend = wallet, backend
+        self.wallet = wallet
+        self._backend = backend
         self._handlers: list[Handler] = []
         self._current = self._itself = Handler("the keeper", self.step)
         self._failures: dict[tuple[str, str], Failure] = {}
-        self._rounds, self._outage, self._is_stopped = 0, "", False
+        self._rounds = 0
+        self._outage = ""
+        self._is_stopped = False
         self._log: LineCallback | None = None  # set while `run` makes the rounds
         self._in_round = threading.Lock()
         self._instance = secrets.token_hex(8)
@@ -109,7 +112,8 @@ class Keeper(StaysHere, Renderable):
             def reward(event, once):
                 erin.pay(1_000, event.sender, once=once)
         """
-        confirmations, since = whole(confirmations, "blocks"), limit(since, "blocks")
+        confirmations = whole(confirmations, "blocks")
+        since = limit(since, "blocks")
         if confirmations < 1:
             raise InvalidInput(
                 f"confirmations: got {confirmations}, expected at least 1",
@@ -191,7 +195,9 @@ class Keeper(StaysHere, Renderable):
             keeper.run(log=logging.getLogger("keeper").info)
         """
         self._check_running()
-        self._log, last_tip, pause = log or partial(print, flush=True), None, 0.0
+        self._log = log or partial(print, flush=True)
+        last_tip = None
+        pause = 0.0
         try:
             while not self._is_stopped:
                 tip = self._backend.poll_tip()
@@ -254,7 +260,8 @@ class Keeper(StaysHere, Renderable):
         if self._is_stopped or not self._in_round.acquire(blocking=False):
             return True
         try:
-            previous_outage, self._outage = self._outage, ""
+            previous_outage = self._outage
+            self._outage = ""
             with block_hooks.pause_hooks():
                 outcome = self._run_catching_errors(self._itself, self._run_handlers)
             if self._outage and (self._log or not previous_outage):

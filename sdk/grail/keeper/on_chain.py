@@ -59,8 +59,11 @@ class ChainFeed:
     """See `Feed`. A call's id is the outpoint of the app's main UTXO after that call."""
 
     def __init__(self, app: AsyncDeployedApp, portal: Portal) -> None:
-        self._app, self._ledger, self.portal = app, app.session.ledger, portal
-        self.id, self.name = str(app.contract), app.name
+        self._app = app
+        self._ledger = app.session.ledger
+        self.portal = portal
+        self.id = str(app.contract)
+        self.name = app.name
 
     @_run_in_event_loop
     def list_calls_after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
@@ -99,7 +102,9 @@ class OnChain:
     """See `Backend`."""
 
     def __init__(self, wallet: AsyncWallet, portal: Portal) -> None:
-        self._wallet, self._session, self.portal = wallet, wallet.session, portal
+        self._wallet = wallet
+        self._session = wallet.session
+        self.portal = portal
         self.owner: object = wallet.session
         self.hooks = portal.hooks
         # A wallet may have several names, so its script names the file.
@@ -202,7 +207,8 @@ class OnChain:
         )
 
     async def _finish_or_cancel(self, txid: Txid, start_height: int) -> None:
-        session, outbox = self._session, self._session.outbox
+        session = self._session
+        outbox = self._session.outbox
         await session.refresh()
         if (job := outbox.pending.get(txid)) is None:
             return

@@ -28,7 +28,8 @@ def load_setup_function(module: ModuleType, file: str, raw_arguments: Sequence[s
     if not callable(function):
         hint = "add its handlers inside `def setup(keeper, net):`"
         raise InvalidInput(f"{file} has no function setup", hint=hint)
-    arguments, signature = _parse_named_arguments(raw_arguments), inspect.signature(function)
+    arguments = _parse_named_arguments(raw_arguments)
+    signature = inspect.signature(function)
     try:
         signature.bind("keeper", "net", **arguments)
     except TypeError as exc:

@@ -71,7 +71,8 @@ class KeeperProgress:
 
 
 def _parse_cursor(body: dict[str, Any]) -> Cursor:
-    start, height = _require_type(body["start"], int), _require_type(body["height"], int)
+    start = _require_type(body["start"], int)
+    height = _require_type(body["height"], int)
     payments = {event: _require_strings(keys) for event, keys in body["payments"].items()}
     delivered = {
         call: _require_type(call_height, int) for call, call_height in body["delivered"].items()
@@ -102,7 +103,9 @@ class ProgressFile:
     def __init__(
         self, path: str, read: Callable[[], bytes | None], write: Callable[[bytes], None]
     ) -> None:
-        self._path, self._read, self._write = path, read, write
+        self._path = path
+        self._read = read
+        self._write = write
         self._raw: bytes | None = None
         self.state = KeeperProgress()
 

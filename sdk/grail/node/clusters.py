@@ -38,7 +38,8 @@ async def serve_cluster_request(node: Node, body: bytes) -> bytes:
     Raises `DecodeError` or `Unavailable`.
     """
     txids = [read(Txid, codec.decode(body, max_bytes=64), PATH)]
-    cluster, size = list[tuple[int, bytes]](), 0
+    cluster = list[tuple[int, bytes]]()
+    size = 0
     for txid in txids:
         try:
             entry, raw = await node.getmempoolentry(txid), await node.getrawtransaction(txid)

@@ -183,7 +183,8 @@ def _find_sync_problems(chain_info: Fields, chain: Chain) -> list[_NodeProblem]:
         problems.append(
             _NodeProblem("it deletes old blocks", "start it once with -prune=0 -reindex")
         )
-    height, headers = chain_info.uint("blocks"), chain_info.uint("headers")
+    height = chain_info.uint("blocks")
+    headers = chain_info.uint("headers")
     if headers - height > BLOCKS_BEHIND:
         problems.append(
             _NodeProblem(f"it is still syncing, at block {height:,} of {headers:,}", "wait for it")
@@ -204,7 +205,8 @@ async def _find_txindex_problems(node: Node, chain_info: Fields) -> list[_NodePr
     if not indexes.has("txindex"):
         return [_NodeProblem("it has no index of transactions", "start it with -txindex=1")]
     index = Fields("getindexinfo", indexes.get("txindex"))
-    index_height, tip = index.uint("best_block_height"), chain_info.uint("blocks")
+    index_height = index.uint("best_block_height")
+    tip = chain_info.uint("blocks")
     if index.flag("synced") or index_height >= tip:
         return []
     return [

@@ -197,7 +197,9 @@ def _iter_coin_options(coins: Sequence[Coin], kind: str) -> Iterator[tuple[str, 
 
 
 def _render_parameter_field(parameter: Parameter, coins: Sequence[Coin]) -> Html:
-    name, label, kind = f"arguments.{parameter.name}", parameter.name, parameter.kind
+    name = f"arguments.{parameter.name}"
+    label = parameter.name
+    kind = parameter.kind
     default = {} if parameter.default is None else {"value": str(parameter.default)}
     if kind in ("coin", "escrow"):
         select_attributes = {"multiple": ""} if parameter.list else {}

@@ -113,7 +113,8 @@ def render_map_sections(state: CoinView) -> Iterator[Html]:
     for name, view in state.fields.items():
         if not is_map(view):
             continue
-        head, rows = ["key" if isinstance(view, MapView) else "member"], []
+        head = ["key" if isinstance(view, MapView) else "member"]
+        rows = []
         for key, value in islice(iter_map_entries(view), MAX_ROWS):
             parts = vars(value) if isinstance(value, Record) else {"value": value}
             parts = parts if isinstance(view, MapView) else {}

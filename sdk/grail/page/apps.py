@@ -59,7 +59,8 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
         supply = sum(
             units(coin.charms, contract.token) for coin in session.ledger.holders(contract.token)
         )
-        kind, name = classify_contract(session, contract, pools), format_app_name(session, contract)
+        kind = classify_contract(session, contract, pools)
+        name = format_app_name(session, contract)
         holdings = _format_coin_totals(session, _list_guarded_coins(session, contract))
         pair = " and ".join(map(abbreviate_id, pools.get(contract, ())))
         kind_label = f"exchange of {pair}" if pair else KIND_LABELS.get(kind, kind)
@@ -120,7 +121,8 @@ async def render_app_page(request: PageRequest) -> PageResponse:
 
 
 def _render_holders(session: Session, contract: Contract) -> Iterator[Html]:
-    outputs, total = Outputs(session.ledger, session.labels), Counter[str]()
+    outputs = Outputs(session.ledger, session.labels)
+    total = Counter[str]()
     learn_owners(session.labels, session.network.chain)
     for coin in session.ledger.holders(contract.token):
         owner = outputs.part(coin.outpoint, coin.output, coin.charms).whose
@@ -147,10 +149,13 @@ async def _render_app_sections(request: PageRequest, contract: Contract) -> list
         deployed_app = await find_app(session, contract)
     except GrailError as exc:
         return [section("state", tag("p", f"{exc}. {exc.hint}"))]
-    state, positions = await deployed_app.state(), await deployed_app.positions()
-    api_app, history = to_api_app(deployed_app), await fetch_recent_steps(deployed_app, MAX_ACTIONS)
+    state = await deployed_app.state()
+    positions = await deployed_app.positions()
+    api_app = to_api_app(deployed_app)
+    history = await fetch_recent_steps(deployed_app, MAX_ACTIONS)
     coins = [*map(to_api_coin, positions), *await _fetch_foreign_coins(deployed_app)]
-    exchange, swap_forms = await summarize_exchange(deployed_app), list[Html]()
+    exchange = await summarize_exchange(deployed_app)
+    swap_forms = list[Html]()
     if exchange is None:
         state_html = app_state.render_state_section(state, positions, api_app.id)
         charts = [*app_state.render_chart_section(request, state, history, {})]
@@ -216,7 +221,8 @@ async def _render_app_sections(request: PageRequest, contract: Contract) -> list
 
 async def _fetch_foreign_coins(app: AsyncDeployedApp) -> list[ApiCoin]:
     """The coins of the apps that fields name, if a method takes one, such as `box.Locker`."""
-    methods, coins = app.description.methods.values(), list[ApiCoin]()
+    methods = app.description.methods.values()
+    coins = list[ApiCoin]()
     app_fields = {
         t.field
         for method in methods

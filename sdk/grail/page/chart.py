@@ -7,7 +7,11 @@ from fractions import Fraction
 
 from grail.display import Html, tag
 
-WIDTH, HEIGHT, TOP, BOTTOM, EDGE = 400, 170, 22, 38, 5
+WIDTH = 400
+HEIGHT = 170
+TOP = 22
+BOTTOM = 38
+EDGE = 5
 
 ChartPoint = tuple[int | None, int | Fraction]
 """The height of an action's block (None if unconfirmed), and the number after the action."""
@@ -25,7 +29,9 @@ def format_figure(number: int | Fraction) -> str:
 def render_chart(name: str, points: Sequence[ChartPoint]) -> Html:
     """Render one or more points as an SVG step chart, evenly spaced, the oldest on the left."""
     numbers = [number for _, number in points]
-    low, high, floor = min(numbers), max(numbers), HEIGHT - BOTTOM
+    low = min(numbers)
+    high = max(numbers)
+    floor = HEIGHT - BOTTOM
     step = (WIDTH - 2 * EDGE) / len(points)
 
     def scale_y(number: int | Fraction) -> float:

@@ -53,9 +53,13 @@ async def set_mining_permission(request: PageRequest) -> str:
 
 
 def _render_mining_switch(*, allowed: bool) -> list[Html]:
-    status, miners, button = ("Only you may mine.", "everybody", "Let students mine")
+    status = "Only you may mine."
+    miners = "everybody"
+    button = "Let students mine"
     if allowed:
-        status, miners, button = ("Everybody may mine.", "teacher", "Stop students from mining")
+        status = "Everybody may mine."
+        miners = "teacher"
+        button = "Stop students from mining"
     choice = tag("button", button, name="who", value=miners)
     return [tag("p", status), tag("form", choice, action="class/mining", method="post")]
 

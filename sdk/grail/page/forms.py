@@ -74,10 +74,8 @@ def render_slippage_field(*, is_visible: bool = True) -> Html:
     """A field for the slippage in percent. If it is hidden, a preview with a limit reveals it."""
     value = f"{SLIPPAGE / 100:g}"
     control = tag("input", name="slippage", value=value, inputmode="decimal", data_percent="")
-    label, extra_class = (
-        tag("span", "Slippage ", tag("small", "%")),
-        "" if is_visible else " unneeded",
-    )
+    label = tag("span", "Slippage ", tag("small", "%"))
+    extra_class = "" if is_visible else " unneeded"
     return tag("label", label, control, class_=f"slippage{extra_class}", data_own="")
 
 
@@ -128,7 +126,8 @@ def render_toolbar(session: Session, viewed_wallet: str = "") -> Html:
 
     `viewed_wallet` is the wallet whose own view this is.
     """
-    names, ledger = wallet_names(session.store), session.ledger
+    names = wallet_names(session.store)
+    ledger = session.ledger
     options = [tag("option", name, value=name) for name in names]
     select = tag("select", *options, id="wallet", data_viewed=viewed_wallet, autocomplete="off")
     wallet_controls = [tag("label", "Act as ", select), tag("span", id="holds", data_own="")]

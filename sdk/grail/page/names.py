@@ -33,7 +33,8 @@ def abbreviate_id(name: str) -> str:
 
 def find_view_path(session: Session, name: str) -> str:
     """The path of the view for a wallet, a token, an app or an address; "" if there is none."""
-    labels, hrp = session.labels, session.network.chain.hrp
+    labels = session.labels
+    hrp = session.network.chain.hrp
     learn_owners(labels, session.network.chain)
     if name == VAULT:
         return "apps/zkBTC"
@@ -60,7 +61,8 @@ def resolve_search(session: Session, text: str) -> str:
     hash or txid.
     """
     text = pasted(text)
-    ledger, number = session.ledger, text.replace(",", "")
+    ledger = session.ledger
+    number = text.replace(",", "")
     if number.isdecimal() and len(number) < MIN_PREFIX_DIGITS + 2 and int(number) <= ledger.height:
         return f"blocks/{int(number)}"
     prefix = text.lower().partition(":")[0]

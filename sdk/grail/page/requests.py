@@ -52,11 +52,9 @@ def _render_roster(
     """Whether the operators can sign now, and each one's status, with a button on a devnet."""
     quorum = request.session.context().roster.quorum
     members = {member.name: member for member in roster.members} if roster else {}
-    can_switch, rows, signer_count = (
-        get_operator_controls(request.network) is not None,
-        list[list[str]](),
-        0,
-    )
+    can_switch = get_operator_controls(request.network) is not None
+    rows = list[list[str]]()
+    signer_count = 0
     for name, is_up in reachable.items():
         member = members.get(name)
         can_sign = is_up and not (member and (member.cut_off or member.guilty))

@@ -112,7 +112,8 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
             f"no transaction {txid} is on this network",
             hint="check whether the network was reset since you got this txid",
         )
-    height, flow = ledger.confirmed_at(txid), flow_of(tx, ledger, session.labels)
+    height = ledger.confirmed_at(txid)
+    flow = flow_of(tx, ledger, session.labels)
     depth = ledger.confirmations(txid)
     finality = "final" if depth >= session.network.k else f"final when {session.network.k} deep"
     location = "no block yet"

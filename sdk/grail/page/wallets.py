@@ -64,7 +64,8 @@ async def render_wallets_page(request: PageRequest) -> PageResponse:
 
 async def render_wallet_page(request: PageRequest) -> PageResponse:
     """One wallet: its address, its balance, and its transactions."""
-    session, name = request.session, request.named["name"]
+    session = request.session
+    name = request.named["name"]
     await session.refresh()
     local_wallet = open_local_wallet(session, name)
     holdings = await local_wallet.balance()
@@ -88,10 +89,8 @@ def _render_wallet_forms(
     session: Session, api_wallet: Wallet, traded_tokens: Iterable[App]
 ) -> Iterator[Html]:
     """The forms by which this wallet gets and spends money."""
-    wallet_field, sats_field = (
-        render_hidden_field("wallet", api_wallet.name),
-        render_amount_field("sats", "Amount", "sats"),
-    )
+    wallet_field = render_hidden_field("wallet", api_wallet.name)
+    sats_field = render_amount_field("sats", "Amount", "sats")
     tokens = [(holding.id, unit(abbreviate_id(holding.name))) for holding in api_wallet.tokens]
     if session.mines:
         form_html = render_form(
@@ -150,7 +149,8 @@ def _render_wallet_forms(
 
 def _render_pending_deposit(session: Session, wallet_field: Html, deposit: Deposit) -> Html:
     """A deposit that waits, with a button for its next step."""
-    name, deposit_field = deposit.outpoint, render_hidden_field("deposit", deposit.outpoint)
+    name = deposit.outpoint
+    deposit_field = render_hidden_field("deposit", deposit.outpoint)
     if deposit.blocks_needed:
         status = f"{deposit.confirmations} of {session.network.k} blocks deep"
         step = render_mine_button(f"mine-{name}", deposit.blocks_needed, "pegged")
@@ -171,7 +171,8 @@ def _render_pending_deposit(session: Session, wallet_field: Html, deposit: Depos
 
 async def render_address_page(request: PageRequest) -> PageResponse:
     """An address: its coins and transactions."""
-    session, text = request.session, request.named["address"]
+    session = request.session
+    text = request.named["address"]
     await session.refresh()
     script = addresses.from_address(text, session.network.chain.hrp)
     learn_owners(session.labels, session.network.chain)
@@ -187,7 +188,8 @@ async def render_address_page(request: PageRequest) -> PageResponse:
 
 def _render_coins_and_history(request: PageRequest, script: bytes) -> Iterator[Html]:
     """The coins at a script, and the transactions that paid it or spent from it."""
-    coins, empty_text = request.session.ledger.coins(script), "None now."
+    coins = request.session.ledger.coins(script)
+    empty_text = "None now."
     if not request.session.ledger.is_watched(script):
         empty_text = "None with tokens."
         notice = "This address may have more: the page skips strangers' plain payments in blocks."

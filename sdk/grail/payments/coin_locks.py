@@ -46,7 +46,8 @@ class CoinLocks:
     def by_call(self) -> list[frozenset[OutPoint]]:
         """Return the coins of each lock, the newest first. Raises the same errors as `locked`."""
         open_payments.settle_ended_calls()
-        locks, cache = self._read_locks(), self._by_call
+        locks = self._read_locks()
+        cache = self._by_call
         # A lock never changes, so its coins are parsed only once. There can be thousands.
         coins_by_call = self._by_call = {
             call: cache.get(call) or _parse_locked_coins(call, locks)

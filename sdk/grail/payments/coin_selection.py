@@ -50,7 +50,8 @@ def find_earlier_attempts(
 
     Without a key, a transaction that has paid belongs to another, equal call.
     """
-    outbox, ledger = session.outbox, session.ledger
+    outbox = session.outbox
+    ledger = session.ledger
     paid_states = () if get_idempotency_key(intent) else (CONFIRMED, WAITING, REPLACED)
     return [
         EarlierAttempt(job, status, outbox.compute_conflict_set(job, ledger))
@@ -84,9 +85,12 @@ def select_funding(
       those can replace the new transaction.
     - `among`: apart from `Purse.first`, include only coins at these outpoints.
     """
-    outbox, ledger = session.outbox, session.ledger
+    outbox = session.outbox
+    ledger = session.ledger
     rate = max(session.rate, compute_cancel_fee_rate(session)) if cancel else session.rate
-    free, waiting, reserved = list[Coin](), list[Coin](), set[OutPoint]()
+    free = list[Coin]()
+    waiting = list[Coin]()
+    reserved = set[OutPoint]()
     if Coins.PRESELECTED not in coins:
         reserved = outbox.locks.locked()
         reserved |= set() if cancel else outbox.list_reserved_coins(intent, ledger)
@@ -165,10 +169,14 @@ def _partition_spendable(
     session: SendContext, script: bytes, coins: Iterable[Coin], allowed: Coins
 ) -> tuple[list[Coin], list[Coin]]:
     """Return the coins that can be spent now, and those that need a block or a merge."""
-    ledger, height = session.ledger, session.ledger.height + 1
-    allow_unconfirmed, allow_foreign = Coins.UNCONFIRMED in allowed, Coins.FOREIGN in allowed
-    free, waiting = list[Coin](), list[Coin]()
-    is_own_tx, local_scripts = dict[Txid, bool](), set[bytes]()
+    ledger = session.ledger
+    height = session.ledger.height + 1
+    allow_unconfirmed = Coins.UNCONFIRMED in allowed
+    allow_foreign = Coins.FOREIGN in allowed
+    free = list[Coin]()
+    waiting = list[Coin]()
+    is_own_tx = dict[Txid, bool]()
+    local_scripts = set[bytes]()
     for coin in coins:
         txid = coin.outpoint.txid
         if coin.height is None:
@@ -251,7 +259,8 @@ def select_coins_to_cancel_all(session: WalletState, script: bytes) -> list[Coin
     Peg-ins are not cancelled, because they spend no coin of the user. Raises `Unavailable` if a
     pending transaction has no rival, and the node does not know its coins.
     """
-    outbox, ledger = session.outbox, session.ledger
+    outbox = session.outbox
+    ledger = session.ledger
     groups = [_filter_own_coins(record.spends, script, ledger) for record in outbox.waiting(ledger)]
     for job, status in outbox.list_unsettled(ledger):
         if script in job.accounts:
@@ -263,7 +272,8 @@ def select_coins_to_cancel_all(session: WalletState, script: bytes) -> list[Coin
 
 def select_coins_to_cancel_one(session: WalletState, script: bytes, job: Outgoing) -> list[Coin]:
     """Return a coin whose spending cancels `job`, and no other call's transaction, if any."""
-    outbox, ledger = session.outbox, session.ledger
+    outbox = session.outbox
+    ledger = session.ledger
     reserved = outbox.list_reserved_coins(job.intent, ledger) if job.intent else set()
     return _pick_covering_coins(
         [_filter_own_coins(job.coins - reserved - outbox.held_for_resend(ledger), script, ledger)]

@@ -117,7 +117,8 @@ def newest_use(session: Session, account: Account, app: Contract) -> Txid:
     A child of that transaction also raises the fee of all earlier uses. Raises `InvalidInput` if
     there is none.
     """
-    ledger, format_name = session.ledger, session.labels.show
+    ledger = session.ledger
+    format_name = session.labels.show
     unconfirmed = ledger.unconfirmed_below(coin.outpoint for coin in ledger.holders(app.nft))
     own_txids = unconfirmed & {coin.outpoint.txid for coin in ledger.coins(account.script)}
     if not own_txids:
@@ -219,7 +220,8 @@ class _FeeBump:
                 "change",
                 hint="wait: both transactions are sent again when the mempool has room",
             )
-        size, fee = record.tx.vsize, Sats(record.fee)
+        size = record.tx.vsize
+        fee = Sats(record.fee)
         entry = MempoolEntry(txid, size, fee, 1, 1, (), (), size, fee)
         return cls(session, account, record.tx, entry, free, rate)
 
@@ -304,7 +306,8 @@ class _FeeBump:
 
         Such a call pays the wallet, and spends only coins with an app's state.
         """
-        session, own_script = self.session, self.account.script
+        session = self.session
+        own_script = self.account.script
         ancestors = map(session.ledger.ever_seen, session.ledger.unconfirmed_ancestors(self.tx))
         for tx in (self.tx, *ancestors):
             if tx is not None and any(out.script == own_script for out in tx.outputs):
@@ -344,7 +347,8 @@ class _FeeBump:
         This is the highest ancestor fee rate of the transaction and its descendants.
         """
         best_rate = self.entry.ancestor_fees / self.entry.ancestor_vsize
-        queue, seen = [self.tx.txid], set[Txid]()
+        queue = [self.tx.txid]
+        seen = set[Txid]()
         while queue:
             for child in self.session.ledger.children(queue.pop()):
                 if child not in seen:
@@ -358,7 +362,8 @@ class _FeeBump:
 
     async def send_replacement(self) -> Receipt:
         """Replace the transaction by the same one with less change, and sign it again."""
-        session, old_tx = self.session, self.tx
+        session = self.session
+        old_tx = self.tx
         children = set(session.ledger.children(old_tx.txid)) | session.outbox.children(old_tx.txid)
         if children:
             raise InvalidInput(
@@ -402,10 +407,12 @@ class _FeeBump:
         self, prevouts: Sequence[TxOut], change_index: int
     ) -> Receipt:
         """Replace a payment by one with more inputs, and with its change at `change_index`."""
-        old_tx, own_script = self.tx, self.account.script
+        old_tx = self.tx
+        own_script = self.account.script
         # BIP 125 allows no new input that is unconfirmed.
         spare_coins = self._list_spare_coins()
-        before, after = old_tx.outputs[:change_index], old_tx.outputs[change_index + 1 :]
+        before = old_tx.outputs[:change_index]
+        after = old_tx.outputs[change_index + 1 :]
         for count in range(1, len(spare_coins) + 1):
             all_prevouts = (*prevouts, *(coin.output for coin in spare_coins[:count]))
             new_inputs = (

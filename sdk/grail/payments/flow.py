@@ -35,8 +35,11 @@ MOST = 6
 MOST_SAID = 3
 """Maximum number of owners named in one line."""
 
-VAULT, DEPOSIT, ORDER = "the vault", "a deposit", "an order"
-MINED, NOBODY = "new coins", "data, no coin"
+VAULT = "the vault"
+DEPOSIT = "a deposit"
+ORDER = "an order"
+MINED = "new coins"
+NOBODY = "data, no coin"
 
 QUORUM = "the operators"
 """The label for the signers if it is unknown which operators signed."""
@@ -138,7 +141,8 @@ class Flow:
         clauses = []
         for owner, net in nets.items():
             locked = -net & newly_locked if len(nets) == 1 else Counter[str]()
-            paid, gained = _format_amounts(-net - locked), _format_amounts(net)
+            paid = _format_amounts(-net - locked)
+            gained = _format_amounts(net)
             if paid and len(nets) == 1 and list(received_by.values()) == [paid]:
                 suffix = f", and got {gained}" if gained else ""
                 return f"{owner} paid {next(iter(received_by))} {paid}{suffix}"
@@ -166,8 +170,10 @@ class Flow:
         If the difference in sats is only the 1,000 sats that carry a coin's charms, it is left out.
         """
         net = self._compute_balance_change(who)
-        sats, carriers = net.pop(SATS, 0), self._carrier_changes
-        own_carrier_sats, input_owners = carriers[who], {part.whose for part in self.spent}
+        sats = net.pop(SATS, 0)
+        carriers = self._carrier_changes
+        own_carrier_sats = carriers[who]
+        input_owners = {part.whose for part in self.spent}
         is_fee_deducted = (
             VAULT in input_owners or who not in input_owners
         )  # from a payout, as in a peg-in or peg-out
@@ -206,7 +212,8 @@ class Flow:
             for part in parts:
                 for token, units in _sum_amounts([part]).items():
                     nets.setdefault(token, Counter())[part.whose] += sign * units
-        sats, fees = nets.pop(SATS), []
+        sats = nets.pop(SATS)
+        fees = []
         if (fee := -sats.total()) > 0:
             # As in `happened`: a signer pays the fee, unless it is deducted from what he gets.
             spends_vault = any(part.whose == VAULT for part in self.spent)
@@ -234,7 +241,8 @@ class Flow:
         parties = {part.whose for part in (*self.spent, *self.made) if part.kept}
         names = (VAULT,) if token == "zkBTC" else (token, f"app {token}")  # noqa: S105
         issuer = next((name for name in names if name in parties), "")
-        supply_party, token_transfers = CREATED if supply_change > 0 else DESTROYED, []
+        supply_party = CREATED if supply_change > 0 else DESTROYED
+        token_transfers = []
         for transfer in transfers.infer_transfers(token, {**nets, supply_party: -supply_change}):
             if transfer.giver == supply_party and issuer not in {"", transfer.taker}:
                 token_transfers.append(replace(transfer, giver=issuer, note=CREATED))
@@ -437,7 +445,8 @@ def flow_of(
     it signed, as far as this is known.
     """
     learn_owners(labels, ledger.network.chain)
-    outputs, signer_names = Outputs(ledger, labels), set[str]()
+    outputs = Outputs(ledger, labels)
+    signer_names = set[str]()
     if tx.inputs[0].outpoint == COINBASE:
         input_parts = [Part(COINBASE, MINED, sum(output.sats for output in tx.outputs), {})]
     else:
@@ -449,7 +458,8 @@ def flow_of(
         ]
         if len(prevouts) < len(parents):
             return None
-        guarded, input_parts = spent_by_quorum(tx, prevouts, ledger.record, ledger.network), []
+        guarded = spent_by_quorum(tx, prevouts, ledger.record, ledger.network)
+        input_parts = []
         for index, (txin, prevout) in enumerate(zip(tx.inputs, prevouts, strict=True)):
             verdict = ledger.verdict(txin.outpoint.txid)
             charms = (verdict.charms[txin.outpoint.vout] if verdict else None) or {}

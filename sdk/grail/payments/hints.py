@@ -89,14 +89,17 @@ def warn_of_interrupted_calls(
     the same intent are left out, because this call finishes them.
     """
     spent = {spend.coin.outpoint for spend in assembled.spends}
-    outbox, ledger = session.outbox, session.ledger
-    jobs, locked = outbox.find_pending(script), outbox.locks.locked()
+    outbox = session.outbox
+    ledger = session.ledger
+    jobs = outbox.find_pending(script)
+    locked = outbox.locks.locked()
     for job in jobs:
         if job.intent == intent or not job.coins.isdisjoint(locked):
             continue
         if outbox.pending.get(job.txid) is None:
             continue  # its call has succeeded meanwhile
-        summary, status = _describe_pending_tx(session, script, job), outbox.status(job, ledger)
+        summary = _describe_pending_tx(session, script, job)
+        status = outbox.status(job, ledger)
         if summary == job.what or (
             get_idempotency_key(job.intent) is None and status.depth > REPEAT_BLOCKS
         ):
@@ -189,7 +192,8 @@ def make_missing_parent_error(job: Outgoing) -> Unavailable:
 
 def make_must_wait_error(earlier_status: TxStatus) -> Unavailable:
     """Return the error for a repeat that cannot conflict with an earlier attempt."""
-    cause, blocks = "the node does not know its coins now", 1
+    cause = "the node does not know its coins now"
+    blocks = 1
     if earlier_status.by is not None:
         cause = f"its rival {earlier_status.by} is {earlier_status.rival_depth} of {earlier_status.needed} blocks deep"
         blocks = max(1, earlier_status.needed - earlier_status.rival_depth)
@@ -226,7 +230,8 @@ def format_reserved_coins_hint(session: SendContext, script: bytes) -> str:
                 f"dropped: raise its fee by wallet.raise_fee({str(dropped.tx.txid)!r}, "
                 f"{session.rate}), or `grail raise-fee`, or wait until blocks have room"
             )
-    outbox, ledger = session.outbox, session.ledger
+    outbox = session.outbox
+    ledger = session.ledger
     reserved = outbox.locks.locked() | outbox.list_reserved_coins(b"", ledger)
     reserved_sats = sum(
         coin.sats for coin in session.ledger.coins(script) if coin.outpoint in reserved

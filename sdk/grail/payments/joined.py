@@ -65,7 +65,8 @@ def update_operators(file: NetworkFile, member_survey: Survey) -> NetworkFile:
     old_operators = {operator.key: operator for operator in file.operators if operator.url}
 
     def to_operator(member: Member) -> Operator:
-        card, without_url = member.card, Operator(member.name, member.key, "", file.folder)
+        card = member.card
+        without_url = Operator(member.name, member.key, "", file.folder)
         if member.key in old_operators and (card is None or member.verdict == SILENT):
             return old_operators[member.key]
         if card is None or member.verdict not in (ATTESTED, SILENT):

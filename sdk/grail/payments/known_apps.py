@@ -149,7 +149,8 @@ class KnownApps:
 
     async def _upload_requested_bundles(self, ledger: Ledger, hosts: HostTransport) -> None:
         """Upload the bundles that a host has asked for, each once. Only wallets may have them."""
-        requested_vks, self._wanted = self._wanted, set()
+        requested_vks = self._wanted
+        self._wanted = set()
         self._returned |= requested_vks
         txids_by_vk = {vk: tx.txid for tx in ledger.newest() for vk in vks([tx]) & requested_vks}
         lost_apps = [
@@ -211,7 +212,8 @@ class KnownApps:
     async def _fetch_descriptions(
         self, bundles: Iterable[Bundle], hosts: HostTransport
     ) -> dict[bytes, bytes]:
-        bundles_by_vk, descriptions = {bundle.vk: bundle for bundle in bundles}, {}
+        bundles_by_vk = {bundle.vk: bundle for bundle in bundles}
+        descriptions = {}
 
         def accept_description(vk: bytes, raw: bytes) -> bool:
             if compression.hash_unpacked(raw) == bundles_by_vk[vk].about:
@@ -271,7 +273,9 @@ async def _fetch_from_hosts(
     Each host goes through the list on its own, so a dead or slow one holds up no other. When half
     of the hosts are through, the others have `HOST_TIMEOUT` left.
     """
-    missing, host_count, finished_hosts = {*app_vks}, len(hosts.hosts), list[int]()
+    missing = {*app_vks}
+    host_count = len(hosts.hosts)
+    finished_hosts = list[int]()
     if not missing:
         return
 

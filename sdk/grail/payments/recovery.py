@@ -116,7 +116,8 @@ async def _find_receipt_by_key(
 
     Raises `Unavailable` if the payment depends on somebody else's transaction that has vanished.
     """
-    outbox, ledger = session.outbox, session.ledger
+    outbox = session.outbox
+    ledger = session.ledger
     job = outbox.get_by_key(script, intent)
     if job is None or job.signed is None:
         return None
@@ -168,7 +169,8 @@ async def finish_pending(
             tx, fee = await _fetch_current_version(session, job, status)
             return steps.mark_broadcast(session, job, tx, fee=fee)
         if (sent := outbox.get(txid)) is not None:
-            tx, signatures = sent.tx, None
+            tx = sent.tx
+            signatures = None
         else:
             if job.signed is None:
                 job = replace(job, request=await signing.renew_request(session, job.request))
@@ -212,7 +214,9 @@ def has_paid(session: SendContext, script: bytes, once: str | None) -> bool:
 
 async def retry_all(session: SendContext, script: bytes) -> Receipts:
     """Finish all pending transactions of a script, then raise the first error, if any."""
-    outbox, ledger, receipts = session.outbox, session.ledger, Receipts()
+    outbox = session.outbox
+    ledger = session.ledger
+    receipts = Receipts()
     errors = list[Refused | NodeError | Superseded]()
     hints.register_in_flight(outbox.find_pending(script))
     await session.refresh()
@@ -248,7 +252,8 @@ async def cancel_all(
     Also returns the receipts of transactions that were broadcast in the meantime. `fee_rate` is
     in sat/vB, and is raised to that of the pending transactions.
     """
-    script, receipts = account.script, Receipts()
+    script = account.script
+    receipts = Receipts()
     hints.register_in_flight(session.outbox.find_pending(script))
     await session.refresh()
     for job in session.outbox.find_pending(script):

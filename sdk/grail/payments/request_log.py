@@ -20,7 +20,8 @@ from grail.storage.store import ASKED, Store
 MAX_LOGGED_REQUESTS = 200
 """Maximum number of requests in the log. The oldest one is deleted first."""
 
-YES, NOT_NEEDED = "yes", "not needed"
+YES = "yes"
+NOT_NEEDED = "not needed"
 
 VERDICT_LABELS = {LATE: NOT_NEEDED, SILENT: "no answer", LIED: "a false answer"}
 

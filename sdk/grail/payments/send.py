@@ -129,7 +129,8 @@ class _SendCall:
     @property
     def is_repeat(self) -> bool:
         """Whether an earlier call with the same intent has stored a transaction."""
-        outbox, script = self.session.outbox, self.account.script
+        outbox = self.session.outbox
+        script = self.account.script
         return bool(
             outbox.find_pending(script, self.intent) or outbox.get_by_key(script, self.intent)
         )
@@ -180,7 +181,9 @@ async def send(
 
     `fee_rate` is in sat/vB; see `Session.fee_rate`. An earlier transaction keeps its own rate.
     """
-    session, account, fee_rate = wallet.session, wallet.account, limit(fee_rate, "sat/vB")
+    session = wallet.session
+    account = wallet.account
+    fee_rate = limit(fee_rate, "sat/vB")
     check_has_idempotency_key(once)
     intent = make_intent(operation.stable_name or operation.name, operation.identity, once)
     await lock_idempotency_key(session, account.script, intent)
@@ -236,7 +239,8 @@ async def _queue_and_send(call: _SendCall, apps: Sequence[Contract], max_wait: f
 
     A proof is for one coin of an app. Without turns, others would often spend that coin first.
     """
-    session, deadline = call.session, anyio.current_time() + max_wait
+    session = call.session
+    deadline = anyio.current_time() + max_wait
     last_failure: tuple[ChainFull, int] | None = None
 
     async def wait_for_capacity() -> None:
@@ -298,7 +302,9 @@ async def _acquire_turns(
 
 async def _send_with_rebuilds(call: _SendCall) -> Receipt:
     """Build the transaction again if somebody else was faster, or if it must cancel others."""
-    session, script, winner = call.session, call.account.script, ""
+    session = call.session
+    script = call.account.script
+    winner = ""
     competitors = "new blocks"
     for _ in range(REBASES + 1):
         try:
@@ -353,15 +359,20 @@ async def retry_while_coins_locked(
 async def _attempt_send(call: _SendCall) -> Receipt | _Overtaken:
     """Finish an earlier transaction of the call, or take a new one through all steps."""
     call.adopt_stored_intent()
-    session, account, intent, step = call.session, call.account, call.intent, call.step
-    name, fee_limit = call.operation.name, call.operation.fee_limit
+    session = call.session
+    account = call.account
+    intent = call.intent
+    step = call.step
+    name = call.operation.name
+    fee_limit = call.operation.fee_limit
     if receipt := await recovery.resume_call(
         session, account.script, intent, step, call.is_within_limits
     ):
         if get_idempotency_key(intent) is None:
             hints.notify_call_resumed(name, receipt)
         return receipt
-    assembled, job = await _build_transaction(call), None
+    assembled = await _build_transaction(call)
+    job = None
     try:
         async with steps.reserve_coins(session, assembled, intent, fee_limit, cancel=call.cancel):
             job = await steps.prove_transaction(
@@ -384,12 +395,15 @@ async def _attempt_send(call: _SendCall) -> Receipt | _Overtaken:
 
 async def _build_transaction(call: _SendCall) -> Assembled:
     """Build a transaction that conflicts with all earlier attempts of the call."""
-    session, operation, script = call.session, call.operation, call.account.script
+    session = call.session
+    operation = call.operation
+    script = call.account.script
     call.check_limits()
     if operation.app is not None and operation.other_apps:
         steps.check_joint_capacity(session, [operation.app, *operation.other_apps])
     call.step("build")
-    ledger, max_unconfirmed = session.ledger, session.configuration.max_unconfirmed
+    ledger = session.ledger
+    max_unconfirmed = session.configuration.max_unconfirmed
     earlier_attempts = coin_selection.find_earlier_attempts(session, script, call.intent)
 
     def select_funding(among: Sequence[OutPoint] | None = None) -> Purse:

@@ -82,7 +82,10 @@ async def collect_signatures(
     Enclaves of 0.5 refuse a request with a bundle of version 2, even if only an anchor names it.
     If the quorum needs such an enclave, it gets a `lean` request (see `request_for`).
     """
-    started, switches, has_searched_hosts, lean = anyio.current_time(), 0, False, False
+    started = anyio.current_time()
+    switches = 0
+    has_searched_hosts = False
+    lean = False
     while True:
         if is_first_format(session.ledger.record):
             raise QuorumNotReached(
@@ -91,8 +94,10 @@ async def collect_signatures(
                 replies={},
                 hint="transfer what your wallets hold, or take deposits back: both still work",
             )
-        scope, job = session.scope(), SigningJob.read(session.network, request)
-        report, names = Report(), [session.file.name_of(key) for key in scope.keys]
+        scope = session.scope()
+        job = SigningJob.read(session.network, request)
+        report = Report()
+        names = [session.file.name_of(key) for key in scope.keys]
         log_entry = partial(
             LoggedRequest.from_report,
             report,

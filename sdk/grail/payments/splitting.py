@@ -64,7 +64,8 @@ async def split_off_tokens(
             hint="nothing was paid. Use fewer units, or allow this fee and the call's own with "
             "fee_limit=, or --fee-limit",
         ) from error
-    receipts, finished_call = list[Receipt](), CallContext()
+    receipts = list[Receipt]()
+    finished_call = CallContext()
     finished_call.acknowledged = True
     for outpoint in error.coins:
         split = Operation(

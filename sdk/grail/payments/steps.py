@@ -207,7 +207,8 @@ def mark_broadcast(
     the caller has the receipt. Raises `Unavailable` if the disk is full; the error says that the
     payment was made. `attempts` are the transactions that the running call itself has built.
     """
-    outbox, fee = session.outbox, job.fee if fee is None else fee
+    outbox = session.outbox
+    fee = job.fee if fee is None else fee
     open_payments.record_broadcast(str(tx.txid))
     outbox.mark_broadcast(job, tx, fee, session.ledger)
     open_payments.on_acknowledged(str(tx.txid), partial(outbox.acknowledge, job.txid))
@@ -226,9 +227,11 @@ def build_receipt(
     session: SendContext, job: Outgoing, tx: Tx, fee: int, signatures: Collected | None = None
 ) -> Receipt:
     """Return the receipt for `tx`, which makes the payment of `job`."""
-    has_signed, absent = dict[str, bool](), dict[str, str]()
+    has_signed = dict[str, bool]()
+    absent = dict[str, str]()
     if signatures is not None:  # the signature itself does not show who signed
-        keys, report = signatures.scope.keys, signatures.report
+        keys = signatures.scope.keys
+        report = signatures.report
         has_signed = {session.file.name_of(key): key in signatures.signers for key in keys}
         absent = {
             session.file.named(operator, keys): session.file.named(report.replies[operator], keys)

@@ -107,7 +107,8 @@ class Uploader:
         self, hosts: HostTransport, family: Sequence[AppFiles], min_hosts: int
     ) -> HostResults:
         """Find `min_hosts` hosts with enough free space for the files that they lack."""
-        results, sizes = HostResults(), dict[File, int]()
+        results = HostResults()
+        sizes = dict[File, int]()
 
         async def check_host(host: int) -> None:
             inventory = await self.fetch_inventory(hosts, host, family)
@@ -129,7 +130,8 @@ class Uploader:
         self, hosts: HostTransport, family: Sequence[AppFiles], min_hosts: int
     ) -> HostResults:
         """Upload missing files until `min_hosts` hosts have all. A child follows its factory."""
-        results, contents = HostResults(), dict[File, bytes | None]()
+        results = HostResults()
+        contents = dict[File, bytes | None]()
 
         async def upload_file(host: int, app: AppFiles, file: File) -> str:
             if file not in contents:  # all hosts share one copy

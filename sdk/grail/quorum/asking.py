@@ -170,7 +170,8 @@ class Operators:
         if isinstance(reply, GrailError):
             return SILENT, str(reply), False
         try:
-            verdict, text = stage, ""
+            verdict = stage
+            text = ""
             if reply.refusal is not None:
                 key = self.scope.keys[operator]
                 reply.refusal.verify(self.scope.network, key, frame.subject)

@@ -108,7 +108,8 @@ async def _download_next_piece(
     progress: TransferCallback,
 ) -> bytes | None:
     """Get one more piece from a host. Returns the checked file once it is complete."""
-    data, started = download.data, monotonic()
+    data = download.data
+    started = monotonic()
     try:
         with anyio.fail_after(PIECE_TIMEOUTS[download.timeouts]):
             body = await hosts.post(download.host, files.ASK, files.ask(digest, len(data)))
@@ -157,7 +158,8 @@ async def upload_proving_key(
 
     `on_piece_sent` gets the length of each piece. Raises `GrailError` and `TimeoutError`.
     """
-    id_, digest = secrets.token_bytes(UPLOAD_ID), hashlib.sha256(raw).digest()
+    id_ = secrets.token_bytes(UPLOAD_ID)
+    digest = hashlib.sha256(raw).digest()
     for offset in range(0, len(raw), PIECE):
         upload = Upload(id_, vk, digest, len(raw), offset, raw[offset : offset + PIECE])
         with anyio.fail_after(PIECE_TIMEOUTS[-1]):

@@ -98,7 +98,8 @@ async def sign_together(
         silent = set(signers) - shares.keys()
         for operator in silent:
             operators.slow.add(scope.keys[operator])
-        package, invalid_signers = package_of(commits), set[int]()
+        package = package_of(commits)
+        invalid_signers = set[int]()
         if not silent:
             try:
                 signatures = await anyio.to_thread.run_sync(
@@ -193,7 +194,8 @@ def _filter_valid_offers(
     offers: Sequence[Offer],
 ) -> tuple[Offer, ...]:
     """Return the good offers. Raises `SignatureInvalid` if there are only bad ones."""
-    valid_offers, error = [], None
+    valid_offers = []
+    error = None
     for offer in offers:
         try:
             _check_offer(operators, job, decision, operator, offer)
@@ -213,7 +215,9 @@ def _check_offer(
     Without this check, the other signers would refuse the whole set of commitments, and the report
     would blame them for the failure.
     """
-    commit, proposal, scope = offer.commit, job.proposal, operators.scope
+    commit = offer.commit
+    proposal = job.proposal
+    scope = operators.scope
     commit.verify(scope)
     claimed = commit.head.sender, commit.round, commit.family, commit.outpoints
     if claimed != (operator, decision.round, proposal.family, proposal.outpoints):
@@ -287,7 +291,8 @@ def _find_invalid_signers(
         for share, (index, commitments) in zip(
             signer_shares, _group_commitments_by_input(job, package), strict=True
         ):
-            digest, root = job.digests[index], job.roots[index]
+            digest = job.digests[index]
+            root = job.roots[index]
             try:
                 frost.check_share(group, operator + 1, share, commitments, digest, root)
             except Incorrect:

@@ -48,7 +48,8 @@ async def store_entry(operators: Operators, entry: Entry) -> int:
             stored_by.add(operator)
         return len(stored_by) == operators.scope.n
 
-    quorum, frame = operators.scope.quorum, Frame(KEYSTORE_PUT, entry.serialize())
+    quorum = operators.scope.quorum
+    frame = Frame(KEYSTORE_PUT, entry.serialize())
     await operators.ask(
         "stored the entry", frame, on_reply, patient=lambda: len(stored_by) < quorum
     )
@@ -58,7 +59,8 @@ async def store_entry(operators: Operators, entry: Entry) -> int:
 
 async def fetch_newest_entry(operators: Operators, owner: XOnlyKey) -> Entry | None:
     """Return the newest entry of this owner that an operator has, or None."""
-    entries, responders = list[Entry](), set[int]()
+    entries = list[Entry]()
+    responders = set[int]()
 
     def on_reply(operator: int, reply: Reply) -> bool:
         responders.add(operator)
@@ -70,7 +72,8 @@ async def fetch_newest_entry(operators: Operators, owner: XOnlyKey) -> Entry | N
             entries.append(entry)
         return len(responders) == operators.scope.n
 
-    quorum, frame = operators.scope.quorum, Frame(KEYSTORE_GET, bytes(owner))
+    quorum = operators.scope.quorum
+    frame = Frame(KEYSTORE_GET, bytes(owner))
     await operators.ask(
         "answered the lookup", frame, on_reply, patient=lambda: len(responders) < quorum
     )
@@ -107,7 +110,8 @@ class DecryptionRequest:
                 keys[operator] = one_time_key.key
             return len(keys) == operators.scope.n
 
-        quorum, frame = operators.scope.quorum, Frame(KEYSTORE_ASK)
+        quorum = operators.scope.quorum
+        frame = Frame(KEYSTORE_ASK)
         await operators.ask("answered", frame, on_reply, patient=lambda: len(keys) < quorum)
         _require_quorum(operators, "answered", len(keys))
         return cls(operators, group, keys)
@@ -126,7 +130,8 @@ class DecryptionRequest:
         self, entry: Entry, answer: Answer | None, document: bytes | None
     ) -> bytes:
         """Combine the operators' answers into the secret that decrypts the entry, and return it."""
-        quorum, parts_by_dealing = self.operators.scope.quorum, dict[GroupKey, dict[int, bytes]]()
+        quorum = self.operators.scope.quorum
+        parts_by_dealing = dict[GroupKey, dict[int, bytes]]()
 
         def on_reply(operator: int, reply: Reply) -> bool:
             if reply.refusal is None:
@@ -153,7 +158,8 @@ class DecryptionRequest:
         self, operator: int, owner: XOnlyKey, reply: Reply
     ) -> list[tuple[GroupKey, bytes]]:
         """Return an operator's verified parts of the secret, one for each of its key shares."""
-        scope, sealed = self.operators.scope, read(Sealed, reply.body, "parts")
+        scope = self.operators.scope
+        sealed = read(Sealed, reply.body, "parts")
         if sealed.sender != scope.keys[operator]:
             raise Incorrect("the answer is from another sender than this operator")
         purpose = Purpose("parts", scope.network, self.keys[operator])

@@ -178,7 +178,8 @@ class _Findings:
     """The notices and attestations that the hosts have sent so far. It does no I/O."""
 
     def __init__(self, charter: Charter, roster: Roster) -> None:
-        self._charter, self._roster = charter, roster
+        self._charter = charter
+        self._roster = roster
         self.state: RosterState | None = None
         self.newest_notices: dict[XOnlyKey, Notice] = {}
         self._has_notices = False
@@ -250,7 +251,8 @@ class _Findings:
             )
             return Member(key, owners.get(key, str(key)[:12]), None, *verdict_and_detail)
         card = self.newest_notices[key].card
-        name, answer = owners.get(key, card.name), self._answers.get((key, card))
+        name = owners.get(key, card.name)
+        answer = self._answers.get((key, card))
         if name != card.name:
             return Member(key, name, None, "CardSwapped", f"the seat has the card of {card.name}")
         if isinstance(answer, tuple):
@@ -267,7 +269,9 @@ class _HostCrawler:
     """Asks hosts for notices, and follows each member's newest card to its host."""
 
     def __init__(self, findings: _Findings, connect: Connect, tasks: TaskGroup) -> None:
-        self._findings, self._connect, self._tasks = findings, connect, tasks
+        self._findings = findings
+        self._connect = connect
+        self._tasks = tasks
         self._visited: dict[XOnlyKey, set[Card]] = {}
         self.transports: list[HostTransport] = []
 
@@ -303,7 +307,8 @@ class _HostCrawler:
             self._findings.record_failure(key, card, exc)
         else:
             self._findings.add_document(key, card, document, nonce)
-        scope, partial_survey = self._tasks.cancel_scope, self._findings.to_survey()
+        scope = self._tasks.cancel_scope
+        partial_survey = self._findings.to_survey()
         if partial_survey.attested_count >= partial_survey.roster.quorum:
             seconds_left = 0 if self._findings.is_complete else GRACE_SECONDS
             scope.deadline = min(scope.deadline, anyio.current_time() + seconds_left)

@@ -198,7 +198,8 @@ class _QueuePlace:
             if ahead <= 0:
                 return
             if anyio.current_time() >= next_check:
-                previous_utxo, main_utxo = main_utxo, await self.fetch_main_utxo()
+                previous_utxo = main_utxo
+                main_utxo = await self.fetch_main_utxo()
                 if main_utxo == previous_utxo:
                     break
                 next_check = anyio.current_time() + STUCK_SECONDS

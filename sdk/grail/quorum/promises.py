@@ -83,7 +83,8 @@ class Promises:
         They get it until a quorum has promised. After that, they get it only while a rival blocks
         the vote, and so few operators name this rival that they may all be liars.
         """
-        allowing_count, quorum = len(self.allowing()), self.scope.quorum
+        allowing_count = len(self.allowing())
+        quorum = self.scope.quorum
         blocking_count = len(self.promised) - allowing_count
         return len(self.promised) < quorum or (
             allowing_count < quorum and blocking_count <= self.scope.spare
@@ -177,7 +178,8 @@ class Promises:
         for votes in promised.decisions:
             if not votes:
                 continue
-            first, proposal = votes[0], voted_for(votes[0])
+            first = votes[0]
+            proposal = voted_for(votes[0])
             if first.head.roster == self.scope.roster:
                 decision = check_decision(self.scope, votes, proposal)
             else:

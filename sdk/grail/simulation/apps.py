@@ -47,9 +47,12 @@ class SimulatedAction:
     """An action of a simulated app. Calling it adds its arguments: `alice.use(app.lock(5))`."""
 
     def __init__(self, app: SimulatedApp, deployed: Deployed, name: str) -> None:
-        self.app, self.deployed, self.name = app, deployed, name
+        self.app = app
+        self.deployed = deployed
+        self.name = name
         self.simulation = app._simulation  # noqa: SLF001 -- a class of this module
-        self.method, self.parameters = deployed.outline.method(name), Parameters(deployed, name)
+        self.method = deployed.outline.method(name)
+        self.parameters = Parameters(deployed, name)
         self.may_leak = can_leak_secret(deployed, name)
         example = f"alice.use(app.{name}({', '.join(self.method.parameters)}))"
         vars(self).update(action_help.make_help_attributes(self.method, example))
@@ -58,7 +61,9 @@ class SimulatedAction:
         """The action with these arguments, for `wallet.use` or `app.preview`. Nothing happens."""
         caller = sys._getframe(1)  # noqa: SLF001 -- `inspect.stack()` reads source files
         call = SimulatedCall()
-        call.action, call.given, call.named = self, args, kwargs
+        call.action = self
+        call.given = args
+        call.named = kwargs
         call.unused_at = caller.f_code, caller.f_lasti
         return call
 
@@ -124,7 +129,8 @@ class SimulatedApp(Renderable):
     _is_checked = False
 
     def __init__(self, simulation: Running, deployed: Deployed) -> None:
-        self._simulation, self._deployed = simulation, deployed
+        self._simulation = simulation
+        self._deployed = deployed
 
     def __reduce__(self) -> tuple[Any, ...]:
         return SimulatedApp, (self._simulation, self._deployed)
@@ -182,7 +188,8 @@ class SimulatedApp(Renderable):
         self._notify_if_outdated()
         world = self._simulation.world
         state = world.state_of(self._deployed)
-        views, coins = Views(world, state), [state.coins[key] for key in sorted(state.coins)]
+        views = Views(world, state)
+        coins = [state.coins[key] for key in sorted(state.coins)]
         coin_views = views.view_positions(coins, state.pool, state.maps, world.height)
         return Positions([*coin_views, *(views.order(*item) for item in state.orders.items())])
 
@@ -222,10 +229,8 @@ class SimulatedApp(Renderable):
                 hint="call preview on the action's own app: app.preview(alice, app.buy(5))",
             )
         world = wallet.simulation.world
-        state, parsed_arguments = (
-            world.state_of(self._deployed),
-            target.parameters.read(world, arguments, keywords),
-        )
+        state = world.state_of(self._deployed)
+        parsed_arguments = target.parameters.read(world, arguments, keywords)
         plan = Plan(world, state, target.name, parsed_arguments, wallet.number)
         plan.balances()
         check_payments_to_apps(plan)
@@ -258,7 +263,8 @@ class SimulatedApp(Renderable):
         )
 
     def _evaluate_property(self, name: str) -> Any:
-        world, plain = self._simulation.world, self._deployed.plain
+        world = self._simulation.world
+        plain = self._deployed.plain
         state = world.state_of(self._deployed)
         context = build_call_context(world, state)
         answer = plain.evaluate_property(name, state.pool, state.maps, world.height, context)
@@ -290,7 +296,8 @@ class SimulatedApp(Renderable):
         return Views(world, state).units(sums, [*state.waiting], by_name=True) if sums else {}
 
     def _make_view_function(self, name: str) -> Any:
-        deployed, parameters = self._deployed, Parameters(self._deployed, name)
+        deployed = self._deployed
+        parameters = Parameters(self._deployed, name)
 
         def call_view(*args: object, **kwargs: object) -> Any:
             world = self._simulation.world

@@ -82,7 +82,8 @@ FastConverter = Callable[[Any, World], int | None]
 
 
 def _make_integer_converter(allowed: range) -> FastConverter:
-    low, high = allowed.start, allowed.stop
+    low = allowed.start
+    high = allowed.stop
     return lambda value, _: value - low if type(value) is int and low <= value < high else None
 
 
@@ -113,7 +114,8 @@ class Parameters:
     """The parameters of one method."""
 
     def __init__(self, app: Deployed, name: str) -> None:
-        self._app, self._method = app, app.outline.method(name)
+        self._app = app
+        self._method = app.outline.method(name)
         self._types = app.plain.methods[name].types
         self._names = tuple(self._types)
         converters = [_FAST_CONVERTERS.get(self._method.types[name]) for name in self._names]
@@ -135,7 +137,8 @@ class Parameters:
         """As `read`, and also return all numbers by name. A deploy has its fields among them."""
         parsed = SimulatedReader(world, self._app).read(self._method, given, named)
         values = {**dict(zip(self._names, given, strict=False)), **named}
-        coins, arguments = iter(parsed.coins), list[Any]()
+        coins = iter(parsed.coins)
+        arguments = list[Any]()
         for name, hint in self._types.items():
             if isinstance(hint, ListType):
                 arguments.append(hint.items(name, parsed.private))
@@ -180,7 +183,8 @@ def find_coin_key(state: AppState, handle: CoinHandle, app_name: str) -> tuple[i
 
     A simulation's handle has seen the coin's birth; and the coin itself, unless it follows it.
     """
-    coin_name, key = state.app.outline.coins[handle.kind].name, (handle.kind, handle.serial)
+    coin_name = state.app.outline.coins[handle.kind].name
+    key = (handle.kind, handle.serial)
     if handle.contract not in (None, state.app.contract):
         raise InvalidInput(
             f"this {coin_name} belongs to another app, not to {app_name}",

@@ -40,11 +40,14 @@ def warn_of_large_trade(plan: Plan) -> None:
 
 def warn_of_order_limit(world: World, state: AppState, order: Order) -> None:
     """Give the warnings for a new order that has a minimum. See `check_order`."""
-    escrow, views, fields = state.app.outline.escrow, Views(world, state), order.coin.fields
+    escrow = state.app.outline.escrow
+    views = Views(world, state)
+    fields = order.coin.fields
     assert escrow is not None
     if LIMIT not in (names := [name for name, _ in escrow.fields]):
         return
-    limit_index, (*units, sats) = names.index(LIMIT), order.coin.holds
+    limit_index = names.index(LIMIT)
+    *units, sats = order.coin.holds
 
     def quote_payout(holds: dict[str, int]) -> Mapping[str, int]:
         holdings = (*(holds.get(name, 0) for name in views.token_names[:-1]), sats)
@@ -53,10 +56,8 @@ def warn_of_order_limit(world: World, state: AppState, order: Order) -> None:
                 order.coin.kind, (*fields[:limit_index], 1, *fields[limit_index + 1 :]), holdings
             )
         )
-        trial_state, rejection = (
-            replace(state, orders={_PLACEHOLDER_OUTPOINT: unlimited_order}),
-            None,
-        )
+        trial_state = replace(state, orders={_PLACEHOLDER_OUTPOINT: unlimited_order})
+        rejection = None
         for name, method in state.app.plain.methods.items():
             if [(escrows_of(hint) or (None, 1))[1] > 1 for hint in method.types.values()] == [True]:
                 escrows = Coins([_PLACEHOLDER_OUTPOINT], are_escrows=True, is_one=False)

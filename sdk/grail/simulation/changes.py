@@ -33,7 +33,8 @@ def compute_balances(
     for (owner, token), units in total.items():
         holdings = world.balances.setdefault(owner, {})
         if (balance := holdings.get(token, 0)) + units < 0:
-            name, owner_name = world.shown(token), world.directory.owners[owner]
+            name = world.shown(token)
+            owner_name = world.directory.owners[owner]
             # On a chain, more than all bitcoin is no valid amount.
             error_class = (
                 InvalidInput if name == "sats" and -units > MAX_MONEY else InsufficientFunds
@@ -72,7 +73,8 @@ def commit(
     if (deferred := DEFERRED_COMMITS.get()) is not None:
         deferred.append(DeferredCommit(step, balances, effects, blocks))
         return
-    count, height = world.count, world.height + (world.automine if blocks is None else blocks)
+    count = world.count
+    height = world.height + (world.automine if blocks is None else blocks)
     try:
         _apply_changes(world, step, balances, effects, count, height)
     except KeyboardInterrupt:  # people stop long loops in notebooks, and then look at the state
@@ -93,4 +95,5 @@ def _apply_changes(  # noqa: PLR0917 -- a hot path
     for effect, arguments in effects:
         effect(*arguments)
     world.steps.put(count, step)
-    world.count, world.height = count + 1, height
+    world.count = count + 1
+    world.height = height

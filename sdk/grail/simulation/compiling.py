@@ -223,7 +223,8 @@ def has_same_rules(deployed: PlainApp, new: PlainApp) -> bool:
 
 def is_replaced(world: World, app: Deployed) -> bool:
     """Return whether a later app, of another class, has this app's name or its class's name."""
-    apps, old_class = [state.app for state in world.apps.values()], app.plain.rules.app
+    apps = [state.app for state in world.apps.values()]
+    old_class = app.plain.rules.app
     index = [deployed.key for deployed in apps].index(app.key)
     name, _, number = world.app_name(app).rpartition(".")
     for later_app in apps[index + 1 :]:
@@ -268,7 +269,9 @@ def compile_all_apps(world: World) -> Checked:
 
     The fault of an app that a newer one has replaced only stands in its row.
     """
-    rows, unreached, errors = [], list[Row](), list[tuple[str, InvalidInput]]()
+    rows = []
+    unreached = list[Row]()
+    errors = list[tuple[str, InvalidInput]]()
     with showing("check", len(world.apps), shown=True) as step:
         for app in (state.app for state in world.apps.values()):
             step(name := world.app_name(app))

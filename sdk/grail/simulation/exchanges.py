@@ -50,7 +50,8 @@ class _Trial(Trial):
 
     def __call__(self) -> Market:
         """Return the exchange after this call."""
-        state, tx = self.state, self.tx
+        state = self.state
+        tx = self.tx
         maps = [*map(_snapshot_map, state.maps, map(get_map_writes, tx.maps))]
         waiting = remove_collected_payments(state.waiting, tx.collected)
         state = replace(state, pool=tx.after[0], maps=maps, waiting=waiting)
@@ -110,7 +111,8 @@ def _collect_referenced_apps(world: World, state: AppState) -> dict[bytes, AppSt
 @lru_cache(maxsize=1024)
 def _describe_sales(app: Deployed) -> tuple[list[tuple[Sale, Sale]], list[Sale], set[int], bool]:
     """Return an exchange's pairs, a sale of each token, the fields it mints, and `has_declared_trades`."""
-    pairs, names = list_trading_pairs(app.outline, app.outline.name), app.plain.kinds[0].names
+    pairs = list_trading_pairs(app.outline, app.outline.name)
+    names = app.plain.kinds[0].names
     sales = [*{sale.field: sale for pair in pairs for sale in pair}.values()]
     minted_fields = {OWN_TOKEN, *map(names.index, list_own_token_fields(app.outline.apps))}
     return pairs, sales, minted_fields, has_declared_trades(app.outline, app.plain.rules.app)
@@ -135,13 +137,15 @@ def build_market(world: World, state: AppState, sender: int = NO_SENDER, index: 
 def _build_pair_market(
     world: World, state: AppState, sender: int, uses: frozenset[Contract], index: int
 ) -> Market:
-    app, name, pool = state.app, world.app_name(state.app), state.pool
+    app = state.app
+    name = world.app_name(state.app)
+    pool = state.pool
     pairs, sales, minted_fields, declared = _describe_sales(app)
-    directions, own_token, siblings = pairs[index], state.tokens[0], None
-    token_a, token_b = (
-        directions[0].token(pool.fields, own_token),
-        directions[1].token(pool.fields, own_token),
-    )
+    directions = pairs[index]
+    own_token = state.tokens[0]
+    siblings = None
+    token_a = directions[0].token(pool.fields, own_token)
+    token_b = directions[1].token(pool.fields, own_token)
     if token_a == token_b:
         raise InvalidInput(f"{name} does not name two different tokens")
     token_indexes = state.tokens.index(token_a), state.tokens.index(token_b)
@@ -169,7 +173,8 @@ def get_builtin_pool_state(world: World, state: AppState) -> PoolPort | None:
     """The state of an app whose class is the shipped pool; None for any other app."""
     if state.app.plain.rules.app is not Pool:
         return None
-    fields, (_, a, b, sats) = state.pool.fields, state.pool.holds
+    fields = state.pool.fields
+    _, a, b, sats = state.pool.holds
     fields_by_name = dict(zip(state.app.plain.kinds[0].names, fields, strict=True))
     stored = fields_by_name | {
         name: fields_by_name[name].to_bytes(32) for name in ("asset_a", "asset_b")
@@ -198,14 +203,16 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
     side: int,
     units: int,
 ) -> Run:
-    sale, (index_a, index_b) = _describe_sales(state.app)[0][index][side], token_indexes
+    sale = _describe_sales(state.app)[0][index][side]
+    index_a, index_b = token_indexes
     named_arguments = sale.build_arguments(
         state.tokens[token_indexes[side]], units, state.tokens[token_indexes[1 - side]]
     )
     arguments = [named_arguments[name] for name in sale.method.parameters]
     plan = _Trial(world, state, sale.method.name, arguments, sender, show_prints=False)
     plan.index = index
-    gets, pool = plan.gets, plan.tx.after[0]
+    gets = plan.gets
+    pool = plan.tx.after[0]
     other_payments = [
         amount
         for token_index, amount in enumerate(gets[:-1])
@@ -230,7 +237,9 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
 
 def compute_price_history(world: World, state: AppState, last: int | None) -> Prices:
     """The price after each action, or after the `last` ones."""
-    names, count, points = build_market(world, state).names, len(state.log), []
+    names = build_market(world, state).names
+    count = len(state.log)
+    points = []
     start = max(count - (last or count), 0)
     maps = _rewind_maps(world, state, start)
     for index in range(start, count):
@@ -246,7 +255,8 @@ def compute_price_history(world: World, state: AppState, last: int | None) -> Pr
 
 def _rewind_maps(world: World, state: AppState, row: int) -> list[Stored]:
     """Return an app's maps as a row of its log left them. This undoes the later rows' writes."""
-    maps, later_rows = [*state.maps], range(row + 1, len(state.log))
+    maps = [*state.maps]
+    later_rows = range(row + 1, len(state.log))
     for map_index, stored in enumerate(state.maps):
         unresolved_keys = {
             key

@@ -66,14 +66,13 @@ class LoggedCall(NamedTuple):
 def read_logged_call(state: AppState, index: int) -> LoggedCall:
     """Return a row of an app's log."""
     height, action, sender, journal, *rest = state.log[index]
-    field_count, token_count = len(state.pool.fields), len(state.tokens)
+    field_count = len(state.pool.fields)
+    token_count = len(state.tokens)
     main_utxo = Coin(
         0, tuple(rest[:field_count]), tuple(rest[field_count : field_count + token_count])
     )
-    gets, arguments = (
-        rest[field_count + token_count : field_count + 2 * token_count],
-        rest[field_count + 2 * token_count :],
-    )
+    gets = rest[field_count + token_count : field_count + 2 * token_count]
+    arguments = rest[field_count + 2 * token_count :]
     writes, events, answer, other_gets = (
         journal[:4] if journal else ([{}] * len(state.maps), (), None, {})
     )
@@ -81,10 +80,8 @@ def read_logged_call(state: AppState, index: int) -> LoggedCall:
         holds=state.app.plain.amounts.holding(main_utxo, _get_held_shares(journal))
     )
     count = len(state.app.plain.methods[action].types)
-    all_gets, all_tokens = (
-        insert_before_sats(gets, other_gets.values()),
-        insert_before_sats(state.tokens, other_gets),
-    )
+    all_gets = insert_before_sats(gets, other_gets.values())
+    all_tokens = insert_before_sats(state.tokens, other_gets)
     return LoggedCall(
         height,
         action,
@@ -117,7 +114,8 @@ def is_sender_hidden(journal: Sequence[Any] | None) -> bool:
 
 def list_receipts(world: World, *, is_funded: bool) -> Receipts:
     """Return a receipt for each transaction so far. As on a chain, these lack actions' results."""
-    receipts, action_counts = Receipts(), Counter[bytes]()
+    receipts = Receipts()
+    action_counts = Counter[bytes]()
 
     def label_next_action(key: bytes) -> str:
         state = world.apps[key]
@@ -167,7 +165,8 @@ class LoggedRows:
         return len(self._state.log)
 
     def __getitem__(self, index: int, /) -> AppEvent:
-        row, views = read_logged_call(self._state, index), self._views
+        row = read_logged_call(self._state, index)
+        views = self._views
         return SimulatedEvent(
             height=row.height + 1,
             action=row.action,
@@ -180,7 +179,8 @@ class LoggedRows:
 
     def columns(self) -> Columns:
         """The columns of a real network's history, without `txid`."""
-        log, tokens = self._state.log, self._views.token_names
+        log = self._state.log
+        tokens = self._views.token_names
         leading_columns: dict[str, Any] = {"height": [height + 1 for height in log.read_column(0)]}
         senders = zip(
             self._decode_column(OWNER, log.read_column(2)), log.read_column(3), strict=True
@@ -227,7 +227,8 @@ class LoggedRows:
         return [*map(decoded.__getitem__, numbers)]
 
     def _fields(self) -> dict[str, list[Any]]:
-        main_utxo, log = self._state.app.outline.coins[0], self._state.log
+        main_utxo = self._state.app.outline.coins[0]
+        log = self._state.log
         indexes = range(FIRST_FIELD, FIRST_FIELD + len(main_utxo.fields))
         fields = main_utxo.shown(
             indexes, lambda type_, index: self._decode_column(type_, log.read_column(index))
@@ -242,7 +243,9 @@ class LoggedRows:
         if not any(journal and any(journal[:3]) for journal in journals):
             return {}, {}
         views = self._views.with_cached_names()
-        published, counts, cells = list[Any](), list[Any](), list[Any]()
+        published = list[Any]()
+        counts = list[Any]()
+        cells = list[Any]()
         for journal in journals:
             wrote, events = (
                 (views.wrote(journal[0]), views.events(journal[1])) if journal else ({}, ())
@@ -275,7 +278,8 @@ def build_history(
 ) -> History:
     """See `grail.client.app_history.history`."""
     limit, confirmations = read_history_limits(limit, confirmations)
-    log, contract = state.log, state.app.contract
+    log = state.log
+    contract = state.app.contract
     start = read_since_argument(since, contract)
     bookmark = LogBookmark(contract, start, log, 0) if isinstance(start, int) else start
     if not log.starts_with(bookmark.log, bookmark.end):

@@ -35,7 +35,8 @@ class Log:
             recent.append(row)
         if len(recent) == CHUNK_ROWS:
             chunks = (*self._chunks, tuple(map(_pack_column, zip_longest(*recent))))
-            self._chunks, self._recent = chunks, []
+            self._chunks = chunks
+            self._recent = []
 
     def __getitem__(self, index: int) -> Row:
         chunk, row = divmod(index, CHUNK_ROWS)

@@ -72,7 +72,8 @@ class Simulation(MarketViews, Renderable):
     name = "simulation"
 
     def __init__(self, world: World, funds: int) -> None:
-        self.world, self.funds = world, funds
+        self.world = world
+        self.funds = funds
         self._saved: dict[str, SimulatedState] = {}
         self.hooks = BlockHooks()
 
@@ -167,7 +168,8 @@ class Simulation(MarketViews, Renderable):
         """Give somebody sats."""
         check_ignored_options(options, "faucet")
         world = self.world
-        sats, owner = whole(sats), world.owner(to)
+        sats = whole(sats)
+        owner = world.owner(to)
         if not 0 < sats <= MAX_MONEY:
             raise InvalidInput(f"got {sats:,} sats, expected 1 to {MAX_MONEY:,}")
 
@@ -265,7 +267,8 @@ class Simulation(MarketViews, Renderable):
                 f"got {type(receipt).__name__}, expected a receipt of this simulation",
                 hint="pass the receipt that a paying call returned",
             )
-        min_depth, depth = whole(confirmations, "blocks"), max(self.height + 1 - block, 0)
+        min_depth = whole(confirmations, "blocks")
+        depth = max(self.height + 1 - block, 0)
         if depth < min_depth:
             message = f"the transaction has {depth} of {min_depth} confirmations"
             raise Unavailable(message, hint="only you make blocks here: net.mine()")
@@ -386,7 +389,8 @@ def simulate(
     lists the differences. Without `automine`, only `mine` and the faucet make blocks. Each
     new wallet has `funds` sats. `height` is that of the first block.
     """
-    funds, height = whole(funds), whole(height, "blocks")
+    funds = whole(funds)
+    height = whole(height, "blocks")
     for name, number, maximum in (("funds", funds, MAX_MONEY), ("height", height, LAST_HEIGHT)):
         if not 0 <= number <= maximum:
             raise InvalidInput(f"{name}: got {number:,}, expected 0 to {maximum:,}")

@@ -42,7 +42,8 @@ def pay_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[],
 
     Raises `InvalidInput` if the key was used for a call with another `identity`.
     """
-    world, hooks = wallet.simulation.world, wallet.simulation.hooks
+    world = wallet.simulation.world
+    hooks = wallet.simulation.hooks
     if not hooks:
         return _pay_unless_repeated(wallet, key, identity, pay)
     check_has_idempotency_key(key)
@@ -65,7 +66,8 @@ def _pay_unless_repeated(
         return _pay_and_stamp_result(world, pay)
     full_key = wallet.number, parse_idempotency_key(key)
     if (earlier_call := _find_earlier_call(wallet, key)) is None:
-        context, deferred = copy_context(), list[DeferredCommit]()
+        context = copy_context()
+        deferred = list[DeferredCommit]()
         context.run(DEFERRED_COMMITS.set, deferred)
         result = context.run(_pay_and_stamp_result, world, pay)
         [(step, balances, effects, blocks)] = deferred
@@ -105,11 +107,9 @@ def find_earlier_deploy(
         or not isinstance(earlier_call[1], Deployed)
     ):
         return None
-    world, old, (_, old_name, old_arguments) = (
-        wallet.simulation.world,
-        earlier_call[1],
-        earlier_call[0],
-    )
+    world = wallet.simulation.world
+    old = earlier_call[1]
+    _, old_name, old_arguments = earlier_call[0]
     if old.outline.name != app.outline.name:
         difference = "which is another class"
     elif old.outline != app.outline or not has_same_rules(old.plain, app.plain):
@@ -130,7 +130,8 @@ def find_earlier_deploy(
 
 
 def _pay_and_stamp_result(world: World, pay: Callable[[], T]) -> T:
-    sent_at, result = (world.height + 1, world.count), pay()
+    sent_at = (world.height + 1, world.count)
+    result = pay()
     if hasattr(type(result), "_sent_at"):
         vars(result)["_sent_at"] = sent_at
     return result

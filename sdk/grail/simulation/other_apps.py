@@ -119,7 +119,8 @@ def check_app_fields(world: World, app: Deployed, fields: Mapping[str, int]) -> 
     for field, expected_class in app.plain.apps.items():
         if app.outline.apps[field] == MINTER:  # the deploy makes it
             continue
-        label, name = f"deploy: {field}", expected_class.__name__
+        label = f"deploy: {field}"
+        name = expected_class.__name__
         other = world.apps.get(world.directory.tokens[fields[field]].identity)
         if other is None:
             raise InvalidInput(

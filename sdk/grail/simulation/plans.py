@@ -78,8 +78,12 @@ class Plan:
 
         Without `show_prints`, an accepted call does not print until `show()`.
         """
-        self.world, self.state, self.name, self.sender = world, state, name, sender
-        self.arguments, self.height = arguments, world.height
+        self.world = world
+        self.state = state
+        self.name = name
+        self.sender = sender
+        self.arguments = arguments
+        self.height = world.height
         resolved_arguments = arguments
         self._are_numbers = _NUMBER_TYPES.issuperset(map(type, arguments))
         if not self._are_numbers:
@@ -156,7 +160,8 @@ class Plan:
         return coins[0] if argument.is_one else coins
 
     def _resolve_open_orders(self, handles: Sequence[OutPoint]) -> dict[OutPoint, Order]:
-        orders, escrow = self.state.orders, self.state.app.outline.escrow
+        orders = self.state.orders
+        escrow = self.state.app.outline.escrow
         assert escrow is not None
         open_orders = {outpoint: orders[outpoint] for outpoint in handles if outpoint in orders}
         if not open_orders:
@@ -176,7 +181,9 @@ class Plan:
 
     def _add_other_coins(self) -> None:
         """Count the coins beside the main UTXO. The sender pays each new one's carrier sats."""
-        tx, gets, state = self.tx, self.gets, self.state
+        tx = self.tx
+        gets = self.gets
+        state = self.state
         self.called = [
             _Called(self.world, callee.callee, callee.tx) for callee in walk_nested_calls(tx)
         ]
@@ -236,7 +243,9 @@ class Plan:
 
     def flows(self) -> list[BalanceChange]:
         """Return what each owner gets and pays. Sats that carry tokens reach no balance."""
-        tokens, sender, apps = self.tokens, self.sender, self.world.directory.apps
+        tokens = self.tokens
+        sender = self.sender
+        apps = self.world.directory.apps
         flows = [
             (sender, token, units) for token, units in zip(tokens, self.gets, strict=True) if units
         ]
@@ -250,7 +259,8 @@ class Plan:
 
     def balances(self) -> NewBalances:
         """Return the balances after this call alone. Raises `InsufficientFunds`."""
-        holdings, balances = self.world.balances.get(self.sender), []
+        holdings = self.world.balances.get(self.sender)
+        balances = []
         if holdings is not None and not self.others:  # the commonest case, without sums
             for token, units in zip(self.tokens, self.gets):  # noqa: B905 -- faster
                 if units:
@@ -263,8 +273,12 @@ class Plan:
 
     def effect(self) -> Effect:
         """Return the change of the app's state."""
-        tx, state, arguments = self.tx, self.state, self.arguments
-        main_utxo, gets, other_gets = tx.after[0], self.gets, {}
+        tx = self.tx
+        state = self.state
+        arguments = self.arguments
+        main_utxo = tx.after[0]
+        gets = self.gets
+        other_gets = {}
         journal: Row | None = None
         if tx.moved is not None or self.called:  # the log has columns only for the pool's tokens
             extra_tokens = slice(len(state.tokens) - 1, -1)
@@ -325,7 +339,8 @@ class Plan:
         return argument
 
     def _apply_to_state(self, row_index: int, row: Row) -> None:
-        state, tx = self.state, self.tx
+        state = self.state
+        tx = self.tx
         state.pool = tx.after[0]
         for stored, entries in zip(state.maps, tx.maps):  # noqa: B905 -- faster
             stored.write(get_map_writes(entries))
@@ -350,17 +365,24 @@ class _Called(Plan):
     """The plan of a call that one app makes of another. Its sender is the calling app."""
 
     def __init__(self, world: World, callee: ResolvedApp, tx: PlainCall) -> None:
-        self.world, self.state, token = world, get_callee_state(world, callee), callee.around.token
-        self.name, self.sender, self.height = tx.inputs[1], tx.sender_number, world.height
+        self.world = world
+        self.state = get_callee_state(world, callee)
+        token = callee.around.token
+        self.name = tx.inputs[1]
+        self.sender = tx.sender_number
+        self.height = world.height
         self.arguments, self._are_numbers = [0] * len(tx.arguments), True  # no replay needs them
-        self.tx, self.tokens, self.gets = tx, (token, *tx.tokens()), tx.gets()
+        self.tx = tx
+        self.tokens = (token, *tx.tokens())
+        self.gets = tx.gets()
         self.taken = [(coin.kind, coin.fields[0]) for coin in tx.before[1:]]
         self._add_other_coins()
 
 
 def collect_effects(plans: Sequence[Plan]) -> list[Effect]:
     """Return a transaction's changes to its apps, and to the apps that they call or pay."""
-    world, calls = plans[0].world, [call for plan in plans for call in (plan, *plan.called)]
+    world = plans[0].world
+    calls = [call for plan in plans for call in (plan, *plan.called)]
     waiting = {
         call.state.app.key: remove_collected_payments(call.state.waiting, call.tx.collected)
         for call in calls

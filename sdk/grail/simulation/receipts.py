@@ -221,7 +221,8 @@ class _Result(Simulated, ActionResult):
     def _view_positions(self, keys: Sequence[tuple[int, int]]) -> Positions:
         plan = self.plan
         coins = [plan.coins[key] for key in keys]
-        main_utxo, maps = plan.tx.after[0], self._maps_after
+        main_utxo = plan.tx.after[0]
+        maps = self._maps_after
         return self._views.view_positions(coins, main_utxo, maps, plan.height, follow=True)
 
     @cached_property
@@ -285,7 +286,8 @@ class SimulatedPreview(_Result, Preview):
             raise InvalidInput(
                 "a preview has its arguments already", hint="give no others: alice.use(preview)"
             )
-        plan, state = self.plan, world.state_of(self.plan.state.app)
+        plan = self.plan
+        state = world.state_of(self.plan.state.app)
         return Plan(world, state, plan.name, plan.arguments, sender, show_prints=shows)
 
     @cached_property
@@ -313,12 +315,14 @@ class SimulatedPreview(_Result, Preview):
 
 
 def _build_coin_changes(plan: Plan) -> CoinChanges:
-    view, before = Views(plan.world, plan.state).coin, () if plan.name == DEPLOY else plan.tx.before
+    view = Views(plan.world, plan.state).coin
+    before = () if plan.name == DEPLOY else plan.tx.before
     return CoinChanges([*map(view, before)], [*map(view, plan.tx.after)])
 
 
 def _describe_callee(plan: Plan) -> CalledApp:
-    views, tx = Views(plan.world, plan.state), plan.tx
+    views = Views(plan.world, plan.state)
+    tx = plan.tx
     published = {
         "wrote": views.wrote([*map(get_map_writes, tx.maps)]),
         "events": views.events(tx.events),
@@ -364,12 +368,14 @@ def quote_plan(plan: Plan) -> Quoted:
 
 def _quote_state_changes(plan: Plan, sender: int) -> Quoted:
     """Return what a call, or the part of a callee, does to its app's coins and maps."""
-    views, tx = Views(plan.world, plan.state), plan.tx
+    views = Views(plan.world, plan.state)
+    tx = plan.tx
     written = {}
     for declared_map, entries in zip(plan.state.app.plain.maps, tx.maps, strict=True):
         shape = declared_map.shape
         for key, numbers in get_map_writes(entries).items():
-            old_numbers, name = get_map_reads(entries)[key], entry_name(shape, key, views.part)
+            old_numbers = get_map_reads(entries)[key]
+            name = entry_name(shape, key, views.part)
             is_own = (OWNER, sender) in zip((column.abi for column in shape.keys), key, strict=True)
             new_numbers = numbers or shape.zeros
             for column, old_value, new_value in zip(
@@ -377,10 +383,8 @@ def _quote_state_changes(plan: Plan, sender: int) -> Quoted:
             ):
                 change = new_value - old_value if column.is_number else None
                 label = f"{name}.{column.name}" if len(new_numbers) > 1 else name
-                value, location = (
-                    views.part(column, new_value),
-                    (plan.state.app.contract, shape.name, column.name),
-                )
+                value = views.part(column, new_value)
+                location = (plan.state.app.contract, shape.name, column.name)
                 written[label] = Written(
                     value, change, is_own, old_numbers is not None, location, key
                 )

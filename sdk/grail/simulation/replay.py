@@ -123,7 +123,8 @@ def replay_history(
     steps = [*_iter_first_steps(world, max_calls)]
     deployed = [world.apps[step[1]].app for step in steps if step[0] == DEPLOY]
     left_out = {app.key for app in deployed if _is_left_out(world, app)}
-    replayer, is_complete = _Replayer(world, net, left_out), len(steps) == len(world.steps)
+    replayer = _Replayer(world, net, left_out)
+    is_complete = len(steps) == len(world.steps)
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", UserWarning)  # advice on trades that are made already
         with showing("replay", len(steps), shown=True) as on_step:
@@ -155,10 +156,8 @@ def _is_left_out(world: World, app: Deployed) -> bool:
 def _iter_value_pairs(simulated: Any, real: Any) -> Iterator[tuple[Any, Any]]:
     """Yield the single values of two results. Lists of different lengths are one pair."""
     if isinstance(simulated, Event) and isinstance(real, Event):
-        simulated, real = (
-            (simulated.name, *simulated.values.values()),
-            (real.name, *real.values.values()),
-        )
+        simulated = (simulated.name, *simulated.values.values())
+        real = (real.name, *real.values.values())
     if (
         isinstance(simulated, list | tuple)
         and isinstance(real, list | tuple)
@@ -214,7 +213,9 @@ class _Replayer:
     """Sends steps to a network, and maps simulated wallets, tokens and apps to the real ones."""
 
     def __init__(self, world: World, net: Any, left_out: Collection[bytes]) -> None:
-        self._world, self._net, self._left_out = world, net, left_out
+        self._world = world
+        self._net = net
+        self._left_out = left_out
         self.receipts: list[Any] = []
         self.heights: list[tuple[int, int]] = []
         """For each step, the network's height, and by how many blocks it was ahead."""
@@ -265,7 +266,8 @@ class _Replayer:
         return True
 
     def _send_step(self, step: Row) -> None:
-        kind, net = step[0], self._net
+        kind = step[0]
+        net = self._net
         if kind == "use":
             callee_keys = next((part for part in step if isinstance(part, tuple)), ())
             self._replay_calls(
@@ -276,7 +278,8 @@ class _Replayer:
             self._replay_deploy(self._world.apps[step[1]], *step[2:5])
             return
         self._mine_to_height(step[1])
-        wallet, args = self._translate_owner(step[2]), step[3:]
+        wallet = self._translate_owner(step[2])
+        args = step[3:]
         if kind == "wallet":
             self._names[wallet.name] = self._world.directory.owners[step[2]]
         elif kind == "faucet":
@@ -470,12 +473,11 @@ class _Replayer:
         key, token, *callee = signed_for or (0, 0)
         if callee:
             state = self._world.apps[self._world.directory.tokens[callee[0]].contract.identity]
-        app, oracle = self._apps.get(state.app.key), self._get_substitute_oracle(state, key)
+        app = self._apps.get(state.app.key)
+        oracle = self._get_substitute_oracle(state, key)
         contract, network = (app.contract.fe, app.network) if app else (0, fe(b""))
-        scope, height = (
-            (token and self._tokens[token].fe, contract, network),
-            height + self._height_offsets[-1],
-        )
+        scope = (token and self._tokens[token].fe, contract, network)
+        height = height + self._height_offsets[-1]
         if len(values) == 1:
             price: SignedPrice = oracle.signed(values[0], height, scope)
         else:
@@ -501,11 +503,13 @@ class _Replayer:
         fields: Sequence[int],
         first_entries: Mapping[str, Any],
     ) -> None:
-        row, plain = read_logged_call(state, 0), state.app.plain
+        row = read_logged_call(state, 0)
+        plain = state.app.plain
         self._mine_to_height(
             row.height - count_blocks_before_deploy(state.app.outline, self._world)
         )
-        parameters, main_kind = state.app.outline.method(DEPLOY).parameters, plain.kinds[0]
+        parameters = state.app.outline.method(DEPLOY).parameters
+        main_kind = plain.kinds[0]
         initial_values = {
             field: self._translate_value(state, get_stored_type_name(type_), number)
             for (field, type_), number in zip(main_kind.classes.items(), fields, strict=True)
@@ -531,16 +535,16 @@ class _Replayer:
                 [cells if len(cells) > 1 else cells[0] for cells in part] for part in (keys, values)
             )
             initial_values[shape.name] = keys if shape.is_set else [*zip(keys, values, strict=True)]
-        app, wallet = (
-            plain.rules.app(**initial_values | self._translate_arguments(state, row)),
-            self._translate_owner(row.sender),
-        )
+        app = plain.rules.app(**initial_values | self._translate_arguments(state, row))
+        wallet = self._translate_owner(row.sender)
         self._apps[state.app.key] = deployed = self._send_with_retry(
             lambda: wallet.deploy(app, name=name)
         )
-        self._tokens[state.tokens[0]], self._sent_counts[state.app.key] = deployed.token, 1
+        self._tokens[state.tokens[0]] = deployed.token
+        self._sent_counts[state.app.key] = 1
         for field in list_own_token_fields(state.app.outline.apps):
-            real_fields, (list_name, _, index) = deployed.state.fields, field.rpartition("_")
+            real_fields = deployed.state.fields
+            list_name, _, index = field.rpartition("_")
             token = (
                 real_fields[field] if field in real_fields else real_fields[list_name][int(index)]
             )
@@ -563,7 +567,8 @@ class _Replayer:
         """Return the apps that a transaction has deployed."""
         net = self._net
         tx = net.portal.call(net.session.known, receipt.txid)
-        tx_spell, identity = spell.parse(tx), identity_of(tx.inputs[0].outpoint)
+        tx_spell = spell.parse(tx)
+        identity = identity_of(tx.inputs[0].outpoint)
         return [
             net.app(contract.token)
             for contract in (tx_spell.contracts if tx_spell else ())
@@ -648,20 +653,16 @@ class _Replayer:
         for key, app in self._apps.items():
             state = self._world.apps[key]
             views = Views(self._world, state)
-            history, count = (
-                [*islice(self._fetch_history(app), self._sent_counts[key])],
-                self._sent_counts[key],
-            )
+            history = [*islice(self._fetch_history(app), self._sent_counts[key])]
+            count = self._sent_counts[key]
             self._compare_values(
                 views.name, "its history", f"{count:,} rows", f"{len(history):,} rows"
             )
             decode_key = self._make_key_translator(views, self._get_key_decoder(app))
             for index, real in enumerate(history):
                 row = read_logged_call(state, index)
-                label, main_utxo = (
-                    f"{views.name} {row.action}, row {index:,} of its history",
-                    views.coin(row.pool),
-                )
+                label = f"{views.name} {row.action}, row {index:,} of its history"
+                main_utxo = views.coin(row.pool)
                 self._compare_values(
                     label,
                     "what the sender gets",
@@ -688,9 +689,11 @@ class _Replayer:
 
     def _compare_holdings(self) -> None:
         """Compare the wallets' tokens and the apps' coins, after the whole history."""
-        world, label = self._world, "after the last call"
+        world = self._world
+        label = "after the last call"
         for name, owner in world.wallets.items():
-            simulated, real = world.balances.get(owner, {}), self._get_wallet(name).balance()
+            simulated = world.balances.get(owner, {})
+            real = self._get_wallet(name).balance()
             for number, token in self._tokens.items():
                 if number != SATS_NUMBER and number not in self._unchecked_tokens:
                     units = {world.shown(number): simulated.get(number, 0)}
@@ -776,7 +779,9 @@ class _Replayer:
         if isinstance(simulated, OwnerName):
             return bool(real == self._translate_owner(simulated.number))
         if _is_hash(simulated):  # two hashes always stand in each other's places
-            a, b, hash_pairs = f"{simulated}", f"{real}", self._hashes
+            a = f"{simulated}"
+            b = f"{real}"
+            hash_pairs = self._hashes
             return (hash_pairs.setdefault((True, a), b), hash_pairs.setdefault((False, b), a)) == (
                 b,
                 a,

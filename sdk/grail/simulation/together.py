@@ -113,7 +113,8 @@ def _list_gains(plans: Sequence[Plan]) -> list[Gain]:
     """Return what each step gives. Unnamed apps may share a class, so their ids are the keys."""
     gains: list[Gain] = []
     for plan in plans:
-        own_token, gets = plan.world.shown(plan.state.tokens[0]), SimulatedReceipt(plan).gets
+        own_token = plan.world.shown(plan.state.tokens[0])
+        gets = SimulatedReceipt(plan).gets
         gains.append(
             (
                 {
@@ -149,7 +150,8 @@ def _check_steps_compatible(plans: Sequence[Plan]) -> None:
 
 def _iter_self_payments(plan: Plan) -> Iterator[BalanceChange]:
     """Yield what the sender gets from their own orders and by `to=`, as negative flows."""
-    sender, tokens = plan.sender, plan.state.tokens
+    sender = plan.sender
+    tokens = plan.state.tokens
     for order, payout in zip(plan.orders.values(), plan.tx.payouts, strict=True):
         if order.owner == sender:
             yield from (
@@ -169,7 +171,8 @@ def _check_transaction(plans: Sequence[Plan], label: str) -> NewBalances:
     if len(plans) == 1:
         return plans[0].balances()
     _check_steps_compatible(plans)
-    world, flows = plans[0].world, [flow for plan in plans for flow in plan.flows()]
+    world = plans[0].world
+    flows = [flow for plan in plans for flow in plan.flows()]
     balances = compute_balances(world, flows, lambda: label)
     if self_payments := [flow for plan in plans for flow in _iter_self_payments(plan)]:
         try:
@@ -185,8 +188,10 @@ def execute_plans(plans: Sequence[Plan], label: str) -> dict[str, Any]:
 
     Returns the members of its `SimulatedSum`.
     """
-    world, balances = plans[0].world, _check_transaction(plans, label)
-    sent_at, receipts = (world.height + 1, world.count), [*map(SimulatedReceipt, plans)]
+    world = plans[0].world
+    balances = _check_transaction(plans, label)
+    sent_at = (world.height + 1, world.count)
+    receipts = [*map(SimulatedReceipt, plans)]
     commit(world, (*make_step_row(plans), label), balances, collect_effects(plans))
     world.last = plans
     return {"what": label, "_results": receipts, "_sent_at": sent_at}
@@ -200,7 +205,9 @@ class SimulatedTogether(Block[SimulatedSum]):
     """The actions of one simulated transaction. The end of its `with` block executes them."""
 
     def __init__(self, wallet: Owned, limits: Limits, once: str | None) -> None:
-        self._wallet, self._limits, self._once = wallet, limits, once
+        self._wallet = wallet
+        self._limits = limits
+        self._once = once
         self._steps: list[_Step] = []
         self._planned_at: set[tuple[World, int, int]] = set()
 
@@ -229,7 +236,8 @@ class SimulatedTogether(Block[SimulatedSum]):
     def use(self, action: Any, /, *args: object, **kwargs: object) -> SimulatedPreview:
         """Add an action, given as for `wallet.use`, and return its preview."""
         self._check_open()
-        world, sender = self._world, self._wallet.number
+        world = self._world
+        sender = self._wallet.number
         if isinstance(action, SimulatedPreview):
             self._check_app_unused(action.plan.state.app)
             plan = action.again(world, sender, args, kwargs, shows=False)
@@ -261,7 +269,8 @@ class SimulatedTogether(Block[SimulatedSum]):
     def _replan_steps(self) -> list[Plan]:
         """Return the steps' plans for the present state. Linked amounts follow their steps."""
         self._check_ready_to_send()
-        world, plans = self._world, list[Plan]()
+        world = self._world
+        plans = list[Plan]()
         if self._planned_at == {(world, world.count, world.height)}:
             return [step.plan for step in self._steps]
 
@@ -272,7 +281,8 @@ class SimulatedTogether(Block[SimulatedSum]):
             return int(result.gets.get(source.token, 0))
 
         for step in self._steps:
-            old_plan, arguments = step.plan, step.plan.arguments
+            old_plan = step.plan
+            arguments = step.plan.arguments
             if step.action is not None and step.links:
                 linked_values = evaluate_links(
                     old_plan.app_name, step.action.method, step.links, read_step_output
@@ -285,7 +295,8 @@ class SimulatedTogether(Block[SimulatedSum]):
         return plans
 
     def _check_limits(self, plans: Sequence[Plan]) -> None:
-        original_plans, limits = [step.plan for step in self._steps], self._limits
+        original_plans = [step.plan for step in self._steps]
+        limits = self._limits
         limits.check_minimums(_list_gains(plans))
         previews = [
             (f"{plan.app_name}: {plan.name}", step.shown, quote_plan(plan))

@@ -35,7 +35,9 @@ class Views:
     """Makes the views of one app."""
 
     def __init__(self, world: World, state: AppState) -> None:
-        self._world, self._state, self._outline = world, state, state.app.outline
+        self._world = world
+        self._state = state
+        self._outline = state.app.outline
         self._plain = state.app.plain
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -90,7 +92,8 @@ class Views:
         self, holds: Sequence[int], tokens: Sequence[int] = (), *, by_name: bool = False
     ) -> Gets:
         """Return amounts by the names of their tokens, without zeros. Sats come last."""
-        format_name, tokens = self.format_token_name, tokens or self._state.tokens
+        format_name = self.format_token_name
+        tokens = tokens or self._state.tokens
         amounts = [
             (format_name(token), units) for token, units in zip(tokens, holds, strict=True) if units
         ]
@@ -107,7 +110,8 @@ class Views:
 
     def named(self, units: Mapping[str, int]) -> Gets:
         """Return amounts in which an unnamed app's own token can also be looked up by its id."""
-        labels, own_token = self._world.labels, self._world.shown(self._state.tokens[0])
+        labels = self._world.labels
+        own_token = self._world.shown(self._state.tokens[0])
         return (
             Renamed(units, own_token, self.name, labels)
             if "/" in own_token
@@ -168,7 +172,8 @@ class Views:
 
         With `follow`, a view stands for its coin even after the coin has changed.
         """
-        positions, context = Positions(), build_call_context(self._world, self._state)
+        positions = Positions()
+        context = build_call_context(self._world, self._state)
         for position in coins:
             view = self.coin(
                 position.coin, Position(cast(Any, None), position.birth) if follow else position
@@ -194,10 +199,8 @@ class Views:
         terms = {
             name: n for (name, _), n in zip(escrow.fields[1:], order.coin.fields[1:], strict=True)
         }
-        first, last = (
-            {"owner": self.owner(order.owner)},
-            {"take_back_at": order.take_back_at},
-        )
+        first = {"owner": self.owner(order.owner)}
+        last = {"take_back_at": order.take_back_at}
         return CoinView(
             escrow.name, beside(first, terms, last), self.units(order.coin.holds), outpoint
         )

@@ -142,7 +142,9 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     script = b""
 
     def __init__(self, simulation: Running, name: str) -> None:
-        self.simulation, self.name, self.address = simulation, name, ADDRESS_PREFIX + name
+        self.simulation = simulation
+        self.name = name
+        self.address = ADDRESS_PREFIX + name
         self.script = make_simulated_script(name)
         self.number = script_fe(self.script)
 
@@ -182,7 +184,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     def balance(self) -> Holdings:
         """The wallet's sats and tokens."""
         world = self._world
-        holdings, tokens_by_number = world.balances.get(self.number, {}), world.directory.tokens
+        holdings = world.balances.get(self.number, {})
+        tokens_by_number = world.directory.tokens
         tokens = {
             tokens_by_number[token]: units
             for token, units in holdings.items()
@@ -213,7 +216,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
     def sign(self, app: Any, message: object, /, **fields: object) -> str:
         """Sign a message for an app of this simulation."""
-        world, deployed = self._world, get_deployed_app(self, app)
+        world = self._world
+        deployed = get_deployed_app(self, app)
         app_info = deployed.outline, SimulatedReader(world, deployed), deployed.scope
         return messages.sign_message(
             lambda name: derive_signing_secret(world, self.name, name), app_info, message, fields
@@ -230,7 +234,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
     def _send_units(self, kind: str, token: int, units: int, to: Any, once: str | None) -> Any:
         world = self._world
-        units, owner = whole(units, "units"), world.owner(to)
+        units = whole(units, "units")
+        owner = world.owner(to)
         if units <= 0:
             raise InvalidInput(f"{kind} of {units} units, expected more than 0")
 
@@ -238,7 +243,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             flows = [(self.number, token, -units), (owner, token, units)]
             compute_balances(world, flows[:1], lambda: kind)  # even if he pays himself
             self._commit_step((kind, token, units, owner), flows)
-            amount_text, receiver = amount(units, world.shown(token)), world.directory.owners[owner]
+            amount_text = amount(units, world.shown(token))
+            receiver = world.directory.owners[owner]
             return SimulatedPayment(kind, f"{self.name} pays {amount_text} to {receiver}")
 
         return pay_once(self, once, (kind, token, units, owner), pay)
@@ -275,7 +281,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
         def pay() -> SimulatedIssue:
             token = self._prepare_token(make_random_contract().token, name, "")
-            number, label = token.fe, name or "of a token without a name"
+            number = token.fe
+            label = name or "of a token without a name"
             effects = [(self._register_token, (token, name))]
             self._commit_step(
                 ("issue", number, supply, name), [(self.number, number, supply)], effects
@@ -367,7 +374,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
         The app keeps the rules that its class has now. An older app of its name becomes `NAME.1`.
         """
-        world, initial_values = self._world, get_initial_values(app) or {}
+        world = self._world
+        initial_values = get_initial_values(app) or {}
         app = type(app) if isinstance(app, PooledApp) else app
         if not (isinstance(app, type) and issubclass(app, PooledApp)):
             raise InvalidInput(
@@ -383,7 +391,9 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         initial_values = initial_values | parameters
         if options.get("keys") is not None:
             raise_needs_chain("deploy(keys=..)")
-        name, outline, plain = options.get("name"), deployed.outline, deployed.plain
+        name = options.get("name")
+        outline = deployed.outline
+        plain = deployed.plain
         warn_of_hidden_names(outline)
         warn_of_hidden_event_values(plain.layout.code.functions)
         warn_if_undeployable(deployed)
@@ -395,11 +405,12 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         }
         arguments, fields = Parameters(deployed, DEPLOY).read_all(world, (), initial_values)
         check_app_fields(world, deployed, fields)
-        entries, once = read_maps(outline, initial_values, read_part), options.get("once")
-        first_entries, numbers = (
-            {parsed_map.shape.name: dict(parsed_map.iter_pairs()) for parsed_map in entries},
-            sorted(fields.items()),
-        )
+        entries = read_maps(outline, initial_values, read_part)
+        once = options.get("once")
+        first_entries = {
+            parsed_map.shape.name: dict(parsed_map.iter_pairs()) for parsed_map in entries
+        }
+        numbers = sorted(fields.items())
         if earlier_app := find_earlier_deploy(
             self, once, deployed, name, arguments=numbers, entries=first_entries
         ):
@@ -480,10 +491,13 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         options, kwargs = split_options(kwargs, USE_OPTIONS, app_parameters)
         slippage = read_total_limits(world.labels, None, options.get("slippage")).slippage or 0
         if isinstance(action, SimulatedPreview):
-            app, name, arguments = action.plan.state.app, action.plan.name, action.plan.arguments
+            app = action.plan.state.app
+            name = action.plan.name
+            arguments = action.plan.arguments
         else:
             target, args, keywords = unpack_call(self, action, args, kwargs)
-            app, name = target.deployed, target.name
+            app = target.deployed
+            name = target.name
             arguments = target.parameters.read(world, args, keywords)
 
         def pay() -> SimulatedReceipt:
@@ -524,7 +538,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         **numbers: object,
     ) -> SimulatedPayment:
         """Place an escrow for an app, such as an order, as `Wallet.place` does."""
-        world, delay = self._world, whole(delay, "blocks")
+        world = self._world
+        delay = whole(delay, "blocks")
         state = world.state_of(get_deployed_app(self, app))
         if (escrow := state.app.outline.escrow) is None:
             hint = "call the app's actions with wallet.use()"
@@ -555,7 +570,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
     ) -> SimulatedPayment:
         """Take back an escrow that no action has settled, after its delay."""
         check_ignored_options(options, "take_back")
-        world, outpoint = self._world, getattr(placed, "handle", None)
+        world = self._world
+        outpoint = getattr(placed, "handle", None)
         state = world.state_of(get_deployed_app(self, app))
 
         def pay() -> SimulatedPayment:
@@ -615,10 +631,8 @@ def _read_escrow_holdings(
         SATS_NUMBER if isinstance(token, Sats) else world.token(token): whole(units, "units")
         for token, units in holding.items()
     }
-    units, allowed_tokens = (
-        {t: n for t, n in amounts.items() if t != SATS_NUMBER},
-        state.tokens[1:-1],
-    )
+    units = {t: n for t, n in amounts.items() if t != SATS_NUMBER}
+    allowed_tokens = state.tokens[1:-1]
     if (
         not units
         or units.keys() - allowed_tokens

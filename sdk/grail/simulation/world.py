@@ -98,7 +98,8 @@ class Deployed(Immutable):
     """What never changes about a deployed app: its id, and the rules of its class at the deploy."""
 
     def __init__(self, app: Any | Rules, contract: Contract, directory: Directory) -> None:
-        self.contract, self.directory = contract, directory
+        self.contract = contract
+        self.directory = directory
         self.key = contract.identity
         self.script = make_simulated_script(f"app {self.key.hex()}")
         self.owner = script_fe(self.script)
@@ -168,7 +169,8 @@ class AppState:
 
     def copy(self) -> AppState:
         """Return an independent copy."""
-        maps, log = [*map(Stored, self.maps)], self.log.copy()
+        maps = [*map(Stored, self.maps)]
+        log = self.log.copy()
         return replace(self, maps=maps, coins={**self.coins}, orders={**self.orders}, log=log)
 
 
@@ -208,7 +210,9 @@ class World:
     keepers: Mapping[int, bytes] = {}
 
     def __init__(self, directory: Directory, height: int, *, automine: bool) -> None:
-        self.directory, self.height, self.automine = directory, height, automine
+        self.directory = directory
+        self.height = height
+        self.automine = automine
         self.labels = Labels(MemoryStore(), ZKBTC)
         self.named: dict[str, int] = {}
         """The tokens that calls have given by name. This is a cache."""
@@ -217,7 +221,8 @@ class World:
         self.tokens = {directory.add_token(ZKBTC)}
         self.deposits: dict[OutPoint, Deposited] = {}
         self.apps: dict[bytes, AppState] = {}
-        self.steps, self.count = Log(), 0
+        self.steps = Log()
+        self.count = 0
         self.secrets = Secrets()
         self.done: dict[tuple[int, str], tuple[object, Any]] = {}
 
@@ -277,7 +282,8 @@ class World:
 
     def app_name(self, app: Deployed) -> str:
         """Return the name of an app, or else that of its class, as `AppReader.name` does."""
-        label, class_name = self.labels.show(app.contract.token), app.outline.name
+        label = self.labels.show(app.contract.token)
+        class_name = app.outline.name
         if "/" not in label:
             return label
         return f"another {class_name}" if self.labels.resembling(class_name) else class_name

@@ -13,7 +13,8 @@ import msgspec
 from grail.errors import DecodeError
 from grail.storage.store import Store
 
-FILE, NO_MINING = "class.json", "class-may-not-mine"
+FILE = "class.json"
+NO_MINING = "class-may-not-mine"
 
 ExerciseName = Annotated[str, msgspec.Meta(pattern=r"^[0-9]{1,2}[a-z]? [a-z_]{1,20}\Z")]
 Count = Annotated[int, msgspec.Meta(ge=0, le=1_000_000)]

@@ -305,7 +305,8 @@ def running() -> list[NetworkFile]:
 
 def _load_all_devnets() -> tuple[list[NetworkFile], list[TooNew]]:
     """All networks that can be read, and an error for each one that a newer version has created."""
-    networks, too_new_errors = list[NetworkFile](), list[TooNew]()
+    networks = list[NetworkFile]()
+    too_new_errors = list[TooNew]()
     for folder in sorted(networks_folder().iterdir()):
         try:
             networks.append(load(folder))

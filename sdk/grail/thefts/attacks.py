@@ -123,7 +123,8 @@ async def unproven_move(session: Session, thief: Account, pool: Contract) -> Att
     Charms in a wallet may move like this without a proof, but those of an app may not.
     """
     await session.refresh()
-    coin, funding = pool_port(session, pool).coin, _make_funding(session, thief)
+    coin = pool_port(session, pool).coin
+    funding = _make_funding(session, thief)
     forged = transactions.draft_unproven_move(session.context(), pool, coin, funding)
     request = await session.request(forged, thief)
     return Attack.voted("moving the pool's tokens out unchanged", "ProofMissing", request)

@@ -81,7 +81,8 @@ class Theft(Renderable):
     def _title(self) -> str:
         if BITCOIN in self.answers:
             return f"{self.what}: refused by every Bitcoin node, before any operator is asked"
-        count, rejections = len(self.answers), len(self.refused_by)
+        count = len(self.answers)
+        rejections = len(self.refused_by)
         if self.succeeded:
             approvals = sum(not rule for rule in self.answers.values())
             return f"{self.what}: it worked. {approvals} of {count} operators agreed"
@@ -179,7 +180,9 @@ def _draft_deposit_theft(
     session: Session, pending: PendingDeposit, funding: Purse, variant: str
 ) -> tuple[str, Assembled]:
     _check_variant(variant, (HALF,))
-    context, app, deposit = session.context(), session.apps.zkbtc, pending.deposit
+    context = session.context()
+    app = session.apps.zkbtc
+    deposit = pending.deposit
     coin = session.ledger.coin(pending.coin.outpoint)
     if coin is None:
         raise InvalidInput("this deposit is gone: it became zkBTC, or its owner took it back")

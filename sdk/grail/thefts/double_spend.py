@@ -127,7 +127,9 @@ async def spend_twice(session: Session, account: Account, pending: PendingDeposi
         raise InvalidInput("this deposit is gone: it became zkBTC, or its owner took it back")
     tip = session.ledger.height
     replace(pending, coin=coin, tip=tip).check_served(tip + 1)
-    context, app, rate = session.context(), session.apps.zkbtc, session.rate
+    context = session.context()
+    app = session.apps.zkbtc
+    rate = session.rate
     drafts = [draft_peg_in(context, app, pending.deposit, coin, rate + extra) for extra in (0, 1)]
     await files.load_proving_keys(session, drafts[0].acts)
     peg_ins = [await anyio.to_thread.run_sync(draft.prove) for draft in drafts]

@@ -112,9 +112,11 @@ def render_gates(failed_index: int | None) -> Html:
     marks = []
     for index, gate in enumerate(GATES):
         if failed_index is None or index < failed_index:
-            css_class, mark = "passed", "\N{CHECK MARK}"
+            css_class = "passed"
+            mark = "\N{CHECK MARK}"
         elif index == failed_index:
-            css_class, mark = "refused", "\N{BALLOT X}"
+            css_class = "refused"
+            mark = "\N{BALLOT X}"
         else:
             break  # the later gates were not tried
         marks.append(tag("li", tag("b", mark), " ", gate.name, class_=css_class, title=gate.asks))

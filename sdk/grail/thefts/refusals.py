@@ -48,7 +48,8 @@ async def poll_operators(
     The answers are stored in the session's request log, under the title `title`.
     """
     keys = session.context().roster.keys
-    rejections, approvers = dict[int, Refusal](), set[int]()
+    rejections = dict[int, Refusal]()
+    approvers = set[int]()
     failures = dict.fromkeys(range(min(operators, len(keys))), "no answer in time")
 
     async def record_answer(operator: int) -> None:
@@ -80,7 +81,8 @@ async def run_for_each_operator(
 
     Without this cut-off, a paused operator would delay the result until the transport's timeout.
     """
-    start_time, answer_count = anyio.current_time(), 0
+    start_time = anyio.current_time()
+    answer_count = 0
     async with anyio.create_task_group() as group:
 
         async def run_and_count(operator: int) -> None:

@@ -108,7 +108,8 @@ def divert_peg_in(peg_in: Assembled, deposit: Deposit, thief: bytes) -> Assemble
 
 def forge_depositor(peg_in: Assembled, deposit: Deposit, thief: bytes) -> Assembled:
     """Divert a peg-in, and name the thief in its row. The row then fits no deposit's address."""
-    spell, contract = _get_spell(peg_in), peg_in.context.zkbtc
+    spell = _get_spell(peg_in)
+    contract = peg_in.context.zkbtc
     rows = tuple(replace(row, owner_script=thief) for row in spell.inputs(contract).rows)
     forged = peg_in.with_spell(replace(spell, x={contract: Inputs(rows=rows)}))
     return divert_peg_in(forged, deposit, thief)
@@ -116,7 +117,8 @@ def forge_depositor(peg_in: Assembled, deposit: Deposit, thief: bytes) -> Assemb
 
 def inflate_mint(peg_in: Assembled) -> Assembled:
     """Change a peg-in so that it mints 1,000,000 units more than was deposited."""
-    spell, token = _get_spell(peg_in), peg_in.context.zkbtc.token
+    spell = _get_spell(peg_in)
+    token = peg_in.context.zkbtc.token
     outs = tuple(
         {app: data + 1_000_000 if app == token else data for app, data in charms.items()}
         for charms in spell.outs
@@ -154,7 +156,8 @@ def draft_skimmed_peg_in(
     context: Context, app: CompiledApp, deposit: Deposit, coin: Coin, funding: Purse
 ) -> Assembled:
     """Peg in somebody's deposit, but keep half of the zkBTC."""
-    minted, token = coin.sats - 2 * CARRIER, context.zkbtc.token
+    minted = coin.sats - 2 * CARRIER
+    token = context.zkbtc.token
     draft = Draft(context)
     draft.pay_guard(context.zkbtc, minted)
     draft.pay(deposit.terms.owner_script, CARRIER, {token: minted // 2})

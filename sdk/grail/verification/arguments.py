@@ -74,7 +74,10 @@ class SymbolicParameter:
     """A parameter with one value. `parts` has the types of its numbers, by the ends of names."""
 
     def __init__(self, chain: Chain, hint: Any, parts: dict[str, Any]) -> None:
-        self.chain, self.hint, self.parts, self.types = chain, hint, parts, [*parts.values()]
+        self.chain = chain
+        self.hint = hint
+        self.parts = parts
+        self.types = [*parts.values()]
 
     def make_variables(self, name: str) -> list[Terms]:
         """Return any argument."""
@@ -175,7 +178,8 @@ class _SymbolicMessage(Modelled):
     WHAT = "a signed message"
 
     def __init__(self, record: tuple[Any, ...], signer: Term) -> None:
-        self._record, self._signer = record, signer
+        self._record = record
+        self._signer = signer
 
     def is_signed_by(self, key: object) -> Term:
         return t.equal(id_term(PublicKey, key), self._signer)
@@ -216,7 +220,8 @@ class SecretParameter(SymbolicParameter):
     def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
         if self.hint is Note:
             return SymbolicId(rows[0][0], Note)
-        own_seal, is_plain = _SEAL(*rows[0], *rows[1]), current().in_invariant
+        own_seal = _SEAL(*rows[0], *rows[1])
+        is_plain = current().in_invariant
         opens = Builtin(lambda seal: Cond(t.equal(own_seal, id_term(Seal, seal)), is_plain))
         return Namespace({"number": stored.decode_value(Number, rows[0]), "opens": opens})
 

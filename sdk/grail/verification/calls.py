@@ -56,9 +56,16 @@ class TermCall(Call):
     ) -> None:
         """Raises `Refused` and `Unreadable`."""
         self._init_effects()
-        self.model, self.name, self.was, self.block, self._prefix = model, name, was, block, prefix
-        self._deploys, self.in_action = name == DEPLOY, name not in {DEPLOY, STATE}
-        self.by, self.minted, self.burned = make_sender_variable(prefix), Num(t.ZERO), Num(t.ZERO)
+        self.model = model
+        self.name = name
+        self.was = was
+        self.block = block
+        self._prefix = prefix
+        self._deploys = name == DEPLOY
+        self.in_action = name not in {DEPLOY, STATE}
+        self.by = make_sender_variable(prefix)
+        self.minted = Num(t.ZERO)
+        self.burned = Num(t.ZERO)
         self.taken: list[CoinRecord] = []
         self.events: list[tuple[str, Mapping[str, object]]] = []
         self.collected: dict[int, Term] = {}
@@ -172,7 +179,8 @@ class TermCall(Call):
 
     def _send(self, _: object, ref: Any, amount: Num, to: object) -> None:
         if to is not None:
-            owner, units = id_term(Owner, to), numbers.use_number(amount).term
+            owner = id_term(Owner, to)
+            units = numbers.use_number(amount).term
             need(t.implies(t.equal(owner, t.ZERO), t.equal(units, t.ZERO)))  # NOBODY has no address
             self.paid.append((owner, 0 if ref == OWN else ref, units))
 

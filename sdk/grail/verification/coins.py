@@ -27,7 +27,9 @@ class SymbolicListField(Modelled):
     WHAT = "a list field"
 
     def __init__(self, type_: Any, rows: list[Terms], source: list[Any] | None = None) -> None:
-        self.type, self.rows, self._source = type_, rows, source
+        self.type = type_
+        self.rows = rows
+        self._source = source
         self._is_shared = source is not None and current().owned.pop(id(source), None) is None
 
     def _locate_item(self, key: object) -> tuple[int, StorageSlot]:
@@ -87,9 +89,12 @@ class SymbolicCoin(Modelled):
         tables: dict[str | int, SymbolicTable] | None = None,
     ) -> None:
         self._model = model = this_run().model
-        self.kind, self.height, self._tables = record.kind, height, tables or {}
+        self.kind = record.kind
+        self.height = height
+        self._tables = tables or {}
         self.held, self._types = model.classes[self.kind], model.types[self.kind]
-        self._fields, self.units = {**record.fields}, [*map(Num, record.holds)]
+        self._fields = {**record.fields}
+        self.units = [*map(Num, record.holds)]
         self._lists = {n: e.of.names for n, e in model.chain.plain.kinds[self.kind].lists.items()}
         self._cells = {
             name: SymbolicListField(
@@ -131,9 +136,11 @@ class SymbolicCoin(Modelled):
             references.write(self._locate_field(name), value)
             return
         items = self._lists[name]
-        type_, is_list = self._types[items[0]], type(value) is list
+        type_ = self._types[items[0]]
+        is_list = type(value) is list
         if isinstance(value, SymbolicListField) and value.type is type_:
-            cells, references.is_shared = value, True
+            cells = value
+            references.is_shared = True
         elif is_sequence(value):
             references.is_shared |= is_list and id(value) not in current().owned
             rows = [stored.encode_value(type_, item) for item in value]

@@ -83,7 +83,8 @@ def _min_or_max(op: str, /, *args: object, key: Any = None, default: object = _A
             sides = numbers.use_number(item).term, numbers.use_number(best).term
             best = rank = Num(t.choice(is_better.term, *sides), NumberKind.PLAIN)
         elif is_true(is_better):
-            best, rank = item, item_rank
+            best = item
+            rank = item_rank
     if best is _ABSENT is default:
         raise Refused
     return default if best is _ABSENT else best
@@ -162,7 +163,8 @@ def _hashlib_sha256(data: object, /) -> Namespace:
 
 
 def _where(condition: object, if_true: object, if_false: object) -> Any:
-    test, sides = numbers.condition(condition), (if_true, if_false)
+    test = numbers.condition(condition)
+    sides = (if_true, if_false)
     for type_ in (side.type for side in sides if isinstance(side, SymbolicId)):
         if type_ in {hashes.Hash, Bytes32} and not current().in_invariant:
             return SymbolicId(t.choice(test, *(id_term(type_, side) for side in sides)), type_)

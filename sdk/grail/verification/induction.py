@@ -29,7 +29,8 @@ from grail.verification.stored import HEIGHTS
 WAITING = ""
 """The name of the step in which blocks pass."""
 
-HEIGHT, BLOCKS = t.variable("tx.height", HEIGHTS), t.variable("step.blocks", HEIGHTS)
+HEIGHT = t.variable("tx.height", HEIGHTS)
+BLOCKS = t.variable("step.blocks", HEIGHTS)
 
 GAVE_UP = "the solver gave up"
 FAILS = "it fails from a state that the proved invariants allow"
@@ -65,8 +66,11 @@ class Induction:
 
     def __init__(self, model: Model, invariants: Sequence[str], effort: int = 1) -> None:
         """Raises `Unreadable` if the model cannot read `before`."""
-        self.model, self.invariants, self.effort = model, invariants, effort
-        self.actions, self.state = [*actions_of(model.chain.app)], model.any_state()
+        self.model = model
+        self.invariants = invariants
+        self.effort = effort
+        self.actions = [*actions_of(model.chain.app)]
+        self.state = model.any_state()
         self.step_paths, self._of_state = cache(self._explore_step), cache(self._build_lemma)
         self.goal, self._befores = cache(self._build_goal), cache(self._run_before)
         self.unreadable: dict[str, str] = {}
@@ -83,7 +87,8 @@ class Induction:
             with suppress(Unreadable):
                 self._of_state(name, self.state)
                 self.state_invariants.append(name)
-        self.lemmas, self._unanswered = self.state_invariants, 0
+        self.lemmas = self.state_invariants
+        self._unanswered = 0
 
     def _build_lemma(self, name: str, state: SymbolicState) -> Term:
         return translate_invariant(self.model, name, StateOnly(state))
@@ -128,16 +133,15 @@ class Induction:
         )
 
     def _run_step(self, action: str, of_state: bool) -> tuple[StateOnly, tuple[SymbolicState, ...]]:
-        model, state = self.model, self.state
+        model = self.model
+        state = self.state
         if action == WAITING and of_state:
             return StateOnly(TermCall(model, STATE, state, HEIGHT).state), (state,)
         if action == WAITING:
             later = t.add(HEIGHT, BLOCKS)
             paths.need(t.at_most(state.pool.fields["last_block"][0], HEIGHT))
-            was, now = (
-                self.compute_visible_state(state, HEIGHT),
-                self.compute_visible_state(state, later),
-            )
+            was = self.compute_visible_state(state, HEIGHT)
+            now = self.compute_visible_state(state, later)
             return SymbolicStep(now, was, later, blocks=BLOCKS), (state, was, now)
         was = model.undeployed(state, HEIGHT) if action == DEPLOY else self.present
         assumed = () if action == DEPLOY else (was,)
@@ -184,7 +188,8 @@ class Induction:
 
     def _refute(self, case: Term, rules: Sequence[Term], limits: Sequence[Term]) -> SolverAnswer:
         """Try with few facts first: the solver then has fewer products to get lost in."""
-        all_facts, case_terms = (*rules, *limits), _find_nonlinear_terms(case)
+        all_facts = (*rules, *limits)
+        case_terms = _find_nonlinear_terms(case)
         if t.and_(case, *all_facts) is t.FALSE:
             return SolverAnswer(is_impossible=True)
 

@@ -161,7 +161,9 @@ class InterpreterScope:
     def __init__(
         self, of: FunctionSource, names: Collection[str], outer: InterpreterScope | None
     ) -> None:
-        self.source, self.names, self.outer = of, names, outer
+        self.source = of
+        self.names = names
+        self.outer = outer
         self.variables: dict[str, Any] = {}
         self.path = paths.current()
 
@@ -220,10 +222,8 @@ class InterpreterScope:
         self, tree: Definition, defaults: Sequence[Any], keyword_defaults: Mapping[str, Any]
     ) -> Builtin:
         """Return a function that is defined in this scope, with these defaults."""
-        signature, names = (
-            _build_signature(tree.args, defaults, keyword_defaults),
-            self._run_node(tree, local_names),
-        )
+        signature = _build_signature(tree.args, defaults, keyword_defaults)
+        names = self._run_node(tree, local_names)
 
         def run(*args: Any, **keywords: Any) -> Any:
             if not self.path.is_running:
@@ -254,11 +254,9 @@ class InterpreterScope:
         )
 
     def _evaluate_call(self, node: ast.Call) -> Any:
-        function, args, kwargs = (
-            self.evaluate(node.func),
-            self._evaluate_all(node.args),
-            dict[str, Any](),
-        )
+        function = self.evaluate(node.func)
+        args = self._evaluate_all(node.args)
+        kwargs = dict[str, Any]()
         for keyword in node.keywords:
             value = self.evaluate(keyword.value)
             more = as_container({keyword.arg: value} if keyword.arg else value)
@@ -377,7 +375,8 @@ class InterpreterScope:
                     objects.set_attribute, *target
                 )
             case ast.Subscript():
-                collection, key = as_container(self.evaluate(node.value)), self.evaluate(node.slice)
+                collection = as_container(self.evaluate(node.value))
+                key = self.evaluate(node.slice)
                 return partial(collection.item, key), partial(collection.set_item, key)
         _raise_unreadable(node)
 
@@ -388,7 +387,8 @@ class InterpreterScope:
                 value
             )
             return
-        items, count = [*loops.stream(value)], len(target.elts)
+        items = [*loops.stream(value)]
+        count = len(target.elts)
         stars = [
             index for index, element in enumerate(target.elts) if isinstance(element, ast.Starred)
         ]
@@ -444,7 +444,8 @@ class InterpreterScope:
                         return value
                 return self.evaluate(node.values[-1])
             case ast.Compare():
-                left, result = self.evaluate(node.left), True
+                left = self.evaluate(node.left)
+                result = True
                 for op, operand in zip(node.ops, node.comparators, strict=True):
                     if not is_true(result):
                         break
@@ -505,7 +506,8 @@ class InterpreterScope:
 
         def run_iteration(scope: InterpreterScope, depth: int, value: object) -> Iterator[Any]:
             if scope.path is not paths.current():  # a round for any key of a map
-                earlier, scope = scope.variables, InterpreterScope(self.source, names, self)
+                earlier = scope.variables
+                scope = InterpreterScope(self.source, names, self)
                 later = (node for clause in clauses[depth:] for node in ast.walk(clause.target))
                 changing = {node.id for node in later if isinstance(node, ast.Name)}
                 scope.variables |= {n: v for n, v in earlier.items() if n not in changing}

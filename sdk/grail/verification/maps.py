@@ -31,7 +31,10 @@ class SymbolicMap(Modelled):
         level: int = 0,
         outer: Terms = (),
     ) -> None:
-        self._declaration, self._tables, self._level, self._outer = of, tables, level, outer
+        self._declaration = of
+        self._tables = tables
+        self._level = level
+        self._outer = outer
         ends = 0, *of.shape.levels
         self._types = of.keys[ends[level] : ends[level + 1]]
         self._has_maps = ends[level + 1] < len(of.keys)
@@ -116,7 +119,8 @@ class SymbolicMap(Modelled):
         return Cond(self.contains(key), current().in_invariant)
 
     def do_get(self, key: object, default: object = None, /) -> Any:
-        has, of = self.contains(key), self._declaration
+        has = self.contains(key)
+        of = self._declaration
         are_numbers = not of.record and issubclass(of.values[0], Number)
         if are_numbers and not current().in_invariant and numbers.is_number(default):
             if (

@@ -54,7 +54,8 @@ class Model:
 
     def __init__(self, chain: Chain) -> None:
         """Raises `Unreadable` for an app whose state the model lacks."""
-        self.chain, self.classes = chain, chain.layout.classes
+        self.chain = chain
+        self.classes = chain.layout.classes
         if chain.plain.uses_others or chain.plain.children:
             raise Unreadable("an app that uses other apps, or has an OwnToken")
         if chain.layout.any_token:
@@ -122,7 +123,8 @@ class Model:
 
     def coin(self, state: SymbolicState, kind: int, serial: Terms) -> CoinRecord:
         """Return a guarded coin, which may not exist."""
-        row, types = state.tables[kind].row(serial)[1:], self.types[kind]
+        row = state.tables[kind].row(serial)[1:]
+        types = self.types[kind]
         fields = dict(zip(types, stored.split(types.values(), row), strict=True))
         return CoinRecord(kind, fields | {"serial": serial}, row[-len(self.nothing) :])
 

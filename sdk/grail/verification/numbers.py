@@ -186,7 +186,8 @@ def _coerce_operands(
             compares or number(right).kind is NumberKind.PLAIN or fork_path()
         ):  # a proof covers both readings
             return number(left).term, peek_number(right).term, NumberKind.PLAIN
-    a, b = use_number(left), use_number(right)
+    a = use_number(left)
+    b = use_number(right)
     if a.kind is not NumberKind.PLAIN or b.kind is not NumberKind.PLAIN:
         check_no_bool(left, right)
     return (
@@ -322,7 +323,9 @@ def rounded_up(value: object) -> Num:
     if (a := unsigned(value)).up is not None:
         if a.in_doubt:
             raise Unreadable("whether this quotient is rounded up: write ceil_div(a, b)")
-        a.term, a.up, a.was_rounded = a.up, None, True
+        a.term = a.up
+        a.up = None
+        a.was_rounded = True
     return a
 
 
@@ -337,14 +340,16 @@ def fit_to_range(allowed: range, value: object, /) -> Num:
 
 def where(test: Term, if_true: object, if_false: object) -> Num:
     """See `grail.where`."""
-    a, b = use_number(if_true), use_number(if_false)
+    a = use_number(if_true)
+    b = use_number(if_false)
     return Num(t.choice(test, a.term, b.term), _infer_result_kind(a, b))
 
 
 def mul_div(a: object, b: object, c: object, *, round_up: bool) -> Num:
     """See `grail.mul_div`. The result may have more than 64 bits."""
     x, y, z = operands = use_number(a), use_number(b), use_number(c)
-    kind, product = _infer_result_kind(*operands), t.mul(x.term, y.term)
+    kind = _infer_result_kind(*operands)
+    product = t.mul(x.term, y.term)
     need(t.not_(t.equal(z.term, t.ZERO)))
     return (
         _check_overflow(_ceil_div(product, z.term), kind)

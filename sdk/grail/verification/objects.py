@@ -52,7 +52,8 @@ class Super(Modelled):
         if not isinstance(coin, SymbolicCoin) or current().in_invariant:
             raise Unreadable("super() outside of an action")
         order = coin.held.__mro__
-        self.coin, self.bases = coin, order[order.index(after) + 1 :]
+        self.coin = coin
+        self.bases = order[order.index(after) + 1 :]
 
 
 def _is_sdk_class(base: type) -> bool:
@@ -204,7 +205,8 @@ def construct(call: Caller, kind: Any, /, *args: Any, **kwargs: Any) -> Any:
         return kind(*args, **kwargs)
     if "__dataclass_fields__" not in vars(kind) or "__init__" not in vars(kind):
         raise Unreadable(f"{kind.__name__}()")
-    signature, fields = inspect.signature(kind), dataclasses.fields(kind)
+    signature = inspect.signature(kind)
+    fields = dataclasses.fields(kind)
     if {*signature.parameters} != {field.name for field in fields}:
         raise Unreadable(f"{kind.__name__}(), whose parameters are not its fields")
     parts = signature.bind(*args, **kwargs).arguments

@@ -44,7 +44,8 @@ def apply_binary(op: str, a: Any, b: Any, /) -> Any:
         except ZeroDivisionError:
             raise Refused from None
     if op in {"and_", "or_", "xor"} and {type(a), type(b)} <= {Cond, bool}:
-        x, y = numbers.condition(a), numbers.condition(b)
+        x = numbers.condition(a)
+        y = numbers.condition(b)
         term = t.choice(x, t.not_(y), y) if op == "xor" else getattr(t, op)(x, y)
         return Cond(term, all(getattr(each, "is_plain", True) for each in (a, b)))
     if op in {"add", "mul"} and all(is_sequence(each) or type(each) is int for each in (a, b)):
@@ -128,13 +129,12 @@ def contains(collection: Any, part: Any) -> Term:
 def unpack_only_item(spread: loops.Spread) -> Any:
     """Return the item of `[item] = ..`, for a list of coins whose condition names one serial."""
     for test, items in (case for case in spread.cases if case[1]):
-        key, others = (
-            find_pinned_key(test, spread.keys),
-            sum(len(each) for _, each in spread.cases) - 1,
-        )
+        key = find_pinned_key(test, spread.keys)
+        others = sum(len(each) for _, each in spread.cases) - 1
         if key is None or others or not isinstance(coin := items[0], SymbolicCoin) or not coin.kind:
             break
-        names, record = dict(zip(spread.keys, key, strict=True)), coin.record()
+        names = dict(zip(spread.keys, key, strict=True))
+        record = coin.record()
         need(t.substitute(t.and_(spread.guard, test), names))
         fields = {n: (*(t.substitute(e, names) for e in row),) for n, row in record.fields.items()}
         holds = (*(t.substitute(each, names) for each in record.holds),)

@@ -44,7 +44,10 @@ class SymbolicPath:
     def __init__(
         self, choices: list[bool], outer: SymbolicPath | None, *, in_invariant: bool
     ) -> None:
-        self.choices, self.taken, self.outer, self.in_invariant = choices, 0, outer, in_invariant
+        self.choices = choices
+        self.taken = 0
+        self.outer = outer
+        self.in_invariant = in_invariant
         self.facts: list[Term] = []
         self.limits: set[Term] = set()
         self.known: set[Term] = {*outer.known} if outer else {t.TRUE}
@@ -52,7 +55,9 @@ class SymbolicPath:
         self.top: SymbolicPath = outer.top if outer else self
         self.doubled: frozenset[type] = outer.doubled if outer else frozenset()
         self.owned: dict[int, object] = {}
-        self.steps, self.is_exact, self.is_running = 0, True, True
+        self.steps = 0
+        self.is_exact = True
+        self.is_running = True
 
 
 _running: ContextVar[SymbolicPath] = ContextVar("path")
@@ -63,7 +68,9 @@ def explore(
     run: Callable[[], T], *, in_invariant: bool = False, is_inner: bool = False
 ) -> list[tuple[SymbolicPath, T]]:
     """Return each path that is not refused, with its result. Raises `Unreadable`."""
-    results, choices, steps = [], list[bool](), 0
+    results = []
+    choices = list[bool]()
+    steps = 0
     outer = current() if is_inner else None
     for _ in range(MAX_PATHS):
         path = SymbolicPath(
@@ -167,7 +174,8 @@ def any_of(paths: Sequence[Sequence[Term]]) -> Term:
         if len(facts) == common:
             return t.and_(*facts)
         groups.setdefault(facts[common], []).append(facts[common + 1 :])
-    tests, rests = [*groups], [*map(any_of, groups.values())]
+    tests = [*groups]
+    rests = [*map(any_of, groups.values())]
     if len(tests) == 2 and tests[0] is t.not_(tests[1]):
         return t.and_(*paths[0][:common], t.choice(tests[0], *rests))
     return t.and_(*(paths[0][:common] if paths else ()), t.or_(*map(t.and_, tests, rests)))

@@ -62,7 +62,8 @@ class Story:
 
 class _ProgramWriter:
     def __init__(self, chain: Chain) -> None:
-        self.chain, self.classes = chain, dict[str, type]()
+        self.chain = chain
+        self.classes = dict[str, type]()
         self.setup: dict[str, None] = {}
 
     def _format_class(self, kind: type) -> str:
@@ -138,7 +139,9 @@ class _ProgramWriter:
         return f"{{{', '.join(map('{}: {}'.format, keys, rows))}}}"
 
     def _format_argument(self, parameter: arguments.SymbolicParameter, argument: Any) -> str:
-        types, numbers, hint = parameter.types, parameter.to_numbers(argument, 0), parameter.hint
+        types = parameter.types
+        numbers = parameter.to_numbers(argument, 0)
+        hint = parameter.hint
         match parameter:
             case arguments.ListParameter():
                 starts = range(1, len(numbers), len(hint.parts))[: len(argument)]
@@ -161,7 +164,8 @@ class _ProgramWriter:
         ]
 
     def format_calls(self, first: Deed, *others: Deed) -> Iterator[str]:
-        chain, deploy_args = self.chain, dict[str, Any](first.given)
+        chain = self.chain
+        deploy_args = dict[str, Any](first.given)
         types = {name: type_ for name, type_ in chain.types[0].items() if name in deploy_args}
         types = {n: type_ for n, type_ in types.items() if n not in chain.plain.kinds[0].defaults}
         fields = {
@@ -189,7 +193,8 @@ class _ProgramWriter:
                 yield f"net.mine({step.blocks:_})"
 
     def format_funding(self, steps: Sequence[Deed]) -> Iterator[str]:
-        state, needs = None, dict[tuple[int, int], int]()
+        state = None
+        needs = dict[tuple[int, int], int]()
         for step in steps:
             state = self.chain.act(step, state).state
             for owner, (_, *got) in state.got.items():
@@ -208,5 +213,6 @@ class _ProgramWriter:
 def build_counterexample(chain: Chain, steps: Sequence[Deed]) -> Story:
     """Return the program of calls that plain Python allows. Raises `Unreadable`."""
     writer = _ProgramWriter(chain)
-    calls, funding = [*writer.format_calls(*steps)], [*writer.format_funding(steps)]
+    calls = [*writer.format_calls(*steps)]
+    funding = [*writer.format_funding(steps)]
     return Story((*writer.setup, *funding, *calls), writer.classes)

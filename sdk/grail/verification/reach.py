@@ -84,7 +84,9 @@ def _iter_members(holder: Any, names: set[str]) -> Iterator[Any]:
 
 def _iter_reachable(roots: Iterable[Any], attributes: Iterable[str] = ()) -> Iterator[Any]:
     """Yield each value that code can get from the roots, by attributes that it names."""
-    seen, waiting, names = dict[int, Any](), [*roots], {*attributes}
+    seen = dict[int, Any]()
+    waiting = [*roots]
+    names = {*attributes}
     while waiting:
         if id(value := waiting.pop()) not in seen:
             seen[id(value)] = value

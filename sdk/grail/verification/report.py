@@ -11,7 +11,9 @@ from typing import Any
 from grail.display import Cell, Html, Renderable, tag
 from grail.verification.program import Story
 
-PROVED, BROKEN, NOT_DECIDED = "proved", "broken", "not decided"
+PROVED = "proved"
+BROKEN = "broken"
+NOT_DECIDED = "not decided"
 
 ASSUMES = (
     "the class compiles, its circuits do what it does, and the operators check their proofs",

@@ -49,7 +49,8 @@ class TermEvaluator:
 
     def __call__(self, whole: Term, keys: Mapping[Term, int] | None = None) -> int:
         """Compute a term. Raises `Differs` for a value outside the limits of its term."""
-        known, inner = self.known, {**(keys or {})}
+        known = self.known
+        inner = {**(keys or {})}
         for term in t.walk([whole], lambda each: each not in known and t.is_no_loop(each)):
             into = inner if term.free else known
             if term in into:
@@ -103,7 +104,8 @@ def build_evaluator(
     proof: Induction, was: plain.State, step: plain.Deed, *later: plain.State
 ) -> TermEvaluator:
     """Return the unknowns of a real step. Loops also know the keys of the `later` states."""
-    model, values = proof.model, TermEvaluator()
+    model = proof.model
+    values = TermEvaluator()
     values.assign(proof.state.pool.cells, _flatten_coin(model, was.pool))
     values.assign([HEIGHT, BLOCKS, make_sender_variable()], [was.height, step.blocks, step.by or 1])
     for state in (*later, was):
@@ -154,8 +156,10 @@ def evaluate_invariants(
     proof: Induction, state: plain.State, step: plain.Deed, after: plain.State
 ) -> Iterator[tuple[str, bool]]:
     """Yield what the model says of each invariant for a real step. Raises `Differs`."""
-    chain, action = proof.model.chain, step.action
-    was, now = state if action == DEPLOY else chain.now(state), chain.now(after)
+    chain = proof.model.chain
+    action = step.action
+    was = state if action == DEPLOY else chain.now(state)
+    now = chain.now(after)
     if was is not state:
         _find_matching_path(
             proof,

@@ -109,7 +109,8 @@ class SymbolicStep(StateOnly):
         return super().attribute(name)
 
     def do_flows(self, who: object) -> tuple[Num, ...]:
-        owner, tx = None if who is None else id_term(Owner, who), self._call
+        owner = None if who is None else id_term(Owner, who)
+        tx = self._call
         return _to_plain_numbers(tx.flows(owner) if tx and owner else this_run().model.nothing)
 
     def do_gets(self, who: object, token: object) -> Num:
@@ -151,7 +152,8 @@ class SymbolicStep(StateOnly):
         return loops.Bag(lambda: loops.spread(sorts, is_one, lambda k: self.coin_at(number, k)))
 
     def do_changes(self, kind: object) -> loops.Bag:
-        number, states = self._get_kind_index(kind), (self.was, self.now)
+        number = self._get_kind_index(kind)
+        states = (self.was, self.now)
 
         def exists(key: Terms) -> Term:
             return t.or_(*(each.tables[number].has(key) for each in states))

@@ -19,7 +19,9 @@ from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.values import SymbolicId, id_term
 
-AMOUNTS, HEIGHTS, IDS = range(1 << 64), range(1 << 32), range(1 << 256)
+AMOUNTS = range(1 << 64)
+HEIGHTS = range(1 << 32)
+IDS = range(1 << 256)
 
 
 def leaves(type_: Any, name: str = "") -> dict[str, Any]:
@@ -87,7 +89,8 @@ def build_record(kind: Any, parts: dict[str, Any]) -> Any:
 
 def decode_value(type_: Any, row: Terms) -> Any:
     """Return a stored value as the running code sees it. An enum or an `X | None` branches."""
-    first, is_plain = row[0], current().in_invariant
+    first = row[0]
+    is_plain = current().in_invariant
     if issubclass(type_, Packed):
         types = [*type_.PARTS.values()]
         if type_.RECORD is None:

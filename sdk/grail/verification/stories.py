@@ -93,19 +93,20 @@ def _make_wait_variable(index: int) -> Term:
 
 def _run_sequence(proof: Induction, actions: Sequence[str]) -> tuple[list[TermCall], SymbolicStep]:
     """Run the deploy and these actions. Blocks may pass before each."""
-    model, chain, calls = proof.model, proof.model.chain, list[TermCall]()
+    model = proof.model
+    chain = proof.model.chain
+    calls = list[TermCall]()
     height = t.integer(chain.first_block)
     state = model.undeployed(modelled.SymbolicState(proof.state.pool, model.empty), height)
     for name, type_ in model.types[0].items():
         _restrict_to_known_ids(chain, type_, state.pool.fields[name])
     for index, action in enumerate((DEPLOY, *actions)):
         if index:
-            earlier, height = height, t.add(height, _make_wait_variable(index))
+            earlier = height
+            height = t.add(height, _make_wait_variable(index))
             if action == WAITING:
-                was, now = (
-                    proof.compute_visible_state(state, earlier),
-                    proof.compute_visible_state(state, height),
-                )
+                was = proof.compute_visible_state(state, earlier)
+                now = proof.compute_visible_state(state, height)
                 return calls, SymbolicStep(now, was, height, blocks=_make_wait_variable(index))
             state = TermCall(model, STATE, state, height).state
         calls.append(tx := TermCall(model, action, state, height, f"{index}: "))
@@ -130,7 +131,9 @@ def stored_number(type_: Any, row: Terms, example: Mapping[Term, int]) -> int:
 
 def concretize_call(tx: TermCall, example: Mapping[Term, int], height: int) -> Deed:
     """Return a call with the solver's values."""
-    model, chain, arguments = tx.model, tx.model.chain, {}
+    model = tx.model
+    chain = tx.model.chain
+    arguments = {}
     if tx.name == DEPLOY:
         for name in (name for name in model.types[0] if name not in model.defaults(0)):
             type_ = model.types[0][name]

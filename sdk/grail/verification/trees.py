@@ -99,7 +99,8 @@ def local_names(tree: Definition) -> frozenset[str]:
     """Return the variables of a function."""
     args = tree.args
     parameters = *args.posonlyargs, *args.args, *args.kwonlyargs, args.vararg, args.kwarg
-    names, outer = {each.arg for each in parameters if each}, set[str]()
+    names = {each.arg for each in parameters if each}
+    outer = set[str]()
     body = tree.body if isinstance(tree.body, list) else [tree.body]
     for node in (node for each in body for node in _walk_scope(each)):
         if isinstance(node, _UNSUPPORTED_NODES):

@@ -93,7 +93,8 @@ class Namespace(Modelled):
     """An object that only has attributes. `show` converts one when it is read."""
 
     def __init__(self, parts: Mapping[str, Any], show: Callable[[Any], Any] = lambda x: x) -> None:
-        self.parts, self._show = parts, show
+        self.parts = parts
+        self._show = show
 
     def attribute(self, name: str) -> Any:  # noqa: D102
         return self._show(self.parts[name]) if name in self.parts else super().attribute(name)

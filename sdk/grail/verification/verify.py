@@ -59,7 +59,8 @@ def verify(
             f"got a {type(app).__name__}, expected the class of an app",
             hint="write grail.verify(Shop); to compare a deployed app with a class, net.verify_app",
         )
-    depth, effort = whole(depth, "calls"), whole(effort, "times")
+    depth = whole(depth, "calls")
+    effort = whole(effort, "times")
     for name, number, minimum in ("depth", depth, 0), ("effort", effort, 1):
         if not minimum <= number <= 100:
             raise InvalidInput(f"{name}: got {number:,}, expected {minimum} to 100")
@@ -69,10 +70,8 @@ def verify(
     ignored = issue_warnings(find_ignored_invariants(Layout(app)))
     if not (names := list_invariant_names(app)):
         return Verdicts(app.__name__, {}, warnings=ignored)
-    chain, invariants = (
-        Chain(app),
-        {each.name: each for each in promises(app) if each.name in names},
-    )
+    chain = Chain(app)
+    invariants = {each.name: each for each in promises(app) if each.name in names}
 
     def make_undecided_report(reason: str) -> Verdicts:
         steps = dict.fromkeys((DEPLOY, *actions_of(app), ""), reason)
@@ -133,7 +132,8 @@ def sample_calls(search: Search) -> AcceptedCalls:
 
 def check_model(proof: Induction, invariants: Mapping[str, Promise], games: AcceptedCalls) -> int:
     """Return the number of steps on which the model agrees. Raises `Differs`."""
-    chain, count = proof.model.chain, 0
+    chain = proof.model.chain
+    count = 0
     calls = [each for known in games.values() for each in known[:: -(-len(known) // SAMPLES)]]
     firsts = [moment.story()[0] for moment, _ in calls[:SAMPLES]]
     steps = [(chain.build_initial_state(call), call) for call in firsts]
@@ -230,7 +230,8 @@ def _extract_failing_state(failure: ProofFailure) -> dict[str, int]:
     """Return the fields, entries and arguments for which a step fails."""
     if failure.example is None:
         return {}
-    example, state = solver.shrink_example(failure.facts, failure.example), {}
+    example = solver.shrink_example(failure.facts, failure.example)
+    state = {}
     used = {each.data for each in t.walk(failure.facts)}
     for term, value in example.items():
         if term.op == "variable" and term.data in used:

@@ -19,8 +19,12 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.views.pool_curve import path, text
 
-WIDTH, HEIGHT = 640, 260
-LEFT, END, TOP, BOTTOM = 10, 450, 20, 235
+WIDTH = 640
+HEIGHT = 260
+LEFT = 10
+END = 450
+TOP = 20
+BOTTOM = 235
 LINE = 15
 """Minimum distance between two labels, in pixels."""
 
@@ -93,7 +97,8 @@ class LoansView(Table):
         if not prices:
             return Html("")
         levels = [*prices, *(loan.falls_at for loan in loans)]
-        low, high = min(levels) * 0.97, max(levels) * 1.03
+        low = min(levels) * 0.97
+        high = max(levels) * 1.03
         step = (END - LEFT) / len(prices)
 
         def scale_y(price: int) -> float:
@@ -186,7 +191,8 @@ def build_loans_view(
 def _read_loan(loan: CoinView, collateral: str) -> Loan:
     fields = {name: value for name, value in loan.fields.items() if value is not None}
     collateral_units = loan.holds.get(collateral, 0)
-    name, liquidation_price = f"{loan.what} {fields['serial']}", fields.get("liquidated_at", 0)
+    name = f"{loan.what} {fields['serial']}"
+    liquidation_price = fields.get("liquidated_at", 0)
     if (
         "lost" not in fields and collateral_units
     ):  # the first `Lending` does not answer this question

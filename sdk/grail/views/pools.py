@@ -59,7 +59,8 @@ class PoolView(Table):
     def _market(self) -> Market:
         if self.runs is not None:
             return self.runs
-        port, labels = self.port, self.labels
+        port = self.port
+        labels = self.labels
         assert port is not None  # a view has one of the two
         names = labels[port.asset_a], labels[port.asset_b]
         return build_constant_product_market(port, labels[port.contract.token], names)
@@ -109,12 +110,14 @@ class PoolView(Table):
         `give` may be the name of a token: `pool.quote("TOK", 5_000)`. `wallet.swap(quote)` makes
         the trade. Raises `InvalidInput` if the app refuses it.
         """
-        token, market = self.tokens.token(give), self._market
+        token = self.tokens.token(give)
+        market = self._market
         amount = None if amount is None else whole(amount, unit(token.name))
         size, is_buy = read_size(amount, buy, 'quote("A", 1_000), or buy=1_000 for the amount')
         side = market.side(token)
         fill = market.buy(side, size) if is_buy else market.sell(side, size)
-        (a, b), paid = fill.run.reserves, fill.paid
+        a, b = fill.run.reserves
+        paid = fill.paid
         fee = (
             compute_trade_fee(paid, self.fee)
             if self.port
@@ -240,7 +243,8 @@ class Quote(Renderable, HasRoute, SwapQuote):
             ("you get", f"{100 * self.cost:,.2f} % less than at the present price, fee included"),
         ]
         [hop], [fill] = self._path.hops, self._path.fills
-        before, after = hop.market.rate(hop.side), fill.run.then().rate(hop.side)
+        before = hop.market.rate(hop.side)
+        after = fill.run.then().rate(hop.side)
         uses_own_reserve = fill.run.reserves[1 - hop.side] < hop.market.reserves[1 - hop.side]
         if (
             before and after and uses_own_reserve

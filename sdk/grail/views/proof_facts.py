@@ -139,8 +139,10 @@ class Words:
     ) -> None:
         """`coins` has a name for each kind of coin that the app guards, such as `Loan`."""
         assert found.action is not None
-        self._labels, self._coins = session.labels, coins
-        self._own, self._zkbtc = found.contract, session.zkbtc
+        self._labels = session.labels
+        self._coins = coins
+        self._own = found.contract
+        self._zkbtc = session.zkbtc
         bundle: Bundle = session.ledger.bundles[found.contract.vk]
         self._kinds = bundle.kinds
         self._values = dict[Fact, Sequence[int]]()

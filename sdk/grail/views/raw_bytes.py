@@ -14,7 +14,11 @@ from grail.codec import compact_size
 from grail.display import Cell, Html, Renderable, amount, tag
 from grail.errors import InvalidInput
 
-FORM, COIN, AMOUNT, OWNER, SIGNATURE = "form", "coin", "amount", "owner", "signature"
+FORM = "form"
+COIN = "coin"
+AMOUNT = "amount"
+OWNER = "owner"
+SIGNATURE = "signature"
 
 COLOURS = {
     FORM: "transparent",
@@ -118,7 +122,8 @@ class RawTransaction(Renderable):
         return [(len(part.raw), _abbreviate_hex(part.raw), part.says) for part in self.parts]
 
     def _picture(self) -> Html:
-        spans, size = list[Html](), 0
+        spans = list[Html]()
+        size = 0
         for part in self.parts:
             if size > MOST:
                 spans.append(tag("span", "..."))

@@ -14,7 +14,8 @@ from itertools import combinations
 from grail.display import Html, page, picture, tag
 from grail.views.roster_view import Member, RosterView, Standing, said_of, standing
 
-WIDTH, HEIGHT = 640, 440
+WIDTH = 640
+HEIGHT = 440
 RADIUS = 155
 LINE = 14
 LOOKS = {
@@ -91,7 +92,8 @@ class NetworkGraph:
         parts = []
         for name, peer in self.edges:
             if name in positions and peer in positions:
-                (x1, y1), (x2, y2) = positions[name], positions[peer]
+                x1, y1 = positions[name]
+                x2, y2 = positions[peer]
                 ends = {"x1": f"{x1:.1f}", "y1": f"{y1:.1f}", "x2": f"{x2:.1f}", "y2": f"{y2:.1f}"}
                 parts.append(tag("line", **ends, stroke="var(--blue)", opacity=0.4))
         for member in seats:
@@ -102,10 +104,8 @@ class NetworkGraph:
 def _draw_member(member: Member, x: float, y: float) -> list[Html]:
     colour, mark = LOOKS[standing(member)]
     label_scale = 1 + 24 / RADIUS
-    text_x, text_y = (
-        WIDTH / 2 + (x - WIDTH / 2) * label_scale,
-        HEIGHT / 2 + (y - HEIGHT / 2) * label_scale,
-    )
+    text_x = WIDTH / 2 + (x - WIDTH / 2) * label_scale
+    text_y = HEIGHT / 2 + (y - HEIGHT / 2) * label_scale
     anchor = "middle" if abs(x - WIDTH / 2) < 20 else "start" if x > WIDTH / 2 else "end"
     status_lines = [] if standing(member) is Standing.IN_STEP else [str(standing(member))]
     lines = [member.name, member.seat.zone, *status_lines]

@@ -102,7 +102,8 @@ async def signature_shares(session: Session, txid: Txid) -> SignatureShares:
             "no operator signed this transaction: the keys of the coins' owners were enough",
             hint="give a transaction that spends guarded coins, such as a swap or a peg-in",
         )
-    request, first = session.request_log.about(str(txid)), quorum_inputs[0]
+    request = session.request_log.about(str(txid))
+    first = quorum_inputs[0]
     shares = request.shares if request else {}
     table = SignatureShares(
         txid,

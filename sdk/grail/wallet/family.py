@@ -65,7 +65,8 @@ def iter_family_members(
     a description, and no callee of an app whose pool the ledger lacks. An app that two members
     name is yielded for each of them, but its own family only once.
     """
-    queue, expanded = [FamilyMember(Role.APP, (), app.vk, app)], set[object]()
+    queue = [FamilyMember(Role.APP, (), app.vk, app)]
+    expanded = set[object]()
     for member in queue:
         yield member
         if member.vk and member.key not in expanded and (description := get_description(member.vk)):
@@ -106,7 +107,8 @@ def find_member_classes(app: type[Pooled], member: FamilyMember) -> list[type[Po
     """Return the classes that a member should have. Two children may have the same name."""
     if member.parent is None:
         return [app]
-    name, parents = member.path[-1], find_member_classes(app, member.parent)
+    name = member.path[-1]
+    parents = find_member_classes(app, member.parent)
     if member.role is Role.CHILD:
         return [
             child

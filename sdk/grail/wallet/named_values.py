@@ -48,7 +48,8 @@ class OwnerName(_Name):
     def __new__(cls, name: str, number: int, address: str = "") -> Self:
         """Attach an owner to a name."""
         instance = str.__new__(cls, name)
-        instance.number, instance.address = number, address
+        instance.number = number
+        instance.address = address
         return instance
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -157,7 +158,8 @@ class Gets(_ByName[int]):
     def _resolve_key(self, raw_key: object) -> object:
         if isinstance(raw_key, Sats):
             return "sats"
-        labels, token = self._labels, _extract_token(raw_key)
+        labels = self._labels
+        token = _extract_token(raw_key)
         if token is None and labels is not None and isinstance(raw_key, str):
             token = labels.known(raw_key)
         id_ = str(raw_key if token is None else token)

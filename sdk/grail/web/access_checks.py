@@ -111,7 +111,8 @@ class AccessMiddleware:
         """Pass on accepted requests, and answer the others with an error."""
         if scope["type"] != "http":
             return  # the server handles only HTTP
-        hosts, origins = _get_header_values(scope, b"host"), _get_header_values(scope, b"origin")
+        hosts = _get_header_values(scope, b"host")
+        origins = _get_header_values(scope, b"origin")
         _, path_token, subpath = (*scope["path"].split("/", 2), "", "")[:3]
         is_api = f"/{subpath}".startswith(api.PREFIX)
         is_cors_allowed = is_api and len(origins) == 1 and origins[0] in self.allowed

@@ -140,7 +140,8 @@ class Endpoint:
     def types(self) -> tuple[Any, Any]:
         """The type of the input (None without input), and the type of the result."""
         hints = get_type_hints(self.handle, include_extras=True)
-        result, (_, *input_types) = hints.pop("return"), hints.values()
+        result = hints.pop("return")
+        _, *input_types = hints.values()
         return next(iter(input_types), None), result
 
 
@@ -161,8 +162,11 @@ class RateLimit:
     """A token bucket: it allows `burst` requests at once, and then `rate` per second."""
 
     def __init__(self, rate: int, burst: int, clock: Callable[[], float] = time.monotonic) -> None:
-        self._rate, self._burst, self._clock = rate, burst, clock
-        self._tokens, self._refilled_at = float(burst), clock()
+        self._rate = rate
+        self._burst = burst
+        self._clock = clock
+        self._tokens = float(burst)
+        self._refilled_at = clock()
 
     def try_acquire(self) -> bool:
         """Count a request. Returns False if it is over the limit."""
@@ -179,7 +183,8 @@ class JsonApi:
     """The API's routes on one server. `is_stopping` tells whether the server shuts down."""
 
     def __init__(self, network: Callable[[], Network], is_stopping: Callable[[], bool]) -> None:
-        self._network, self._is_stopping = network, is_stopping
+        self._network = network
+        self._is_stopping = is_stopping
         self._limits = {method: RateLimit(*rate) for method, rate in RATES.items()}
         self._threads = anyio.CapacityLimiter(MAX_CONCURRENT_CALLS)
         self._streams = 0
@@ -284,7 +289,8 @@ class JsonApi:
 
 async def _parse_input(endpoint: Endpoint, request: Request) -> list[object]:
     """The endpoint's input, as a list of at most one value. Raises `InvalidInput`, `_HttpError`."""
-    input_type, raw = endpoint.types[0], b""
+    input_type = endpoint.types[0]
+    raw = b""
     if endpoint.method == "POST":
         content_type = request.headers.get("content-type", "").partition(";")[0].strip().lower()
         if content_type != "application/json":

@@ -39,7 +39,8 @@ class JupyterSocket:
     def __init__(self, port: int) -> None:
         self.sockets: list[socket.socket] = []
         self._port = port
-        folder, self._prefix = os.environ.get(SOCKET_FOLDER_ENV), os.environ.get(URL_PREFIX_ENV)
+        folder = os.environ.get(SOCKET_FOLDER_ENV)
+        self._prefix = os.environ.get(URL_PREFIX_ENV)
         if not folder or not self._prefix:
             return
         self._path = Path(folder, str(port))
@@ -62,9 +63,11 @@ class JupyterSocket:
 
     def render_cell(self, token: str) -> str:
         """Render the HTML that embeds the web UI in a notebook cell."""
-        url, advice = f"http://localhost:{self._port}/{token}/", UNREACHABLE
+        url = f"http://localhost:{self._port}/{token}/"
+        advice = UNREACHABLE
         if self.sockets:
-            url, advice = f"{self._prefix}{self._port}/{token}/", ""
+            url = f"{self._prefix}{self._port}/{token}/"
+            advice = ""
         frame = tag("iframe", src=url, width="100%", height=HEIGHT, title="the network")
         link = tag("a", "in a tab of its own", href=url, target="_blank")
         return page(frame, tag("div", "Open it ", link, ". ", advice))

@@ -58,7 +58,9 @@ class PageHandler(JupyterHandler):
 
     def initialize(self, folder: Path, prefix: str, streams: list[PageHandler]) -> None:
         """Tornado calls this for each request. All handlers share `streams`."""
-        self._folder, self._prefix, self._streams = folder, prefix, streams
+        self._folder = folder
+        self._prefix = prefix
+        self._streams = streams
         self._forwarding: asyncio.Task[None] | None = None
 
     def check_xsrf_cookie(self) -> None:
@@ -68,7 +70,8 @@ class PageHandler(JupyterHandler):
     @authorized(action="execute")  # type: ignore[untyped-decorator]  # with arguments it is
     async def get(self, port: str) -> None:
         """Forward the request, unless it comes from another site."""
-        origins, host = self.request.headers.get_list("Origin"), self.request.host.lower()
+        origins = self.request.headers.get_list("Origin")
+        host = self.request.host.lower()
         is_cross_site = any(origin.lower().partition("://")[2] != host for origin in origins)
         is_cookie_post = self.request.method == "POST" and not self.token_authenticated
         if is_cross_site or (is_cookie_post and not origins):
@@ -90,7 +93,9 @@ class PageHandler(JupyterHandler):
             self._forwarding.cancel()
 
     async def _forward_request(self, port: str, *, has_origin: bool) -> None:
-        request, origin, root = self.request, f"http://localhost:{port}", f"{self._prefix}{port}"
+        request = self.request
+        origin = f"http://localhost:{port}"
+        root = f"{self._prefix}{port}"
         headers = {
             name: request.headers[name] for name in FORWARDED_HEADERS if name in request.headers
         }

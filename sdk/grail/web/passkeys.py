@@ -116,7 +116,8 @@ class PasskeyPage:
             "prf": PRF_INPUT.hex(),
             **options,
         }
-        responses, self._ended = list[T](), threading.Event()
+        responses = list[T]()
+        self._ended = threading.Event()
         self._raise_if_cancelled()
 
         async def render_prompt_page(_request: PageRequest) -> PageResponse:

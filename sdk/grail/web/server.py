@@ -196,7 +196,8 @@ class Page(Renderable):
     def _make_html_response(
         self, page: PageResponse, request: Request, status: int, *, live: bool = True
     ) -> Response:
-        root, path = _get_relative_root(request), request.url.path
+        root = _get_relative_root(request)
+        path = request.url.path
         text = framed(page, self._views, root=root, path=path, network=self._name, live=live)
         return Response(text, status, media_type="text/html")
 

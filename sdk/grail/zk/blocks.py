@@ -45,8 +45,11 @@ class Template:
         inputs: Sequence[int] = (),
         outputs: Sequence[int] = (),
     ) -> None:
-        self.name, self.rows, self.wires = name, rows, wires
-        self.inputs, self.outputs = inputs, outputs
+        self.name = name
+        self.rows = rows
+        self.wires = wires
+        self.inputs = inputs
+        self.outputs = outputs
         self.terms = sum(map(len, chain.from_iterable(rows)))
 
     @classmethod
@@ -197,7 +200,8 @@ class Constraints(Sequence[Constraint]):
         if isinstance(index, slice):
             return [*self][index]
         index = range(len(self))[index]
-        block, (cached_block, rows) = self._find_preceding_block(index), self._read
+        block = self._find_preceding_block(index)
+        cached_block, rows = self._read
         if block is None or index >= block.first + len(block.template.rows):
             return self.single[self.singles_before(index)]
         if block is not cached_block:
@@ -220,12 +224,11 @@ class R1csFile:
     """
 
     def __init__(self, constraints: Constraints, n_wires: int, n_public: int) -> None:
-        self._constraints, self._counts = constraints, (n_wires, n_public, len(constraints))
+        self._constraints = constraints
+        self._counts = (n_wires, n_public, len(constraints))
         self._sums = encode_constraint_sums(constraints.single)
-        self.head, self.tail = (
-            encode_r1cs_head(*self._counts, constraints.size),
-            encode_r1cs_tail(n_wires),
-        )
+        self.head = encode_r1cs_head(*self._counts, constraints.size)
+        self.tail = encode_r1cs_tail(n_wires)
 
     def runs(self) -> Iterator[tuple[list[bytes], Block | None]]:
         """Like `Constraints.iter_segments`, with the single constraints' serialized sums."""

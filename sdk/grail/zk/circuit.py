@@ -323,7 +323,8 @@ class Statement:
 
     def failed(self, witness: Sequence[int]) -> Unsatisfied:
         """Return the error for a witness that breaks this statement."""
-        values, secret_labels = {}, []
+        values = {}
+        secret_labels = []
         for role, field in self.operands:
             label = role if field.is_constant else field.name or role
             if field.secret:
@@ -352,10 +353,8 @@ class Gadget:
 
     def __init__(self, name: str, outputs: Sequence[Field], lookback: int) -> None:
         circuit = existing_circuit(*outputs)
-        self.outputs, self.routine = (
-            [output.terms for output in outputs],
-            Routine(circuit.operations),
-        )
+        self.outputs = [output.terms for output in outputs]
+        self.routine = Routine(circuit.operations)
         own_wires = range(1 + lookback, circuit.n_wires)
         self.registers = [circuit.register(Field({wire: 1})) for wire in own_wires]
         output_wires = sorted({wire for terms in self.outputs for wire in terms})
@@ -543,10 +542,14 @@ class Circuit:
 
         Returns the last of these wires.
         """
-        emit, base, wire = self._program.emit, self.register(value), len(self._registers)
+        emit = self._program.emit
+        base = self.register(value)
+        wire = len(self._registers)
         squared = emit(Op.MUL, base, base)
         self._registers += squared, emit(Op.MUL, squared, squared), emit(Op.MUL, squared + 1, base)
-        x, square, fourth = value.terms, {wire: 1}, {wire + 1: 1}
+        x = value.terms
+        square = {wire: 1}
+        fourth = {wire + 1: 1}
         rows: list[Constraint] = [(x, x, square), (square, square, fourth)]
         self._add_constraints([*rows, (fourth, x, {wire + 2: 1})], 3 * len(x) + 6)
         return wire + 2
@@ -556,7 +559,8 @@ class Circuit:
 
         Returns the number that is added to each of the gadget's wires.
         """
-        template, registers = gadget.template, self._registers
+        template = gadget.template
+        registers = self._registers
         shift = len(registers) - template.wires.start
         inputs = [cast(int, registers[wire + shift]) for wire in template.inputs]
         start = self._program.call(gadget.routine, inputs)
@@ -630,7 +634,8 @@ class Circuit:
     @property
     def sizes(self) -> tuple[int, int]:
         """The numbers of bytes that the `.r1cs` file and the witness program have so far."""
-        wires, program = len(self._registers), self._program
+        wires = len(self._registers)
+        program = self._program
         operations = 32 * len(program.constants) + OPERATION.size * program.length
         return 112 + self.constraints.size + 8 * wires, 20 + operations + 4 * wires
 
@@ -659,7 +664,8 @@ class Circuit:
 
     def outline(self) -> tuple[object, ...]:
         """Return plain data that determines the constraints, the program and the unused wires."""
-        constraints, program = self.constraints, self._program
+        constraints = self.constraints
+        program = self._program
         return (
             (self.n_public, self.input_names, self._registers, sorted(self._typing)),
             constraints.single,
@@ -722,7 +728,9 @@ class Circuit:
 
     def unused_comparisons(self) -> list[Statement]:
         """Return the comparisons without effect, because no later constraint uses their result."""
-        constraints, later_wires, unused = self.constraints, set[int](), []
+        constraints = self.constraints
+        later_wires = set[int]()
+        unused = []
         end = len(constraints.single)  # no block reads the result of a comparison
         for comparison in reversed(self.comparisons):
             start = constraints.singles_before(comparison.first_use)
@@ -755,7 +763,8 @@ class Circuit:
 
 @contextmanager
 def _override_guard(circuit: Circuit, guard: Field | None) -> Iterator[None]:
-    outer_guard, circuit.guard = circuit.guard, guard
+    outer_guard = circuit.guard
+    circuit.guard = guard
     try:
         yield
     finally:
@@ -803,7 +812,8 @@ class _Typing:
         self._outer = self._circuit._in_typing  # noqa: SLF001, a part of the circuit
         self._circuit._in_typing = True  # noqa: SLF001
         # An input's range is proven once, at its first use, and must then hold under any guard.
-        self._guard, self._circuit.guard = self._circuit.guard, None
+        self._guard = self._circuit.guard
+        self._circuit.guard = None
 
     def __exit__(
         self,

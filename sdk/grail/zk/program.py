@@ -73,7 +73,10 @@ _UNUSED = -1
 ORIGIN = 1 << 28
 """The register of the first result of a `Routine`. No program has this many operations."""
 
-_ADD, _SUB, _MUL, _MINUS_ONE = Op.ADD.value, Op.SUB.value, Op.MUL.value, MODULUS - 1
+_ADD = Op.ADD.value
+_SUB = Op.SUB.value
+_MUL = Op.MUL.value
+_MINUS_ONE = MODULUS - 1
 
 
 class Routine:
@@ -84,8 +87,10 @@ class Routine:
     """
 
     def __init__(self, program: Program) -> None:
-        self.length, self.constants = program.length, [*program.constants]
-        self._codes, operands = program.codes, program.operands
+        self.length = program.length
+        self.constants = [*program.constants]
+        self._codes = program.codes
+        operands = program.operands
         self._operands = [ORIGIN + r if r >= 0 else 0 for r in operands]
         external_indexes = dict(zip((*program.inputs, *program.constants.values()), count()))
         self._external_operands = [
@@ -100,10 +105,8 @@ class Routine:
 
     def placed(self, distances: Sequence[int], constants: Iterable[int]) -> int:
         """Return the packed operations, with the inputs' and constants' registers filled in."""
-        external_registers, operands = (
-            [*(ORIGIN - distance for distance in distances), *constants],
-            [*self._operands],
-        )
+        external_registers = [*(ORIGIN - distance for distance in distances), *constants]
+        operands = [*self._operands]
         for position, index in self._external_operands:
             operands[position] = external_registers[index]
         return int.from_bytes(encode_operations(self._codes, operands), "little")
@@ -182,14 +185,13 @@ class Program:
 
     def combine(self, terms: Mapping[int, int], registers: Sequence[int | None]) -> int:
         """Record a sum whose wire w is in `registers[w]`, and return its register."""
-        append_code, operands, next_register, total = (
-            self.codes.append,
-            self.operands,
-            self.length,
-            None,
-        )
+        append_code = self.codes.append
+        operands = self.operands
+        next_register = self.length
+        total = None
         for wire, coefficient in terms.items():  # `emit` would take twice the time
-            register, op = registers[wire], _ADD
+            register = registers[wire]
+            op = _ADD
             assert register is not None  # `bind` must set a reserved wire before it is read
             if wire == ONE:
                 register = self.constant(coefficient)
@@ -198,11 +200,13 @@ class Program:
             elif coefficient != 1:
                 append_code(_MUL)
                 operands += (register, self.constant(coefficient), _UNUSED)
-                register, next_register = next_register, next_register + 1
+                register = next_register
+                next_register = next_register + 1
             if total is not None:
                 append_code(op)
                 operands += (total, register, _UNUSED)
-                register, next_register = next_register, next_register + 1
+                register = next_register
+                next_register = next_register + 1
             total = register
         self.length = next_register
         return self.constant(0) if total is None else total
@@ -324,7 +328,8 @@ def _renumber_registers(
 
 def encode_operations(codes: bytes | bytearray, operands: Sequence[int]) -> bytes:
     """Return the bytes of operations. Each has a code and three operands."""
-    packed, buffer = struct.pack(f"<{len(operands)}I", *operands), bytearray(13 * len(codes))
+    packed = struct.pack(f"<{len(operands)}I", *operands)
+    buffer = bytearray(13 * len(codes))
     buffer[:: OPERATION.size] = codes
     for i in range(12):  # interleave: each 1-byte code is followed by 12 bytes of operands
         buffer[i + 1 :: OPERATION.size] = packed[i::12]

@@ -78,7 +78,8 @@ class ProgramReader:
     def __init__(self, raw: bytes) -> None:
         self._raw = raw
         self.inputs, constants = struct.unpack_from("<II", raw, 4)
-        self._first, self._start = self.inputs + constants, 16 + 32 * constants
+        self._first = self.inputs + constants
+        self._start = 16 + 32 * constants
         self._end = self._start + OPERATION.size * _COUNT.unpack_from(raw, self._start - 4)[0]
         [self.wires] = _COUNT.unpack_from(raw, self._end)
 
@@ -95,7 +96,8 @@ class ProgramReader:
 
     def find_dependencies(self, outputs: Iterable[int]) -> list[int] | None:
         """Return the registers that these depend on, in order. None if they are too many."""
-        visited, stack = set[int](), [*outputs]
+        visited = set[int]()
+        stack = [*outputs]
         while stack:
             if (register := stack.pop()) in visited:
                 continue
@@ -123,7 +125,8 @@ class ProgramReader:
     def extract_subprogram(self, dependencies: Sequence[int], outputs: Sequence[int]) -> bytes:
         """Return the program with only the registers `dependencies`, and `outputs` as wires."""
         register_map = {register: index for index, register in enumerate(dependencies)}
-        constants, operations = list[bytes](), list[bytes]()
+        constants = list[bytes]()
+        operations = list[bytes]()
         for register in dependencies:
             if register >= self._first:
                 code, registers, plain = self._read_operation(register)
@@ -147,7 +150,8 @@ def _read_constraints(r1cs: bytes, indexes: Collection[int]) -> dict[int, Constr
     while (section := struct.unpack_from("<IQ", r1cs, offset))[0] != 2:  # 2 has the constraints
         offset += 12 + section[1]
     offset += 12
-    end, constraints = offset + section[1], dict[int, Constraint]()
+    end = offset + section[1]
+    constraints = dict[int, Constraint]()
     for index in range(max(indexes, default=-1) + 1):
         if offset >= end:
             break

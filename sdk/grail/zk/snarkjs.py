@@ -192,7 +192,8 @@ def _convert_gnark_key(key: Mapping[str, Any]) -> Mapping[str, Any]:
         raise DecodeError(
             "verification key: its circuit uses gnark's commitments, which are not part of Groth16"
         )
-    g1_points, g2_points = key["G1"], key.get("G2")
+    g1_points = key["G1"]
+    g2_points = key.get("G2")
     if not isinstance(g1_points, dict) or not isinstance(g2_points, dict):
         raise DecodeError("verification key: expected G1 and G2 with their points")
     return {

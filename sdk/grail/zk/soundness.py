@@ -40,7 +40,8 @@ def _differentiate_constraint(
 ) -> JacobianRow:
     """Return the coefficients of the derivative of a * b - c, without the input wires."""
     a, b, c = constraint
-    a_value, b_value = value_of(a, witness), value_of(b, witness)
+    a_value = value_of(a, witness)
+    b_value = value_of(b, witness)
     row: JacobianRow = {}
     for terms, factor in ((a, b_value), (b, a_value), (c, MODULUS - 1)):
         for wire, coefficient in terms.items():
@@ -221,14 +222,19 @@ def _compute_modular_sqrt(value: int) -> int | None:
     if pow(value, (MODULUS - 1) // 2, MODULUS) != 1:
         return None
     odd = (MODULUS - 1) >> _TWO_ADICITY
-    order, unity = _TWO_ADICITY, pow(_NON_RESIDUE, odd, MODULUS)
-    power, root = pow(value, odd, MODULUS), pow(value, (odd + 1) // 2, MODULUS)
+    order = _TWO_ADICITY
+    unity = pow(_NON_RESIDUE, odd, MODULUS)
+    power = pow(value, odd, MODULUS)
+    root = pow(value, (odd + 1) // 2, MODULUS)
     while power != 1:
-        squarings, square = 0, power
+        squarings = 0
+        square = power
         while square != 1:
             square = square * square % MODULUS
             squarings += 1
         step = pow(unity, 1 << (order - squarings - 1), MODULUS)
-        order, unity = squarings, step * step % MODULUS
-        power, root = power * unity % MODULUS, root * step % MODULUS
+        order = squarings
+        unity = step * step % MODULUS
+        power = power * unity % MODULUS
+        root = root * step % MODULUS
     return root

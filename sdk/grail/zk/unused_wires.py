@@ -25,7 +25,8 @@ def find_restricted_wires(
     for i, (template, shift, *_) in enumerate(output_blocks, len(rows)):
         live_rows[i] = {wire + shift for wire in (*template.inputs, *template.outputs)}
     # For each wire: how many live constraints have it, and the sum of their indices.
-    uses, index_sums = Counter(chain.from_iterable(live_rows.values())), defaultdict[int, int](int)
+    uses = Counter(chain.from_iterable(live_rows.values()))
+    index_sums = defaultdict[int, int](int)
     for index, wires in live_rows.items():
         for wire in wires - fixed_wires:
             index_sums[wire] += index

@@ -112,7 +112,8 @@ def _script_to_address(raw: bytes) -> str | None:
 
 def entry(mempool: Mempool, txid: Txid) -> dict[str, Any]:
     """Return the answer of `getmempoolentry`."""
-    tx_entry, chunk = mempool.entries[txid], mempool.chunk(txid)
+    tx_entry = mempool.entries[txid]
+    chunk = mempool.chunk(txid)
     ancestors = [mempool.entries[ancestor_id] for ancestor_id in mempool.ancestors([txid])]
     descendants = [mempool.entries[descendant_id] for descendant_id in mempool.descendants([txid])]
     return {

@@ -77,7 +77,8 @@ class Bitcoin:
         First, each transaction is checked alone, parents first. Then the transactions that pay too
         little, and those that depend on them, are checked together by their total fee.
         """
-        relay, rejections = self.relay, dict[Txid, Rejected]()
+        relay = self.relay
+        rejections = dict[Txid, Rejected]()
         for tx in txs:
             if tx.txid not in self.mempool.entries:
                 try:
@@ -105,7 +106,9 @@ class Bitcoin:
 
     def mine(self, script: bytes) -> Block:
         """Mine a block of the transactions that pay best. `script` gets the reward."""
-        now, free_weight, fees = self.now, MAX_WEIGHT - RESERVED, 0
+        now = self.now
+        free_weight = MAX_WEIGHT - RESERVED
+        fees = 0
         txs: list[Tx] = []
         skipped_txids: set[Txid] = set()
         for chunk in self.mempool.best_first():
@@ -154,7 +157,8 @@ class Bitcoin:
         branch = self.chain.better()
         if not branch:
             return
-        old_tip, disconnected_txs = self.chain.tip, list[Tx]()
+        old_tip = self.chain.tip
+        disconnected_txs = list[Tx]()
         while self.chain.tip.hash != branch[0].previous:
             disconnected_txs[:0] = self.chain.take_off().txs
         for block in branch:
@@ -194,7 +198,8 @@ class Bitcoin:
 
     def _can_mine_next(self, txid: Txid) -> bool:
         """Return whether lock times and coinbase maturity let a transaction be mined next."""
-        tx, tip = self.mempool.entries[txid].tx, self.chain.tip
+        tx = self.mempool.entries[txid].tx
+        tip = self.chain.tip
         entries = self.mempool.entries
         coins = [
             Coin(entries[outpoint.txid].tx.outputs[outpoint.vout], tip.height + 1)

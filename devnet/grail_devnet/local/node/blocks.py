@@ -88,7 +88,8 @@ def genesis() -> Block:
         "678afdb0fe5548271967f1a67130b7105cd6a828e03909a67962e0ea1f61deb649f6bc3f4cef38c4f35504e51e"
         "c112de5c384df7ba0b8d578a4c702b6bf11d5fac00000000"
     )
-    tx, time = Tx.parse(raw_coinbase), 1_296_688_602
+    tx = Tx.parse(raw_coinbase)
+    time = 1_296_688_602
     header = _HEADER.pack(1, bytes(32), tx.txid, time, _BITS, 2)
     return Block(header, REGTEST.genesis_hash, 0, time, time, 0, (tx.txid,), (tx,), ())
 
@@ -104,10 +105,8 @@ def coinbase(height: int, sats: int, script: bytes, txs: Sequence[Tx]) -> Tx:
     script_sig = _build_coinbase_script(height)
     # Skip the checks of `Tx(...)`, which double the time: test networks mine years of blocks.
     tx = Tx.__new__(Tx)
-    inputs, txid = (
-        (TxIn(NULL, script_sig, 0xFFFFFFFE, _COINBASE_WITNESS),),
-        Txid(_compute_coinbase_txid(height, script_sig, raw_outputs)),
-    )
+    inputs = (TxIn(NULL, script_sig, 0xFFFFFFFE, _COINBASE_WITNESS),)
+    txid = Txid(_compute_coinbase_txid(height, script_sig, raw_outputs))
     vars(tx).update(version=2, inputs=inputs, outputs=outputs, locktime=height - 1, txid=txid)
     return tx
 
@@ -145,11 +144,13 @@ def block_times(before: Sequence[Block], nows: Iterable[int]) -> tuple[list[int]
 
     `nows` has the clock's time for each block. A block gets a later time if the median demands it.
     """
-    recent_times, median = [block.time for block in before[-SPAN:]], before[-1].median
+    recent_times = [block.time for block in before[-SPAN:]]
+    median = before[-1].median
     all_times = [*recent_times, *nows]
     if len(recent_times) == SPAN and all_times == sorted(set(all_times)):
         return all_times[SPAN:], all_times[1 + SPAN // 2 : -(SPAN // 2)]  # all times rise
-    times, medians = [], []
+    times = []
+    medians = []
     for now in all_times[len(recent_times) :]:
         recent_times.append(now if now > median else median + 1)
         del recent_times[:-SPAN]
@@ -166,7 +167,8 @@ def work(
 
     Each header has the first nonce with enough work. That takes two attempts on average.
     """
-    headers, hashes = [], []
+    headers = []
+    hashes = []
     for root, time in zip(roots, times, strict=True):
         nonce = 0
         while True:

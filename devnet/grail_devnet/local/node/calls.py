@@ -23,7 +23,8 @@ def answer(calls: Calls, request: object) -> dict[str, object]:
     """Dispatch a JSON-RPC request, and return the response."""
     assert isinstance(request, dict)
     response = {"result": None, "error": None, "id": request.get("id")}
-    name, params = str(request["method"]), list(request.get("params", ()))
+    name = str(request["method"])
+    params = list(request.get("params", ()))
     handler = None if name.startswith("_") else getattr(calls, name, None)
     if handler is None:
         return response | {"error": {"code": -32601, "message": "Method not found"}}
@@ -147,7 +148,8 @@ class Calls:
             self._chain.places.get(parsed_txid) if blockhash is None else self._get_block(blockhash)
         )
         if blockhash is None and entry is not None:
-            tx, block = entry.tx, None
+            tx = entry.tx
+            block = None
         elif block is not None and parsed_txid in block.txids:
             tx = block.txs[block.txids.index(parsed_txid)]
         else:

@@ -104,7 +104,8 @@ class Chain:
         """Add blocks. Each argument has one item for each block; see `Block` for the first two."""
         if not clock_times:
             return
-        first_height, tip = len(self.blocks), self.tip
+        first_height = len(self.blocks)
+        tip = self.tip
         times, medians = block_times(self.blocks, clock_times)
         headers, hashes = work(tip.hash, list(map(merkle_root, txids)), times)
         if hashes[0] in self.known:  # if it is new, its descendants are new too
@@ -113,7 +114,8 @@ class Chain:
             self._apply_to_utxo_set(txs, height) if txs else ()
             for height, txs in enumerate(stored_txs, first_height)
         ]
-        heights, numbers = count(first_height), count(len(self.known))
+        heights = count(first_height)
+        numbers = count(len(self.known))
         new_blocks = list(
             map(
                 Block,
@@ -233,9 +235,11 @@ class Chain:
         The result is empty if the current chain is the best. The best chain is the longest valid
         one. Of equally long chains, the best is the one that arrived first.
         """
-        best_tip, best_branch = self.tip, list[Block]()
+        best_tip = self.tip
+        best_branch = list[Block]()
         for branch_tip in self._branch_tips.values():
-            branch, block = [], branch_tip
+            branch = []
+            block = branch_tip
             while not self.holds(block):
                 branch.append(block)
                 block = self.known[block.previous]
@@ -245,5 +249,6 @@ class Chain:
                 -best_tip.height,
                 best_tip.number,
             ):
-                best_tip, best_branch = branch[0], branch[::-1]
+                best_tip = branch[0]
+                best_branch = branch[::-1]
         return best_branch

@@ -147,7 +147,8 @@ class Mempool:
                 self.remove([tx.txid])
             conflicts = {self.spenders.get(txin.outpoint) for txin in tx.inputs} - {None}
             self.remove(self.descendants(txid for txid in conflicts if txid is not None))
-        self._rate_updated_at, self._rate_decays = now, True
+        self._rate_updated_at = now
+        self._rate_decays = True
 
     def _invalidate_chunks(self, txids: Iterable[Txid]) -> None:
         for txid in self.cluster(txids):
@@ -230,7 +231,8 @@ class Mempool:
             cheapest = chunks.pop()
             rate_per_kvb = cheapest.fee * 1_000 // -(-cheapest.weight // 4) + MIN_RATE
             if rate_per_kvb > self._rolling_min_rate:
-                self._rolling_min_rate, self._rate_decays = float(rate_per_kvb), False
+                self._rolling_min_rate = float(rate_per_kvb)
+                self._rate_decays = False
             self.remove(cheapest.txids)
 
 

@@ -97,7 +97,8 @@ class Relay:
         """Add accepted transactions to the mempool, in place of those that they replace."""
         for accepted_tx in accepted:
             self.mempool.remove(accepted_tx.replaced)
-            tx, height = accepted_tx.tx, self.chain.tip.height
+            tx = accepted_tx.tx
+            height = self.chain.tip.height
             self.mempool.add(Entry(tx, accepted_tx.fee, self.now, height, memory(tx)))
 
     def _validate_tx(self, tx: Tx, package_outputs: Mapping[OutPoint, TxOut]) -> int:

@@ -32,7 +32,8 @@ def describe_planned_callees(session: Session, planned: Planned) -> tuple[Called
     def describe_callee(call: Called) -> CalledApp:
         name = AppReader(session, call.app.description, call.app.contract).name
         views = CoinViews(session, call.app, name)
-        changes, published = CoinChanges.from_call(call, views), views.published(call.outcome)
+        changes = CoinChanges.from_call(call, views)
+        published = views.published(call.outcome)
         return CalledApp.of(call.app.contract, call.asked.method.name, changes, published)
 
     return tuple(map(describe_callee, planned.called))
@@ -74,7 +75,8 @@ def check_callee_output_cost(plans: Sequence[Planned], label: str, limit: FeeLim
 
     Neither `pay=` nor the operators count the sats that carry an output (threat G26).
     """
-    sats, fee = CARRIER * sum(map(_count_invoked_outputs, plans)), plans[0].built.fee
+    sats = CARRIER * sum(map(_count_invoked_outputs, plans))
+    fee = plans[0].built.fee
     max_sats = max(CARRIER * DEFAULT_OUTPUT_LIMIT * len(plans), (limit.most or 0) - fee)
     if sats > max_sats:
         raise stale(
@@ -89,9 +91,11 @@ def check_callee_output_cost(plans: Sequence[Planned], label: str, limit: FeeLim
 
 def _count_invoked_outputs(planned: Planned) -> int:
     """Count the coins, and the payments to others, that apps add at or below an `invoke`."""
-    unknown_apps, count = set[Contract](), 0
+    unknown_apps = set[Contract]()
+    count = 0
     for call in planned.called:  # a caller comes before its callees
-        transit, path = call.app.transit, call.outcome.way
+        transit = call.app.transit
+        path = call.outcome.way
         if transit is not None and (
             transit.is_invoked or not unknown_apps.isdisjoint(transit.callers)
         ):

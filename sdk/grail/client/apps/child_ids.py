@@ -27,16 +27,15 @@ class ChildIdWarning(AppWarning):
 def warn_of_child_ids(session: Session, planned: Planned, label: str) -> None:
     """Warn if a conflicting transaction can take a child's id, or a call takes a preview's id."""
     for call in (callee for callee in planned.called if callee.app.pool is None):
-        child, outcome = call.app, call.outcome
+        child = call.app
+        outcome = call.outcome
         fields = zip(child.description.coins[0].types, outcome.way.coins[0].fields, strict=True)
         terms = (
             planned.app.contract,
             [outcome.value(value) for type_, value in fields if type_ is OWNER],
         )
-        planned_children, name = (
-            _planned_children.setdefault(session, Bounded(1_024)),
-            child.description.name,
-        )
+        planned_children = _planned_children.setdefault(session, Bounded(1_024))
+        name = child.description.name
         if planned.built.spends[0].guarded is not None:
             text = (
                 f"{label} spends no coin of yours, so the id of its new {name} can still go to a "

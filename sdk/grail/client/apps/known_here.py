@@ -8,7 +8,8 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.storage.store import APPS
 
-_DEPLOYED, _UNDECLARED = b"deployed", b"undeclared"
+_DEPLOYED = b"deployed"
+_UNDECLARED = b"undeclared"
 
 
 def is_trusted(session: Session, app: Contract) -> bool:

@@ -48,7 +48,8 @@ def is_genuine_child(child: Description, factory: Description, index: int) -> bo
 
 
 def _has_matching_keys(app: Description) -> bool:
-    bundle, circuits = app.compiled.bundle, app.compiled.circuits
+    bundle = app.compiled.bundle
+    circuits = app.compiled.circuits
     return (
         bundle.backed is None
         and circuits.keys() == {action.name for action in bundle.actions.values()}
@@ -59,7 +60,8 @@ def _has_matching_keys(app: Description) -> bool:
 
 
 def _has_weaker_keys(other: Description, app: Description) -> bool:
-    app_bundle, other_bundle = app.compiled.bundle, other.compiled.bundle
+    app_bundle = app.compiled.bundle
+    other_bundle = other.compiled.bundle
     return (
         has_seeded_keys(other_bundle) > has_seeded_keys(app_bundle)
         or other_bundle.setup.single_party > app_bundle.setup.single_party
@@ -79,7 +81,8 @@ def find_own_token_problems(name: str, app: AppOnChain) -> Iterator[str]:
     yield from _find_false_identity_fields(name, app)
     names = [field for field, _ in app.description.coins[0].fields]
     for field, expected in app.description.apps.items():
-        peer, path = app.peers.get(names.index(field)), f"{name}.{field}"
+        peer = app.peers.get(names.index(field))
+        path = f"{name}.{field}"
         if expected != MINTER:
             yield from find_own_token_problems(path, peer) if peer else ()
         elif problem := _find_minter_problem(app, field, peer):
@@ -108,7 +111,8 @@ def iter_lookalike_warnings(session: Session | None, name: str, app: AppOnChain)
     yield from _find_false_identity_fields(name, app)
     risk = f"its author could take what {name} gives it, or show false prices"
     for field, expected in app.description.apps.items():
-        peer, path = app.peers.get(names.index(field)), f"{name}.{field}"
+        peer = app.peers.get(names.index(field))
+        path = f"{name}.{field}"
         if expected == MINTER and (problem := _find_minter_problem(app, field, peer)):
             yield f"{path} {problem}, so others than {name} could mint it"
         elif peer is None or not matches_field_class(peer.description, app.description, field):

@@ -79,7 +79,8 @@ def sign_message(
             f"sign: got {as_given(message, 60)}, expected a NamedTuple, or its name and its fields",
             hint='write sign(app, Voucher(total=5)), or sign(app, "Voucher", total=5)',
         )
-    shape, values = find_message_shape(description, message, fields), list[int | bytes]()
+    shape = find_message_shape(description, message, fields)
+    values = list[int | bytes]()
     for name, type_ in shape.types.items():
         number = reader.part(shape.name, Column(name, type_.name, ""), fields[name])
         values.append(reader.script(fields[name]) if type_ is OWNER and number else number)

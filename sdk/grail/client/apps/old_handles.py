@@ -24,7 +24,8 @@ class DeployedClass:
     """A class as it was when it was deployed."""
 
     def __init__(self, app: type) -> None:
-        self._app, self._attributes = app, _snapshot_attributes(app)
+        self._app = app
+        self._attributes = _snapshot_attributes(app)
         self._was_named = self._look_up_by_name() is app
 
     def _look_up_by_name(self) -> object:

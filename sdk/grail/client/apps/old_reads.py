@@ -78,10 +78,8 @@ class _PathRun(NamedTuple):
 
     def get_callee_run(self, field_index: int) -> _PathRun:
         """Return the run of the app that a field names. Raises `LookupError` if there is none."""
-        callee, link = (
-            follow_route(self.app, [field_index]),
-            self.find_link_wires(Name.CALL, field_index),
-        )
+        callee = follow_route(self.app, [field_index])
+        link = self.find_link_wires(Name.CALL, field_index)
         action = callee.description.compiled.bundle.actions[cast(int, link[0][0].args[3])].name
         paths = (path for name in callee.description.methods for path in _list_paths(callee, name))
         path = {candidate.action: candidate for candidate in paths}[action]
@@ -104,7 +102,8 @@ def _is_unchanged_fact(path: ExecutionPath, terms: Terms) -> bool:
 
 def _find_changed_values(run: _PathRun) -> set[str]:
     """Return the main UTXO's fields and holdings that a call may change, as claims name them."""
-    main_utxo, names = run.path.coins[0], [*_index_fields(run.app.description)]
+    main_utxo = run.path.coins[0]
+    names = [*_index_fields(run.app.description)]
     values = [*zip(names, main_utxo.fields, strict=False), ("sats of the pool", main_utxo.sats)]
     for ref, terms in main_utxo.units:
         if isinstance(ref, FieldRef):
@@ -119,7 +118,8 @@ def _iter_call_spans(root: _PathRun) -> Iterator[tuple[_PathRun, int, _PathRun |
     for first, end in sorted(root.path.links.spans):
         while len(stack) > 1 and stack[-1][1] <= first:
             stack.pop()
-        run, (field, _, method) = stack[-1][0], messages[first].partition(".")
+        run = stack[-1][0]
+        field, _, method = messages[first].partition(".")
         field_index = _index_fields(run.app.description)[field]
         peer = follow_route(run.app, [field_index]).description
         if method == "before":
@@ -164,10 +164,8 @@ def _find_stale_map_reads(app: AppOnChain, path: ExecutionPath) -> Iterator[str]
     order = {source: index for index, source in enumerate(path.inputs)}
     reads = {use.route: use for use in path.links.uses if not use.method}
     for call in (use for use in path.links.uses if use.method and use.route in reads):
-        read, written_maps = (
-            reads[call.route],
-            {call_access.map for call_access in call.accesses if call_access.is_write},
-        )
+        read = reads[call.route]
+        written_maps = {call_access.map for call_access in call.accesses if call_access.is_write}
         for index, access in enumerate(read.accesses):
             if (
                 access.map in written_maps

@@ -62,7 +62,8 @@ def load_description(session: Session, contract: Contract) -> Description | None
 
 def load_description_by_vk(session: Session, vk: bytes) -> Description | None:
     """Return the description for a vk, if this machine has it."""
-    raw, bundle = session.known_apps.get_description(vk), session.ledger.bundles.get(vk)
+    raw = session.known_apps.get_description(vk)
+    bundle = session.ledger.bundles.get(vk)
     if raw is None or bundle is None:
         return None
     return shipped_cache.parse_description(raw, bundle.serialize())
@@ -114,7 +115,8 @@ async def check_app_field_classes(
     if not app.apps:
         return
     await session.refresh()
-    peers, fields = dict[int, Contract](), [name for name, _ in app.coins[0].fields]
+    peers = dict[int, Contract]()
+    fields = [name for name, _ in app.coins[0].fields]
     for name, expected in app.apps.items():
         token = session.ledger.token(arguments[name])
         description = None if token is None else await fetch_description(session, token.contract)
@@ -181,7 +183,8 @@ async def _open_peers(
 def warn_of_old_callees(session: Session, app: AppOnChain) -> None:
     """Warn of 0.6.0's unconstrained payments in an app, and in its family's app values."""
     warn_of_unconstrained_payments(session, app.contract, app.description)
-    queue, values = [app], list[Contract]()
+    queue = [app]
+    values = list[Contract]()
     for member in queue:
         queue += member.peers.values()
         values += find_app_values(session, member.description, member.pool_fields)
@@ -257,7 +260,8 @@ def select_payments_to_collect(session: Session, app: AppOnChain) -> tuple[Coin,
 
     A payment waits for a block if its unconfirmed ancestors would make the app's chain long.
     """
-    ledger, max_ancestors = session.ledger, session.configuration.places(1)
+    ledger = session.ledger
+    max_ancestors = session.configuration.places(1)
     ancestors = ledger.unconfirmed_below([app.pool.outpoint] if app.pool else [])
     by_token: dict[App | None, list[Coin]] = defaultdict(list)
     for token, _, coin in sorted(

@@ -43,7 +43,8 @@ async def create_origin_coin(
         draft.fund(funding)
         return draft.assemble()
 
-    label, max_fee = f"{app.name} preparation", FeeLimit(fee_limit)
+    label = f"{app.name} preparation"
+    max_fee = FeeLimit(fee_limit)
     operation = Operation(label, [app.compiled.vk], build, max_fee, coins=Coins.UNCONFIRMED)
     return OutPoint((await send(wallet, operation, once=None, fee_rate=fee_rate)).txid, 0)
 
@@ -89,9 +90,7 @@ def check_minters(name: str, app: AppOnChain) -> None:
 
 
 def _iter_minters(app: AppOnChain) -> Iterator[AppOnChain]:
-    fields, token_fields = (
-        app.description.coins[0].fields,
-        list_own_token_fields(app.description.apps),
-    )
+    fields = app.description.coins[0].fields
+    token_fields = list_own_token_fields(app.description.apps)
     for index, peer in app.peers.items():
         yield from [peer] if fields[index][0] in token_fields else _iter_minters(peer)

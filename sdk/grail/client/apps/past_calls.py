@@ -63,10 +63,12 @@ class CallFootprint:
         cls, session: Session, tx: Tx, tx_spell: Spell, contract: Contract
     ) -> CallFootprint:
         """Return the footprint of one contract's action."""
-        apps, caller_of = [contract], find_callers(session, tx, tx_spell)
+        apps = [contract]
+        caller_of = find_callers(session, tx, tx_spell)
         for app in apps:
             apps += [callee for callee, caller in caller_of.items() if caller == app]
-        record, network = session.ledger.record, session.network
+        record = session.ledger.record
+        network = session.network
         return cls(
             frozenset(app.nft for app in apps),
             frozenset(app.token for app in apps),

@@ -74,7 +74,8 @@ def check_payments_collectable(
     if paying_calls:
         _check_apps_can_receive(session, calls, label)
     apps = find_payable_apps(session.ledger) if paying_calls else {}
-    scripts, show = {script_fe(script): script for script in apps}, session.labels.show
+    scripts = {script_fe(script): script for script in apps}
+    show = session.labels.show
     for call in paying_calls:
         outcome = call.outcome
         main_fields = [outcome.value(terms) for terms in outcome.way.coins[0].fields]
@@ -137,7 +138,8 @@ def _has_owner_in_state(app: AppOnChain, owner: int) -> bool:
 
 def check_plain_payment(session: Session, script: bytes, token: App | None, units: int) -> None:
     """Raise `InvalidInput` if `script` is the address of an app that never collects this token."""
-    app, show = find_payable_apps(session.ledger).get(script), session.labels.show
+    app = find_payable_apps(session.ledger).get(script)
+    show = session.labels.show
     if app is not None and not _can_collect(session.ledger, app, script, token):
         amount_text = amount(units, "sats" if token is None else show(token))
         report_lost_payment("this wallet", show(app.token), amount_text, is_user_chosen=True)
@@ -154,7 +156,8 @@ def find_collected_fields(bundle: Bundle) -> frozenset[str | None]:
 
     The app's own token has the name `identity.TOKEN`.
     """
-    fields, refs = bundle.kinds[0].fields, _find_collected_tokens(bundle)
+    fields = bundle.kinds[0].fields
+    refs = _find_collected_tokens(bundle)
     field_names = (fields[ref.field][0] for ref in refs if isinstance(ref, FieldRef))
     return frozenset({*field_names, *[identity.TOKEN] * (OWN in refs), *[None] * (None in refs)})
 

@@ -42,7 +42,8 @@ async def rebuild_app(
     """Rebuild and store an app from its class. Raises `InvalidInput` if its vk differs."""
     for description in _compile_editions(app):
         maps = {shape.name for shape in first_entries.find_deploy_maps(description)}
-        keys, entries = sources.keys, dict(sources.entries)
+        keys = sources.keys
+        entries = dict(sources.entries)
         if "keys" in maps and keys is not None:  # as in a deploy, the app's own name wins
             keys, entries["keys"] = None, keys
         if entries and entries.keys() != maps:
@@ -139,7 +140,8 @@ def _find_candidate_by_vk(
 async def _find_missing_vks(session: Session, contract: Contract) -> set[bytes]:
     """Fetch an app's family. Returns the vks that no host has, and that may belong to it."""
     await session.refresh()
-    ledger, known_apps = session.ledger, session.known_apps
+    ledger = session.ledger
+    known_apps = session.known_apps
     missing = ledger.find_missing_bundles_for_scripts(
         ledger.record.guarded(contract, session.network)
     )

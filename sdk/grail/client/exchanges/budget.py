@@ -29,10 +29,8 @@ class SearchBudget:
 
     def __init__(self, untrusted: Iterable[Contract] = ()) -> None:
         self._allowances = {contract: Allowance(WORK_PER_EXCHANGE) for contract in untrusted}
-        self._search_allowance, self._measuring_allowance = (
-            Allowance(WORK_PER_SEARCH),
-            Allowance(WORK_PER_SEARCH),
-        )
+        self._search_allowance = Allowance(WORK_PER_SEARCH)
+        self._measuring_allowance = Allowance(WORK_PER_SEARCH)
         self.exhausted = set[Contract]()
 
     def is_limited(self, market: Market) -> bool:

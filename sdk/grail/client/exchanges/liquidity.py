@@ -54,7 +54,8 @@ class RemoveLiquidityRequest:
     @classmethod
     def from_arguments(cls, shares: int, min_out: tuple[int, int] | None) -> RemoveLiquidityRequest:
         """Read the arguments of `remove_liquidity`. Raises `InvalidInput`."""
-        shares, minimums = whole(shares, "shares"), both_at_least(min_out, "units")
+        shares = whole(shares, "shares")
+        minimums = both_at_least(min_out, "units")
         return cls((shares,), None if min_out is None else minimums)
 
     @property

@@ -41,10 +41,8 @@ async def list_exchanges(session: Session) -> list[AsyncDeployedApp]:
     descriptions = {
         contract.vk: entry[0] for contract in candidates if (entry := cache.get(contract.vk))
     }
-    bytes_left, uncached = (
-        MAX_PARSED_BYTES,
-        [contract for contract in candidates if contract.vk not in descriptions],
-    )
+    bytes_left = MAX_PARSED_BYTES
+    uncached = [contract for contract in candidates if contract.vk not in descriptions]
     await _fetch_descriptions(session, uncached)
     for contract in sorted(
         uncached, key=lambda contract: len(session.known_apps.get_description(contract.vk) or "")
@@ -139,7 +137,8 @@ async def _fetch_related_apps(
                     )
                     level[root] += _list_related_apps(session, contract, description)
             except GrailError:
-                slots_left[root], level[root] = -1, []
+                slots_left[root] = -1
+                level[root] = []
     return [app for app in apps if slots_left[app.contract] >= 0]
 
 

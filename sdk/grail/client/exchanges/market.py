@@ -201,7 +201,8 @@ class Market:
         except GrailError as exc:
             message = f"{self.name} refuses {amount(units, self.names[side])}: {exc.args[0]}"
             raise InvalidInput(message, hint=exc.hint or "try another amount") from exc
-        amount_in, amount_out = -run.gets[side], run.gets[1 - side]
+        amount_in = -run.gets[side]
+        amount_out = run.gets[1 - side]
         is_costly = run.takes_more or run.sats > min(run.carriers, MAX_CARRIER_SATS)
         if amount_in > units or amount_out < 0 or is_costly:
             raise InvalidInput(
@@ -252,11 +253,15 @@ class Market:
             fill = self.tried(side, units)
             return units > accepted_offer if fill is None else fill.taken >= amount_out
 
-        low, high, step = guess, guess, max(guess // amount_out, 1)
+        low = guess
+        high = guess
+        step = max(guess // amount_out, 1)
         while low and is_upper_bound(low):
             low, high, step = max(low - step, 0), low, 4 * step
         while not is_upper_bound(high):
-            low, high, step = high, high + step, 4 * step
+            low = high
+            high = high + step
+            step = 4 * step
         while high - low > 1:
             middle = (low + high) // 2
             low, high = (low, middle) if is_upper_bound(middle) else (middle, high)
@@ -275,7 +280,8 @@ class Market:
 
         If only one direction trades, or trades enough units to show a price, it is that one's.
         """
-        forward, reverse = self._get_cached_rate(0), self._get_cached_rate(1)
+        forward = self._get_cached_rate(0)
+        reverse = self._get_cached_rate(1)
         if forward.units and reverse.units and forward.is_coarse == reverse.is_coarse:
             return sqrt(forward.units / reverse.units)
         if forward.units and not (reverse.units and forward.is_coarse):
@@ -285,7 +291,8 @@ class Market:
     @property
     def fee(self) -> float | None:
         """The fraction that a tiny trade loses against `price`; None unless both sides show it."""
-        forward, reverse = self._get_cached_rate(0), self._get_cached_rate(1)
+        forward = self._get_cached_rate(0)
+        reverse = self._get_cached_rate(1)
         round_trip = 0 if forward.is_coarse or reverse.is_coarse else forward.units * reverse.units
         return round(1 - sqrt(round_trip), 5) + 0.0 if round_trip else None
 
@@ -330,7 +337,8 @@ class Market:
         This takes three runs. If both reserves have few units, it takes more to find the fee.
         """
         side = int(self.reserves[0] > self.reserves[1])  # its output is the more precise one
-        small_reserve, large_reserve = self.reserves[side], self.reserves[1 - side]
+        small_reserve = self.reserves[side]
+        large_reserve = self.reserves[1 - side]
 
         def narrow_fee_factors(fee_factors: range, side: int, units: int) -> range:
             """Return those fee factors (`SCALE` less the fee) that explain a trade."""
@@ -346,17 +354,13 @@ class Market:
                 )
             ]
 
-        large_offer, second_offer, reverse_offer = (
-            small_reserve // 2,
-            max(small_reserve >> 10, 1),
-            large_reserve // 2,
-        )
+        large_offer = small_reserve // 2
+        second_offer = max(small_reserve >> 10, 1)
+        reverse_offer = large_reserve // 2
         if small_reserve <= 10:  # halves would buy next to nothing
-            large_offer, second_offer, reverse_offer = (
-                2 * small_reserve,
-                100 * small_reserve,
-                2 * large_reserve,
-            )
+            large_offer = 2 * small_reserve
+            second_offer = 100 * small_reserve
+            reverse_offer = 2 * large_reserve
         elif 1_000 <= small_reserve < 10**6:  # `other` is too coarse to show a fee on the output
             reverse_offer = large_reserve // 4
         if not small_reserve or self.tried(side, large_offer) is None:
@@ -368,10 +372,8 @@ class Market:
             draining_offer = -(
                 -(large_reserve - 1) * small_reserve * SCALE // fee_factors[len(fee_factors) // 2]
             )
-            previous_factors, fee_factors = (
-                fee_factors,
-                narrow_fee_factors(fee_factors, side, draining_offer),
-            )
+            previous_factors = fee_factors
+            fee_factors = narrow_fee_factors(fee_factors, side, draining_offer)
             if fee_factors == previous_factors:
                 break
         if not fee_factors or (small_reserve > 1 and self.tried(1 - side, reverse_offer) is None):
@@ -392,20 +394,23 @@ class Market:
         Small trades suffer from rounding, and large ones from the curve's bend. So the trials grow
         until they are precise, or until they contradict the smaller ones.
         """
-        trials, low, high = list[Fill](), 0.0, inf
+        trials = list[Fill]()
+        low = 0.0
+        high = inf
         for fill in self._iter_trial_trades(side):
             if trials and _has_better_price(fill, trials[-1]):  # by a fixed fee, or by a discount
                 if (
                     marginal_rate := self._measure_rate_after_fixed_fee(side, trials[-1])
                 ) is not None:
                     return marginal_rate
-                trials, low, high = [], 0.0, inf
+                trials = []
+                low = 0.0
+                high = inf
             if trials:
-                cost, error = (
-                    _extrapolate_cost_to_zero(trials[-1], fill),
-                    _estimate_rounding_error(trials[-1]),
-                )
-                low, high = max(low, cost * (1 - error)), min(high, cost * (1 + error))
+                cost = _extrapolate_cost_to_zero(trials[-1], fill)
+                error = _estimate_rounding_error(trials[-1])
+                low = max(low, cost * (1 - error))
+                high = min(high, cost * (1 + error))
                 if low > high:
                     break
             trials.append(fill)
@@ -417,7 +422,8 @@ class Market:
         if not trials:
             return Rate(Fraction(0), 0)
         small, large = (self.unrounded(side, fill) for fill in (trials[-2:][0], trials[-1]))
-        reserve_in, reserve_out = self.reserves[side], self.reserves[1 - side]
+        reserve_in = self.reserves[side]
+        reserve_out = self.reserves[1 - side]
         if small.paid < large.paid and max(small.paid, small.taken) >= COARSE_UNITS:
             rate = Fraction(1 / self._estimate_spot_cost(side, small, large))
         else:  # too few units to show a bend
@@ -468,7 +474,8 @@ class Market:
 
     def _iter_trial_trades(self, side: int) -> Iterator[Fill]:
         """Yield growing trades, from about a thousandth of the reserve or less."""
-        reserve_in, reserve_out = self.reserves[side], self.reserves[1 - side]
+        reserve_in = self.reserves[side]
+        reserve_out = self.reserves[1 - side]
 
         def compute_reserve_drop(fill: Fill) -> int:
             """What a trade takes from the reserve. An app may buy its output from another."""
@@ -485,7 +492,8 @@ class Market:
             fill = smaller
         while fill is not None:
             yield fill
-            last, fill = fill, self.tried(side, 4 * fill.offered)
+            last = fill
+            fill = self.tried(side, 4 * fill.offered)
             if 2 * compute_reserve_drop(last) > reserve_out or (fill and fill.paid <= last.paid):
                 return
 
@@ -512,13 +520,16 @@ class Market:
         if not (rate := self.rate(side)):
             return []
         size = max(self.reserves[side], float(self.reserves[1 - side] / rate))
-        market, already_paid, points = self, 0, list[tuple[int, int]]()
+        market = self
+        already_paid = 0
+        points = list[tuple[int, int]]()
         last: Fill | None = None
         for step in range(1, count + 1):
             units = int(min(size * (spread ** (step / count) - 1), MAX_AMOUNT))
             fill = market.tried(side, units - already_paid)
             if last is not None and (fill is None or fill.paid <= last.paid < last.offered):
-                market, already_paid = last.run.then(), already_paid + last.paid
+                market = last.run.then()
+                already_paid = already_paid + last.paid
                 fill = market.tried(side, units - already_paid)
             if (last := fill) is not None:
                 points.append(last.run.reserves)
@@ -543,7 +554,8 @@ def _has_better_price(large: Fill, small: Fill) -> bool:
 
 def _extrapolate_cost_to_zero(small: Fill, large: Fill) -> float:
     """Extrapolate the cost per unit linearly to size 0. That is exact for a constant product."""
-    small_cost, large_cost = small.paid / small.taken, large.paid / large.taken
+    small_cost = small.paid / small.taken
+    large_cost = large.paid / large.taken
     cost = small_cost - (large_cost - small_cost) * small.paid / (large.paid - small.paid)
     return min(max(cost, small_cost / 2), small_cost, large_cost)
 

@@ -51,7 +51,8 @@ async def find_exchange(session: Session, contract: Contract) -> AsyncDeployedAp
 
 async def list_markets(session: Session) -> list[Market]:
     """Return the current market of each pair of each exchange. They share one budget."""
-    apps, markets = await list_exchanges(session), list[Market]()
+    apps = await list_exchanges(session)
+    markets = list[Market]()
     budget = make_search_budget(apps)
     for app in apps:
         with suppress(GrailError):
@@ -84,7 +85,8 @@ def snapshot_market(app: AsyncDeployedApp) -> Market:
 
 def build_market_at(app: AsyncDeployedApp, chain: AppOnChain, sender: bytes = b"") -> Market:
     """An exchange in the state `chain`, for its first two tokens. Raises `InvalidInput`."""
-    pairs, main_utxo = list_trading_pairs(app.description, app.name), chain.pool
+    pairs = list_trading_pairs(app.description, app.name)
+    main_utxo = chain.pool
     assert main_utxo is not None
     tokens = {
         field_index: app.contract.token
@@ -103,11 +105,9 @@ def build_market_at(app: AsyncDeployedApp, chain: AppOnChain, sender: bytes = b"
     fields = [name for name, _ in app.description.coins[0].fields]
     shares = chain.pool_fields[fields.index("shares")] if "shares" in fields else 0
     minted_fields = {OWN_TOKEN, *map(fields.index, list_own_token_fields(app.description.apps))}
-    name, uses, declares_trades = (
-        app.name,
-        _collect_peer_contracts(chain),
-        has_declared_trades(app.session, app.contract),
-    )
+    name = app.name
+    uses = _collect_peer_contracts(chain)
+    declares_trades = has_declared_trades(app.session, app.contract)
 
     def build_pair_market(index: int) -> Market:
         sales = pairs[index]
@@ -169,13 +169,15 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
     side: int,
     units: int,
 ) -> Run:
-    sale, main_utxo = sales[side], chain.pool
+    sale = sales[side]
+    main_utxo = chain.pool
     assert main_utxo is not None
     request = Asked(
         sale.method, private=sale.build_arguments(pair[side].fe, units, pair[1 - side].fe)
     )
     outcome = chain.ask(request, sender)
-    coins, sender_id = outcome.way.coins, script_fe(sender)
+    coins = outcome.way.coins
+    sender_id = script_fe(sender)
     payments = [
         payment for payment in outcome.way.payments if outcome.value(payment.to) != sender_id
     ]
@@ -190,11 +192,14 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
     sats = sum(
         outcome.value(terms) for terms in [c.sats for c in coins] + [p.sats for p in payments]
     )
-    sats, new_outputs = sats - main_utxo.sats, len(coins) - 1 + len(payments)
-    links, callees = outcome.way.links, list[Contract]()
+    sats = sats - main_utxo.sats
+    new_outputs = len(coins) - 1 + len(payments)
+    links = outcome.way.links
+    callees = list[Contract]()
     if links.calls or links.requests or Name.RECEIVED in outcome.way.reads:  # it has other sources
         planned = _draft_on_credit(chain, request, sender)
-        flows, sats = Counter(planned.flows), -planned.sats - planned.carrier
+        flows = Counter(planned.flows)
+        sats = -planned.sats - planned.carrier
         callee_paths = (callee.outcome.way for callee in planned.called)
         callees = [callee.app.contract for callee in planned.called]
         new_outputs += sum(len(path.coins) - 1 + len(path.payments) for path in callee_paths)
@@ -224,7 +229,8 @@ def _draft_on_credit(chain: AppOnChain, request: Asked, sender: bytes) -> Planne
 
 
 def _apply_outcome(chain: AppOnChain, outcome: Outcome, holdings: dict[App, int]) -> AppOnChain:
-    main_utxo, main_output = chain.pool, outcome.way.coins[0]
+    main_utxo = chain.pool
+    main_output = outcome.way.coins[0]
     assert main_utxo is not None
     charms: dict[App, Data] = {
         chain.contract.nft: chain.state(outcome, 0, main_output.fields),
@@ -236,7 +242,8 @@ def _apply_outcome(chain: AppOnChain, outcome: Outcome, holdings: dict[App, int]
 
 def build_constant_product_market(pool: PoolPort, name: str, names: tuple[str, str]) -> Market:
     """A constant-product pool without a description to run, such as one of the first release."""
-    state, pair = pool.state, (pool.asset_a, pool.asset_b)
+    state = pool.state
+    pair = (pool.asset_a, pool.asset_b)
 
     def simulate_trade(side: int, units: int) -> Run:
         after = quote_swap(state, units, (Side.A, Side.B)[side]).after

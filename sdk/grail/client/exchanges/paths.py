@@ -64,7 +64,8 @@ def build_hops(markets: Sequence[Market], give: App, tokens_out: Sequence[App] =
     """
     if len(tokens_out) > len(markets):
         raise InvalidInput(f"get: got {len(tokens_out)} tokens, expected at most one for each pool")
-    hops, required_outputs = list[Hop](), [*[None] * (len(markets) - len(tokens_out)), *tokens_out]
+    hops = list[Hop]()
+    required_outputs = [*[None] * (len(markets) - len(tokens_out)), *tokens_out]
     for index, exchange in enumerate(markets):
         if hops and give not in exchange.tokens:
             previous = hops[-1].market
@@ -87,7 +88,8 @@ def _infer_output_token(
     markets: Sequence[Market], required_outputs: Sequence[App | None], give: App
 ) -> App:
     """The one token that the first exchange can give, such that the path goes on as stated."""
-    first, usable = markets[0], None
+    first = markets[0]
+    usable = None
     for market, take in reversed([*zip(markets, required_outputs, strict=True)]):
         outputs = {*market.tokens} if usable is None else usable & {*market.tokens}
         outputs &= {take} if take else outputs
@@ -238,7 +240,8 @@ def find_best_path(
     units of `give`. It counts against the output, or towards the payment. So do the sats that an
     exchange takes, each as `per_sat` units. See `UNSPENT_WEIGHT` for a path that takes only a part.
     """
-    all_markets, budget = [*markets], budget or SearchBudget()
+    all_markets = [*markets]
+    budget = budget or SearchBudget()
     declared_markets = [market for market in all_markets if market.is_declared]
     for candidates in (declared_markets, all_markets)[
         : 1 + (len(declared_markets) < len(all_markets))
@@ -315,7 +318,8 @@ class _PathSearch:
             hops.sort(key=lambda edge: -edge[0].market.reserves[edge[0].market.side(from_token)])
         shared_apps = frozenset[Contract]().union(*(market.uses for market in self.markets))
         shared_apps |= {market.contract for market in self.markets if market.siblings}
-        frontier, complete_paths = {start: [_PartialPath(units)]}, list[_PartialPath]()
+        frontier = {start: [_PartialPath(units)]}
+        complete_paths = list[_PartialPath]()
         for hops_left in reversed(range(MAX_POOLS)):
             next_frontier = defaultdict[App, list[_PartialPath]](list)
             for from_token, paths in frontier.items():
@@ -332,11 +336,9 @@ class _PathSearch:
         self, paths: Sequence[_PartialPath], hop: Hop, shared_apps: frozenset[Contract]
     ) -> list[_PartialPath]:
         """Add a trade to each path, unless the exchange has accepted one that is as good."""
-        (market, side), accepted_paths, extended_paths = (
-            hop,
-            list[_PartialPath](),
-            list[_PartialPath](),
-        )
+        market, side = hop
+        accepted_paths = list[_PartialPath]()
+        extended_paths = list[_PartialPath]()
         for path in paths:
             if self.prunes and any(
                 self._is_at_least_as_good(earlier, path) for earlier in accepted_paths
@@ -349,7 +351,8 @@ class _PathSearch:
                 if len(path.hops) == MAX_POOLS - 1:
                     self.rejecting_exchanges.add(market.contract)
                 continue
-            acting, read = fill.run.called | {market.contract}, fill.run.read
+            acting = fill.run.called | {market.contract}
+            read = fill.run.read
             if _can_share_transaction(uses := (*path.uses, (acting, read))):
                 accepted_paths.append(path)
                 shared_uses = {(app, True) for app in acting & shared_apps} | {

@@ -22,7 +22,9 @@ from grail.payments.session import Session
 from grail.protocol.charms.state import kind_of
 from grail.runtime.lru import Bounded
 
-WIDTH, HEIGHT, MARGIN = 640, 160, 20
+WIDTH = 640
+HEIGHT = 160
+MARGIN = 20
 
 
 class PricePoint(NamedTuple):
@@ -84,7 +86,9 @@ class Prices(Table, list[PricePoint]):
         prices = [point.price for point in self if point.price is not None]
         if len(set(prices)) < 2:
             return Html("")
-        low, high, stride = min(prices), max(prices), -(-len(prices) // WIDTH)
+        low = min(prices)
+        high = max(prices)
+        stride = -(-len(prices) // WIDTH)
         prices = [*prices[:-1:stride], prices[-1]]
         line = " ".join(
             f"{WIDTH * index / (len(prices) - 1):.1f},"
@@ -116,11 +120,10 @@ _price_caches: WeakKeyDictionary[Session, Bounded[object, tuple[float | None]]] 
 
 async def fetch_price_history(app: AsyncDeployedApp, max_rows: int | None = None) -> Prices:
     """A price for each row of the app's history. Raises `InvalidInput` unless an exchange."""
-    events, points = await history(app, max_rows), []
-    names, cache = (
-        build_current_market(app).names,
-        _price_caches.setdefault(app.session, Bounded(10_000)),
-    )
+    events = await history(app, max_rows)
+    points = []
+    names = build_current_market(app).names
+    cache = _price_caches.setdefault(app.session, Bounded(10_000))
     for event in events:
         key = app.contract, event.txid, event.height or -app.session.ledger.height
         if (price := cache.get(key)) is None:
@@ -131,7 +134,9 @@ async def fetch_price_history(app: AsyncDeployedApp, max_rows: int | None = None
 
 
 def _compute_price_after(app: AsyncDeployedApp, event: AppEvent) -> float | None:
-    session, chain, nft = app.session, app.now(), app.contract.nft
+    session = app.session
+    chain = app.now()
+    nft = app.contract.nft
     assert chain.pool is not None
     if event.height is not None:
         chain = replace(chain, context=replace(chain.context, height=event.height + 1))

@@ -50,8 +50,12 @@ class DryRuns:
     def __init__(
         self, session: Session, apps: Mapping[Contract, AsyncDeployedApp], budget: SearchBudget
     ) -> None:
-        self._session, self._apps, self._budget = session, apps, budget
-        self._constraints_left, self._skip_reason, self.skip_warning = CONSTRAINT_BUDGET, "", ""
+        self._session = session
+        self._apps = apps
+        self._budget = budget
+        self._constraints_left = CONSTRAINT_BUDGET
+        self._skip_reason = ""
+        self.skip_warning = ""
 
     async def find_best_working_path(
         self, markets: Sequence[Market], search: Callable[[Sequence[Market]], PathQuote]
@@ -138,10 +142,13 @@ class DryRuns:
 
     def _draft_trade(self, hop: Hop, fill: Fill) -> Assembled:
         """Return the trade's transaction on credit. Raises if a wallet would not get the quote."""
-        session, (market, side) = self._session, hop
-        app, senders = self._apps[market.contract], self._list_sender_scripts()
+        session = self._session
+        market, side = hop
+        app = self._apps[market.contract]
+        senders = self._list_sender_scripts()
         call = app.prepared(*build_swap_call(app, side, hop.give, fill.offered, market))
-        funding, simulated = Purse((), senders[0], 1), session.apps.token.simulated
+        funding = Purse((), senders[0], 1)
+        simulated = session.apps.token.simulated
         [planned] = draft_app_calls([call], funding, simulated=simulated, on_credit=True)
         check_payees(planned.built)
         planned.built.check_unproven()

@@ -51,10 +51,8 @@ def format_large_trade_warning(
     size_parameters += [name for name in arguments if "amount" in name]
     if not size_parameters or arguments[size_parameters[0]] < 100:
         return ""
-    reduced_arguments, warning = (
-        {**arguments, size_parameters[0]: arguments[size_parameters[0]] // 100},
-        "",
-    )
+    reduced_arguments = {**arguments, size_parameters[0]: arguments[size_parameters[0]] // 100}
+    warning = ""
     for plan in planners:
         warning = ""
         with suppress(GrailError):  # the app may refuse such a small amount

@@ -105,7 +105,8 @@ async def _fetch_ceremony_members(app: AsyncDeployedApp) -> list[tuple[str, Comp
     for member in family.iter_family_members(app.session.ledger, app.contract, descriptions.get):
         if member.role is family.Role.CALLEE or member.vk in apps:
             continue
-        path, description = ".".join(member.path), None
+        path = ".".join(member.path)
+        description = None
         if member.vk is not None:
             contract = Contract(bytes(32), member.vk)
             description = await others.fetch_description(app.session, contract, with_bundle=True)
@@ -125,13 +126,16 @@ async def send_keys(
     Raises `InvalidInput` if the app or the folder has no such keys, and `Unavailable` if a key is
     nowhere, or if no host takes the keys.
     """
-    session, compiled = app.session, app.description.compiled
+    session = app.session
+    compiled = app.description.compiled
     if not get_zkey_hashes(compiled.bundle):
         raise InvalidInput(f"{app.name} has no keys from a ceremony, so there is nothing to send")
     await session.refresh()
-    main_utxo, descriptions = app.now().pool, {compiled.vk: app.description}
+    main_utxo = app.now().pool
+    descriptions = {compiled.vk: app.description}
     assert main_utxo is not None
-    results, seen_vks = dict[str, str](), set[bytes | None]()
+    results = dict[str, str]()
+    seen_vks = set[bytes | None]()
     for member in family.iter_family_members(session.ledger, app.contract, descriptions.get):
         if member.role is family.Role.CALLEE or member.vk in seen_vks:
             continue

@@ -95,7 +95,8 @@ def find_keys(app: CompiledApp, folder: Path) -> dict[str, bytes]:
 
     Their hashes show that they are the right ones. Raises `InvalidInput` if one is missing.
     """
-    hashes, files = get_zkey_hashes(app.bundle), HashedFiles()
+    hashes = get_zkey_hashes(app.bundle)
+    files = HashedFiles()
     for path in (*folder.glob("*.zkey"), *folder.glob("*/*.zkey")):
         try:
             if path.is_file() and path.stat().st_size <= MAX_FILE:

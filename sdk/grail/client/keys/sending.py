@@ -66,7 +66,8 @@ async def upload_keys(
 ) -> SentKeys:
     """Upload the keys that each host lacks. `txid` names the app. Hosts' errors are returned."""
     keys = session.context().roster.keys
-    hosts, results = session.ranked(keys), dict[int, str]()
+    hosts = session.ranked(keys)
+    results = dict[int, str]()
     by_hash = {digest: zkeys[action] for action, digest in get_zkey_hashes(bundle).items()}
     app_request = apps.keep(
         txid, bundle.serialize(), session.known_apps.get_description(bundle.vk) or b""

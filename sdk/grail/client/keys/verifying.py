@@ -116,9 +116,11 @@ async def verify_app(
             f"got {as_given(app, 60)}, expected a class of an app",
             hint='give the class itself: net.verify_app("FUND", Fund, keys="keys")',
         )
-    verifier, descriptions = _FamilyVerifier(app, keys), dict[bytes, Description]()
+    verifier = _FamilyVerifier(app, keys)
+    descriptions = dict[bytes, Description]()
     await session.refresh()
-    label, members = session.labels.show(contract.token), list[VerifiedMember]()
+    label = session.labels.show(contract.token)
+    members = list[VerifiedMember]()
     name = "the app" if "/" in label else label
     for member in family.iter_family_members(session.ledger, contract, descriptions.get):
         path = ".".join((name, *member.path))
@@ -157,14 +159,16 @@ class _FamilyVerifier:
 
     def __init__(self, app: type[Pooled], keys: Folders) -> None:
         paths = keys if isinstance(keys, list | tuple) and keys else [keys] * (keys is not None)
-        self._app, self._folders = app, [*map(folder.read_folder_path, paths)]
+        self._app = app
+        self._folders = [*map(folder.read_folder_path, paths)]
         self._ceremonies: dict[type[Pooled], list[Keys]] = {}
 
     def verify_member(
         self, name: str, member: FamilyMember, deployed: Description
     ) -> VerifiedMember:
         """Raise `Incorrect` unless a member's class and keys give exactly its vk."""
-        bundle, classes = deployed.compiled.bundle, family.find_member_classes(self._app, member)
+        bundle = deployed.compiled.bundle
+        classes = family.find_member_classes(self._app, member)
         candidates = (_copy_first_entries(describe(app_class), deployed) for app_class in classes)
         expected = next(
             (candidate for candidate in candidates if candidate.bundle.about == bundle.about), None

@@ -222,14 +222,13 @@ def _extract_table(
 
 def _flatten_item(shape: MapShape, location: str, item: Any) -> Sequence[Any]:
     """The parts of an item: a set's key, a pair of a key and a value, or a row with all parts."""
-    count, parts = len(get_entry_columns(shape)), None
+    count = len(get_entry_columns(shape))
+    parts = None
     if shape.is_set:
         parts = _split_into_columns(shape.keys, item)
     elif isinstance(item, tuple | list) and len(item) == 2:
-        key, value = (
-            _split_into_columns(shape.keys, item[0]),
-            _split_into_columns(shape.values, item[1]),
-        )
+        key = _split_into_columns(shape.keys, item[0])
+        value = _split_into_columns(shape.values, item[1])
         parts = None if key is None or value is None else (*key, *value)
     elif isinstance(item, tuple | list) and len(item) == count:
         parts = item
@@ -263,7 +262,8 @@ def _split_key(text: str, count: int) -> list[str]:
     parts: list[str] = []
     while len(parts) < count - 1 and "," in text:
         if quoted := re.match(r'\s*("(?:[^"\\\x00-\x1f]|\\["\\/bfnrt]|\\u[0-9a-f]{4})*"),', text):
-            part, text = json.loads(quoted[1]), text[quoted.end() :]
+            part = json.loads(quoted[1])
+            text = text[quoted.end() :]
         else:
             part, _, text = text.partition(",")
             part = part.strip()
@@ -296,11 +296,14 @@ def _format_row_location(shape: MapShape, row: InputRow) -> str:
 def _parse_row(
     shape: MapShape, read: Read, row: InputRow, *, is_text: bool, is_first: bool
 ) -> ParsedEntry:
-    columns, key_count, index = get_entry_columns(shape), len(shape.keys), None
+    columns = get_entry_columns(shape)
+    key_count = len(shape.keys)
+    index = None
     try:
         if len(row.cells) != len(columns):
             raise _make_column_count_error(shape, row)
-        cells, numbers = [], []
+        cells = []
+        numbers = []
         for index, (column, cell) in enumerate(zip(columns, row.cells, strict=True)):
             if is_text:
                 _check_text_cell(

@@ -169,7 +169,8 @@ def _is_obvious_header(shape: MapShape, row: InputRow, is_valid: CellValidator) 
 
 
 def _is_header(shape: MapShape, row: InputRow, is_valid: CellValidator) -> bool:
-    columns, cells = get_entry_columns(shape), [*row.cells]
+    columns = get_entry_columns(shape)
+    cells = [*row.cells]
     if cells[0] in {"", "Unnamed: 0"} and len(cells) > 1:  # pandas' index
         cells[0] = "key"
         if cells[1:] == [*map(str, range(len(cells) - 1))]:
@@ -282,10 +283,8 @@ def _extract_rows_below_header(
     indices, warnings = _choose_columns(
         shape, InputRow(head.location, names), rows[:SAMPLE_ROWS], is_valid
     )
-    key_index, keys = (
-        indices[0],
-        [cells[indices[0]] for _, cells in rows if len(cells) > indices[0]],
-    )
+    key_index = indices[0]
+    keys = [cells[indices[0]] for _, cells in rows if len(cells) > indices[0]]
     is_unnamed = names[key_index] in {"", "Unnamed: 0"} and not shape.is_set
     if is_unnamed and [*map(str, keys)] == [*map(str, range(len(keys)))]:
         warnings.append(
@@ -353,7 +352,9 @@ def _choose_columns(
 
     Also returns the doubts about that choice.
     """
-    columns, parts, names = get_entry_columns(shape), get_column_names(shape), head.cells
+    columns = get_entry_columns(shape)
+    parts = get_column_names(shape)
+    names = head.cells
     free_indices = [*range(len(names))]
     if len(free_indices) > len(columns) and names[0] in {"", "Unnamed: 0"}:
         free_indices.remove(0)
@@ -466,7 +467,8 @@ def _score_as_value_name(name: str) -> int:
 def _match_columns_by_name(
     shape: MapShape, names: Sequence[str], free_indices: Sequence[int]
 ) -> dict[int, int]:
-    parts, index_by_part = [*map(_normalize_name, get_column_names(shape))], dict[int, int]()
+    parts = [*map(_normalize_name, get_column_names(shape))]
+    index_by_part = dict[int, int]()
     for part, name in enumerate(parts):
         matches = [index for index in free_indices if _normalize_name(names[index]) == name]
         if len(parts) == 1 and not matches:

@@ -238,7 +238,8 @@ def _iter_csv_rows(text: str, delimiter: str) -> Iterator[InputRow]:
         at_eof = True
 
     reader = csv.reader(iter_lines(), delimiter=delimiter, skipinitialspace=delimiter != " ")
-    problem, line = 'a quote (") is not closed, or a cell is too long', 1
+    problem = 'a quote (") is not closed, or a cell is too long'
+    line = 1
     try:
         for cells in reader:
             if at_eof:
@@ -274,7 +275,8 @@ def _read_json_rows(document: object, spec: RowSpec) -> RowSource:
 
 def _read_dataframe(frame: Any, spec: RowSpec) -> RowSource:
     """Read a DataFrame. An index that is no row counter is a column, if named or needed."""
-    names, index = [str(name) for name in frame.columns], frame.index
+    names = [str(name) for name in frame.columns]
+    index = frame.index
     columns = [frame.iloc[:, position].tolist() for position in range(len(names))]
     is_counter = index.nlevels == 1 and index.name is None and index.dtype.kind == "i"
     if not is_counter and (len(names) < spec.keys + spec.values or any(index.names)):
@@ -295,7 +297,8 @@ def _read_dataframe(frame: Any, spec: RowSpec) -> RowSource:
 def _read_series(series: Any, spec: RowSpec) -> RowSource:
     if not spec.values:
         return RowSource(RowLayout.ITEMS, _number_items(series.tolist()))
-    index, warnings = series.index, []
+    index = series.index
+    warnings = []
     if len(index) and series.name is not None and index.name is None and index.dtype.kind == "i":
         warnings.append(
             f"its keys are the row numbers of the column {as_given(series.name, 40)}. If that is "

@@ -60,7 +60,8 @@ def read_lists(
     description: Description, parameters: Mapping[str, object], read: Read
 ) -> list[ParsedEntries]:
     """Read the list fields that are given as files, tables or iterators. Raises `InvalidInput`."""
-    main_utxo, parsed_lists = description.coins[0], []
+    main_utxo = description.coins[0]
+    parsed_lists = []
     types = dict(zip(dict(main_utxo.fields), main_utxo.types, strict=True))
     for name, items in find_deploy_lists(description).items():
         value = parameters.get(name)

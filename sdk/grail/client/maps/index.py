@@ -37,7 +37,8 @@ class MapIndex:
     def __init__(self, description: Description, contract: Contract) -> None:
         assert description.journal is not None  # the caller has found maps
         # Not the whole description: it may refer to its session, which would then never be freed.
-        self._name, self._fields = description.name, description.coins[0].fields
+        self._name = description.name
+        self._fields = description.coins[0].fields
         self._journal = description.journal
         self._contract = contract
         self._file = f"{APPS}/{hashlib.sha256(bytes(contract)).hexdigest()}.maps"
@@ -53,7 +54,8 @@ class MapIndex:
         """
         if not self._checkpoints and outpoint is not None:
             self._load_cache(session)
-        missing, ancestor = [], outpoint
+        missing = []
+        ancestor = outpoint
         while ancestor is not None and ancestor not in self._checkpoints:
             missing.append(ancestor)
             ancestor = self._find_previous_outpoint(session, ancestor)
@@ -102,7 +104,8 @@ class MapIndex:
 
     def _find_previous_outpoint(self, session: Session, coin: OutPoint) -> OutPoint | None:
         """Return the main UTXO that this coin's transaction has spent, if there is one."""
-        tx, nft = session.ledger.ever_seen(coin.txid), self._contract.nft
+        tx = session.ledger.ever_seen(coin.txid)
+        nft = self._contract.nft
         if tx is None:
             raise self._make_missing_history_error()
         spent = (txin.outpoint for txin in tx.inputs)
@@ -121,7 +124,8 @@ class MapIndex:
         names = [name for name, _ in self._fields]
         fields = dict(zip(names, state[1:], strict=True))
         for tree in self._trees:
-            shape, size = tree.shape, tree.size
+            shape = tree.shape
+            size = tree.size
             published = fields[shape.root_field], fields[shape.size_field]
             if (
                 max(size, len(tree.entries)) > shape.capacity
@@ -170,7 +174,8 @@ def load_trees_at(
     if description.journal is None or not description.journal.maps:
         return ()
     # before a deployment, different apps have the same placeholder as their contract
-    indexes, key = _indexes.setdefault(session, {}), (contract, description.compiled.vk)
+    indexes = _indexes.setdefault(session, {})
+    key = (contract, description.compiled.vk)
     if key not in indexes:
         indexes[key] = MapIndex(description, contract)
     return indexes[key].move_to(session, outpoint)

@@ -103,14 +103,18 @@ def _find_caller_chosen_payees(planned: Planned) -> set[bytes]:
 def _collect_past_participants(session: Session, planned: Planned) -> tuple[set[bytes], set[bytes]]:
     """Return the scripts that have paid for earlier calls of the app, and those they paid."""
     assert planned.app.pool is not None  # a deployment is never private
-    ledger, nft = session.ledger, planned.app.contract.nft
-    payers, payees = set[bytes](), set[bytes]()
+    ledger = session.ledger
+    nft = planned.app.contract.nft
+    payers = set[bytes]()
+    payees = set[bytes]()
     tx: Tx | None = ledger.ever_seen(planned.app.pool.outpoint.txid)
     while tx is not None:
         payees.update(out.script for out in tx.outputs)
-        inputs, tx = tx.inputs, None
+        inputs = tx.inputs
+        tx = None
         for outpoint in (txin.outpoint for txin in inputs):
-            parent, state = ledger.ever_seen(outpoint.txid), charms_at(session, outpoint).get(nft)
+            parent = ledger.ever_seen(outpoint.txid)
+            state = charms_at(session, outpoint).get(nft)
             if kind_of(state) == 0:
                 tx = parent
             elif parent is not None and state is None:

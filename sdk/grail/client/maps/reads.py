@@ -46,7 +46,8 @@ def find_relative_writes(
     """
     if not outcome.writes:
         return set()
-    path, private = outcome.way, dict(outcome.private)
+    path = outcome.way
+    private = dict(outcome.private)
     stored_inputs = [
         make_access_input_name(index, _FIRST_VALUE_INPUT + i)
         for index, access in enumerate(path.accesses)

@@ -176,7 +176,8 @@ class Block(Renderable, Generic[R]):
         self, gets: Mapping[str, int], returned: Any, labels: Labels
     ) -> tuple[dict[str, int], Any]:
         """Wrap a new step's amounts and result, so that later steps can depend on them."""
-        step_index, part_numbers = len(self._steps), count()
+        step_index = len(self._steps)
+        part_numbers = count()
 
         def link_value(value: object) -> object:
             source = Source(step_index, RESULT, next(part_numbers))

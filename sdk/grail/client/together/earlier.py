@@ -75,8 +75,10 @@ def find_earlier_transaction(
     wallet: Payer, name: str, identity: Sequence[object], once: str | None
 ) -> Tx | None:
     """The published transaction that a call with these first steps would repeat, or None."""
-    session, script = wallet.session, wallet.account.script
-    intent, outbox = make_intent(name, identity, once), session.outbox
+    session = wallet.session
+    script = wallet.account.script
+    intent = make_intent(name, identity, once)
+    outbox = session.outbox
     key = get_idempotency_key(intent)
     for job in filter(None, [outbox.get_by_key(script, intent), *outbox.find_pending(script)]):
         if job.what != name or not job.intent or get_idempotency_key(job.intent) != key:
@@ -113,7 +115,8 @@ class _AsFound(AsyncDeployedApp):
 
     def __init__(self, app: AppReader, tx: Tx, height: int) -> None:
         vars(self).update(vars(app))
-        self._spent, self._height = find_spent_coins(app.session, tx), height
+        self._spent = find_spent_coins(app.session, tx)
+        self._height = height
         tx_spell = spell.parse(tx)
         self._rows = tx_spell.inputs(app.contract).rows if tx_spell else ()
         self._others = {  # the apps in its fields, if the transaction called or read them
@@ -142,7 +145,8 @@ class _AsFound(AsyncDeployedApp):
         ]
 
     def _resolve_escrows(self, outpoints: Sequence[OutPoint]) -> tuple[OpenEscrow, ...]:
-        context, escrows = self.session.context(), list[OpenEscrow]()
+        context = self.session.context()
+        escrows = list[OpenEscrow]()
         for row in self._rows:
             coin = self._spent.get(row.input)
             if coin is not None and coin.outpoint in outpoints:

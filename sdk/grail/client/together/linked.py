@@ -100,10 +100,8 @@ def _make_operator(sign: str, *, reflected: bool = False) -> Callable[[Linked, A
             return NotImplemented
         number = int(other)
         other_formula = get_formula(other, self.scope)
-        values, terms = (
-            [int(self), number],
-            [self.formula, number if other_formula is None else other_formula],
-        )
+        values = [int(self), number]
+        terms = [self.formula, number if other_formula is None else other_formula]
         if reflected:
             values.reverse()
             terms.reverse()
@@ -125,16 +123,21 @@ class Linked(int):
     def __new__(cls, value: int, formula: Formula, scope: object) -> Self:
         """Attach a formula to a value."""
         instance = super().__new__(cls, value)
-        instance.formula, instance.scope = formula, scope
+        instance.formula = formula
+        instance.scope = scope
         return instance
 
     def __reduce__(self) -> tuple[type[int], tuple[int]]:
         return int, (int(self),)
 
-    __add__, __radd__ = _make_operator("+"), _make_operator("+", reflected=True)
-    __sub__, __rsub__ = _make_operator("-"), _make_operator("-", reflected=True)
-    __mul__, __rmul__ = _make_operator("*"), _make_operator("*", reflected=True)
-    __floordiv__, __rfloordiv__ = _make_operator("//"), _make_operator("//", reflected=True)
+    __add__ = _make_operator("+")
+    __radd__ = _make_operator("+", reflected=True)
+    __sub__ = _make_operator("-")
+    __rsub__ = _make_operator("-", reflected=True)
+    __mul__ = _make_operator("*")
+    __rmul__ = _make_operator("*", reflected=True)
+    __floordiv__ = _make_operator("//")
+    __rfloordiv__ = _make_operator("//", reflected=True)
 
     def __neg__(self) -> int:
         return Linked(-int(self), Term("-", 0, self.formula), self.scope)

@@ -21,11 +21,9 @@ def flatten_call_tree(call: Recorded) -> list[Recorded]:
     """Return a call, and then its callees at any depth. They get classes from their caller."""
     if not call.called or call.effects is None:
         return [call]
-    descendants, received, own_tokens = (
-        list[Recorded](),
-        [*call.effects.received],
-        _list_token_ids(call),
-    )
+    descendants = list[Recorded]()
+    received = [*call.effects.received]
+    own_tokens = _list_token_ids(call)
     for field, callee in call.called:
         resolved = call.around.apps.get(field) if call.around else None
         direct_call, *nested_calls = flatten_call_tree(
@@ -54,7 +52,8 @@ def _list_token_ids(call: Recorded) -> list[int]:
     """Return the number of each token that an accepted call's coins count. Sats are 0."""
     assert call.effects is not None
     assert call.description is not None
-    main_fields, refs = call.effects.after[0][1], cast(Any, call.description.tokens)
+    main_fields = call.effects.after[0][1]
+    refs = cast(Any, call.description.tokens)
     return [call.app.token.fe, *(main_fields[ref.field] for ref in refs), 0]
 
 
@@ -67,7 +66,8 @@ def attach_callees(session: Session, txid: Txid, calls: Sequence[Recorded]) -> l
     tx = session.ledger.ever_seen(txid)
     if not calls or tx is None or (tx_spell := spell.parse(tx)) is None:
         return []
-    by_app, caller_of = {call.app: call for call in calls}, find_callers(session, tx, tx_spell)
+    by_app = {call.app: call for call in calls}
+    caller_of = find_callers(session, tx, tx_spell)
     spent = find_spent_coins(session, tx).values()
     for call in calls:
         scripts = session.ledger.record.guarded(call.app, session.network)

@@ -27,7 +27,8 @@ from grail.wallet.coins import Coin
 async def read_calls_in_tx(session: Session, txid: Txid) -> list[Recorded]:
     """Return the calls of a valid transaction. Raises `Unavailable` if a description is missing."""
     await session.refresh()
-    tx, verdict = session.ledger.ever_seen(txid), session.ledger.verdict(txid)
+    tx = session.ledger.ever_seen(txid)
+    verdict = session.ledger.verdict(txid)
     if tx is None or verdict is None or verdict.refusal is not None:
         return []
     tx_spell = spell.parse(tx) if (actions := list_actions_in_tx(session, tx)) else None
@@ -40,7 +41,8 @@ async def read_calls_in_tx(session: Session, txid: Txid) -> list[Recorded]:
 
 def list_actions_in_tx(session: Session, tx: Tx) -> list[tuple[Contract, str]]:
     """Return the apps with a description that act in a transaction, each with its action."""
-    actions, tx_spell = [], spell.readable(tx)
+    actions = []
+    tx_spell = spell.readable(tx)
     for proof in tx_spell.proofs if tx_spell else ():
         assert tx_spell is not None
         contract = tx_spell.contracts[proof.contract]
@@ -51,12 +53,12 @@ def list_actions_in_tx(session: Session, tx: Tx) -> list[tuple[Contract, str]]:
 
 
 def _reconstruct_call(app: AsyncDeployedApp, name: str, tx: Tx, tx_spell: spell.Spell) -> Recorded:
-    session, description, contract = app.session, app.description, app.contract
-    spent, public_inputs, nft = (
-        find_spent_coins(session, tx),
-        tx_spell.inputs(contract),
-        contract.nft,
-    )
+    session = app.session
+    description = app.description
+    contract = app.contract
+    spent = find_spent_coins(session, tx)
+    public_inputs = tx_spell.inputs(contract)
+    nft = contract.nft
     outputs = {
         i: Coin(tx.outpoint(i), tx.outputs[i], charms) for i, charms in enumerate(tx_spell.outs)
     }
@@ -74,7 +76,8 @@ def _reconstruct_call(app: AsyncDeployedApp, name: str, tx: Tx, tx_spell: spell.
         )
         for coins in (spent, outputs)
     )
-    main_fields, chain = decode_state(app_outputs[0])[1], app.now()
+    main_fields = decode_state(app_outputs[0])[1]
+    chain = app.now()
     tokens = [chain.token(ref, main_fields) for ref in (OWN, *description.tokens)]
 
     def list_holdings(coin: Coin) -> Numbers:

@@ -129,7 +129,8 @@ class SignedMessageType(AbiType):
     """The type of a signed message, which callers pass as a string."""
 
     shape: MessageShape
-    kind, file = "text", "text"
+    kind = "text"
+    file = "text"
 
     def __post_init__(self) -> None:
         vars(self)["name"] = self.shape.type_name
@@ -146,7 +147,8 @@ class NamedPartsType(AbiType):
 
     name: str
     parts: tuple[str, ...] = ()
-    file, pasted = "json", "paste dict(oracle.sign(..))"
+    file = "json"
+    pasted = "paste dict(oracle.sign(..))"
     hint = "have an oracle sign the value: oracle.sign(app, value)"
 
     def from_text(self, text: str) -> object:
@@ -173,14 +175,18 @@ class PriceType(NamedPartsType):
 class SecretType(NamedPartsType):
     """A secret number with its salt."""
 
-    given_as, pasted, is_secret = "the grail.Secret that was sealed", "paste dict(secret)", True
+    given_as = "the grail.Secret that was sealed"
+    pasted = "paste dict(secret)"
+    is_secret = True
     hint = "give the grail.Secret(..) that was sealed"
 
 
 class NoteType(NamedPartsType):
     """A note. A shell and the API name a wallet's note by its number, and look it up."""
 
-    kind, given_as, is_secret = "note", "a note, such as wallet.note(app, 0)", True
+    kind = "note"
+    given_as = "a note, such as wallet.note(app, 0)"
+    is_secret = True
     hint = "give wallet.note(app, 0), or a grail.Note()"
 
     def from_text(self, text: str) -> object:
@@ -236,18 +242,22 @@ class GuardedCoinsType(CoinReferenceType):
     kind = "coin"
 
     def __init__(self, classes: tuple[str, ...], kinds: tuple[int, ...] = ()) -> None:
-        self.name, self.what, self.is_list = ", ".join(classes), classes[0], len(classes) > 1
+        self.name = ", ".join(classes)
+        self.what = classes[0]
+        self.is_list = len(classes) > 1
         self.kinds = kinds
 
 
 class ForeignCoinType(CoinReferenceType):
     """A coin of class `coin` of the app that `field` names, such as `box.Locker`."""
 
-    kind, is_list = "coin", False
+    kind = "coin"
+    is_list = False
 
     def __init__(self, field: str, coin: str) -> None:
         self.name = self.what = f"{field}.{coin}"
-        self.field, self.coin = field, coin
+        self.field = field
+        self.coin = coin
 
 
 class EscrowsType(CoinReferenceType):
@@ -256,7 +266,9 @@ class EscrowsType(CoinReferenceType):
     kind = "escrow"
 
     def __init__(self, what: str, *, is_list: bool) -> None:
-        self.name, self.what, self.is_list = f"list[{what}]" if is_list else what, what, is_list
+        self.name = f"list[{what}]" if is_list else what
+        self.what = what
+        self.is_list = is_list
 
     def parse_id(self, value: object) -> object:
         """Read the id of one escrow: its outpoint."""

@@ -58,13 +58,16 @@ class EnumType(Defined):
     member has the value 0, as which a missing entry then reads.
     """
 
-    stored_as, bits = "u64", 64
+    stored_as = "u64"
+    bits = 64
     _TAG = "enum"
 
     def __init__(self, title: str, members: Mapping[str, int], digest: str, has_zero: bool) -> None:
         super().__init__(self._TAG, title, members, digest, has_zero)
         self.has_zero = has_zero
-        self.written, self.members, self.choices = title, members, tuple(members)
+        self.written = title
+        self.members = members
+        self.choices = tuple(members)
         self.expected = self.given_as = self.pasted = f"one of {', '.join(members)}"
 
     def from_python(self, value: object, resolver: Resolver | None = None) -> int:
@@ -90,7 +93,8 @@ class EnumType(Defined):
 
     def to_python(self, number: int, names: Names | None = None) -> Any:
         """Return the member; without the enum's class, its name."""
-        label, enum = self._find_member_name(number), enum_classes.get(self.name)
+        label = self._find_member_name(number)
+        enum = enum_classes.get(self.name)
         if label is None or enum is None:
             return label or str(number)
         return enum(number) if issubclass(enum, Flag) else enum[label]
@@ -111,7 +115,8 @@ class FlagType(EnumType):
 
     def __init__(self, title: str, members: Mapping[str, int], digest: str, has_zero: bool) -> None:
         super().__init__(title, members, digest, has_zero)
-        self.mask, self.choices = reduce(or_, members.values()), ()
+        self.mask = reduce(or_, members.values())
+        self.choices = ()
         self.expected = self.given_as = self.pasted = f"any of {'|'.join(members)}, or 0"
 
     def _parse_member(self, text: str) -> int | None:
@@ -137,8 +142,10 @@ class Compound(Defined):
     def __init__(self, tag: str, title: str, parts: Mapping[str, Scalar]) -> None:
         definitions = {name: getattr(part, "definition", part.name) for name, part in parts.items()}
         super().__init__(tag, title, definitions)
-        self.parts, self.pieces = parts, sum(map(count_words, parts.values()))
-        self.bits, self.is_secret = 128 * self.pieces, any(p.is_secret for p in parts.values())
+        self.parts = parts
+        self.pieces = sum(map(count_words, parts.values()))
+        self.bits = 128 * self.pieces
+        self.is_secret = any(p.is_secret for p in parts.values())
         self._sizes = [128 * count_words(part) for part in parts.values()]
 
     def joined(self, numbers: Iterable[int]) -> int:
@@ -175,7 +182,8 @@ class RecordType(Compound):
 
     def __init__(self, title: str, parts: Mapping[str, Scalar]) -> None:
         super().__init__("record", title, parts)
-        self.written, self.pasted = title, ":".join(parts)
+        self.written = title
+        self.pasted = ":".join(parts)
         self.expected = f"a {title}({', '.join(parts)})"
         self.given_as = f"{self.expected}, a tuple or a dict"
 

@@ -52,7 +52,8 @@ def format_result_type(result: object, get_type_name: Callable[[Any], str]) -> s
     def describe_shape(value: object) -> object:
         if not isinstance(value, tuple):
             return get_type_name(value)
-        parts, names = [*map(describe_shape, value)], getattr(value, "_fields", None)
+        parts = [*map(describe_shape, value)]
+        names = getattr(value, "_fields", None)
         return parts if names is None else dict(zip(names, parts, strict=True))
 
     structure = describe_shape(result)
@@ -74,10 +75,8 @@ class Results(Scalar):
 
     def __init__(self, text: str) -> None:
         """Raises `InvalidInput` or `ValueError` for a malformed type string."""
-        self.name, self.parts = (
-            text,
-            _parse_shape(text if text.isidentifier() else json.loads(text)),
-        )
+        self.name = text
+        self.parts = _parse_shape(text if text.isidentifier() else json.loads(text))
         self.count = sum(type_.pieces for type_ in iter_leaves(self.parts))
 
     def numbers(self, number: int) -> list[int]:

@@ -100,7 +100,9 @@ class Integer(Scalar):
     expected = "a whole number"
 
     def __init__(self, name: str, bits: int, *, is_signed: bool = False) -> None:
-        self.name, self.bits, self.stored_as = name, bits, f"u{bits}"
+        self.name = name
+        self.bits = bits
+        self.stored_as = f"u{bits}"
         self.written = f"{'I' if is_signed else 'U'}{bits}"
         half = 1 << bits - 1
         self.range = range(-half, half) if is_signed else range(2 * half)
@@ -148,7 +150,10 @@ class Integer(Scalar):
 
 class _Bool(Scalar):
     kind: Kind = "boolean"
-    written, expected, stored_as, bits = "bool", "True or False", "bool", 1
+    written = "bool"
+    expected = "True or False"
+    stored_as = "bool"
+    bits = 1
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         is_numpy = (
@@ -175,7 +180,8 @@ class TextType(Scalar):
     """A string of at most `size` bytes."""
 
     kind: Kind = "text"
-    written, expected = "str", "a short text"
+    written = "str"
+    expected = "a short text"
     size = MAX_TEXT
 
     def from_python(self, value: object, resolver: Resolver) -> int:
@@ -214,7 +220,8 @@ class _Id(Scalar):
 
 class _Owner(_Id):
     kind: Kind = "owner"
-    expected, given_as = "a wallet or an address", "a wallet, or an address"
+    expected = "a wallet or an address"
+    given_as = "a wallet, or an address"
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         return resolver.owner(value)
@@ -228,7 +235,8 @@ class _Owner(_Id):
 
 class _Token(_Id):
     kind: Kind = "token"
-    expected, given_as = "a token", "a token, or its name"
+    expected = "a token"
+    given_as = "a token, or its name"
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         return resolver.token(value)
@@ -240,7 +248,9 @@ class _Token(_Id):
 class _App(_Token):
     """An app as a value. It is stored as its own token, and nobody as 0."""
 
-    written, expected, given_as = "App", "an app", "an app, or its name"
+    written = "App"
+    expected = "an app"
+    given_as = "an app, or its name"
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         is_nobody = value == "nobody" if isinstance(value, str) else getattr(value, "_is_plain", 0)
@@ -257,7 +267,8 @@ class _Digits(_Id):
     """A hash or a key. A number below `least` is probably a value that was not hashed."""
 
     kind: Kind = "hash"
-    least, hint = 1 << 64, ""
+    least = 1 << 64
+    hint = ""
     is_printed_as_number = False
     """Whether Python shows a plain `int`, whose `hex` may have fewer than 64 digits."""
 
@@ -284,8 +295,10 @@ class _Digits(_Id):
 
 
 class _Hash(_Digits):
-    expected, hint = "a hash", "give the result of grail.hash(..)"
-    given_as, pasted = "the result of grail.hash(..)", "paste grail.hash(..)"
+    expected = "a hash"
+    hint = "give the result of grail.hash(..)"
+    given_as = "the result of grail.hash(..)"
+    pasted = "paste grail.hash(..)"
 
     def _is_valid(self, number: int) -> bool:
         return not number or super()._is_valid(number)  # 0 stands for no hash
@@ -295,14 +308,20 @@ class _Hash(_Digits):
 
 
 class _PublicKey(_Digits):
-    expected, hint = "a public key", "give wallet.public_key(app)"
-    given_as, pasted = "wallet.public_key(app)", "paste wallet.public_key(app)"
+    expected = "a public key"
+    hint = "give wallet.public_key(app)"
+    given_as = "wallet.public_key(app)"
+    pasted = "paste wallet.public_key(app)"
 
 
 class _OracleKey(_Digits):
-    expected, hint = "an oracle's key", "give oracle.key"
-    given_as, pasted = "an oracle", "paste oracle.key"
-    least, in_lists, is_printed_as_number = 1, False, True
+    expected = "an oracle's key"
+    hint = "give oracle.key"
+    given_as = "an oracle"
+    pasted = "paste oracle.key"
+    least = 1
+    in_lists = False
+    is_printed_as_number = True
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         return super().from_python(getattr(value, "key", value), resolver)
@@ -311,9 +330,14 @@ class _OracleKey(_Digits):
 class _Seal(_Digits):
     """The commitment to a secret. It is given as itself, as a `Secret`, or as a secret's parts."""
 
-    expected, hint = "a secret", "wrap the number: grail.Secret(7)"
-    given_as, pasted = "a grail.Secret", "paste secret.seal"
-    file, is_secret, in_lists, is_printed_as_number = "json", True, False, True
+    expected = "a secret"
+    hint = "wrap the number: grail.Secret(7)"
+    given_as = "a grail.Secret"
+    pasted = "paste secret.seal"
+    file = "json"
+    is_secret = True
+    in_lists = False
+    is_printed_as_number = True
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         if isinstance(value, Mapping) and set(value) == {"number", "salt"}:
@@ -333,9 +357,13 @@ class _Bytes32(Scalar):
     """A field stores the low half, and a field of type `HIGH` the high half."""
 
     kind: Kind = "hash"
-    expected, stored_as, bits, is_secret = "32 bytes", "u128", 256, True
+    expected = "32 bytes"
+    stored_as = "u128"
+    bits = 256
+    is_secret = True
     pieces = 2
-    given_as, pasted = "32 bytes, or 64 hexadecimal digits", "64 hexadecimal digits"
+    given_as = "32 bytes, or 64 hexadecimal digits"
+    pasted = "64 hexadecimal digits"
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         actual = type(value).__name__
@@ -364,16 +392,28 @@ class Internal(Scalar):
     in_lists = False
 
     def __init__(self, name: str, stored_as: str) -> None:
-        self.name, self.stored_as = name, stored_as
+        self.name = name
+        self.stored_as = stored_as
 
 
-U64, U128, I64 = Integer("Number", 64), Integer("U128", 128), Integer("I64", 64, is_signed=True)
-BOOL, TEXT, OWNER, TOKEN = _Bool("Condition"), TextType("Text"), _Owner("Owner"), _Token("Token")
-HASH, PUBLIC_KEY, BYTES32 = _Hash("Hash"), _PublicKey("PublicKey"), _Bytes32("Bytes32")
-ORACLE_KEY, SEAL = _OracleKey("OracleKey"), _Seal("Seal")
-ROOT, SIZE = Internal("Root", "id"), Internal("Size", "u64")
-JOURNAL, HIGH = Internal("Journal", "u128"), Internal("High", "u128")
-APP, IDENTITY = _App("AppId"), Internal("Identity", "id")
+U64 = Integer("Number", 64)
+U128 = Integer("U128", 128)
+I64 = Integer("I64", 64, is_signed=True)
+BOOL = _Bool("Condition")
+TEXT = TextType("Text")
+OWNER = _Owner("Owner")
+TOKEN = _Token("Token")
+HASH = _Hash("Hash")
+PUBLIC_KEY = _PublicKey("PublicKey")
+BYTES32 = _Bytes32("Bytes32")
+ORACLE_KEY = _OracleKey("OracleKey")
+SEAL = _Seal("Seal")
+ROOT = Internal("Root", "id")
+SIZE = Internal("Size", "u64")
+JOURNAL = Internal("Journal", "u128")
+HIGH = Internal("High", "u128")
+APP = _App("AppId")
+IDENTITY = Internal("Identity", "id")
 
 SCALARS: dict[str, Scalar] = {
     type_.name: type_ for type_ in vars().values() if isinstance(type_, Scalar)

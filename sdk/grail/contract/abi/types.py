@@ -61,7 +61,8 @@ class AbiType:
 
     def make_value_error(self, value: object, hint: str = "", expected: str = "") -> InvalidInput:
         """Return the error for a value that is not of this type."""
-        actual, type_name = as_given(value, 60).partition("\n")[0], type(value).__name__
+        actual = as_given(value, 60).partition("\n")[0]
+        type_name = type(value).__name__
         actual = f"a value of type {type_name}" if self.is_secret else f"{actual} ({type_name})"
         return InvalidInput(f"got {actual}, expected {expected or self.expected}", hint=hint)
 

@@ -91,7 +91,8 @@ class TokenOrder(NamedTuple):
 
     def holds(self, coin: CoinNumbers) -> Numbers:
         """Return what a coin holds, in this order."""
-        other_balances, holds = self.amounts.others(coin), coin[2]
+        other_balances = self.amounts.others(coin)
+        holds = coin[2]
         extra = (other_balances.get(token, 0) for token in self.tokens)
         return (*holds[: self.amounts.width - 1], *extra, holds[-1])
 

@@ -80,7 +80,9 @@ class AnyTokens:
         get_main_utxo: Callable[[], Held],
         get_own_token: Callable[[], Token | None],
     ) -> None:
-        self._layout, self._pool, self._own_token = layout, get_main_utxo, get_own_token
+        self._layout = layout
+        self._pool = get_main_utxo
+        self._own_token = get_own_token
         self._taken: list[dict[AnyToken, Number]] = []
         self.gained: list[tuple[Field, Field]] = []
         self._known: dict[frozenset[tuple[int, int]], AnyToken] = {}
@@ -206,7 +208,8 @@ class AnyTokens:
                 )
 
     def _constrain_final_balances(self, coin: Held) -> None:
-        units, coin_tokens = units_of(coin), [*dict.fromkeys(self._get_coin_tokens(coin).values())]
+        units = units_of(coin)
+        coin_tokens = [*dict.fromkeys(self._get_coin_tokens(coin).values())]
         holder = refusals.format_holder(type(coin).__name__, is_main_utxo=coin is self._pool())
         last_line = [("", 0), *units.lines.values()][-1]
         if units.lines and not (coin_tokens or self._list_app_tokens() or id(coin) in self._paying):
@@ -218,10 +221,8 @@ class AnyTokens:
             )
         for token in coin_tokens:
             if token not in self.named.values():
-                amount, message = (
-                    Number(token.get_other_balance(units)),
-                    refusals.format_replaced_coin(holder),
-                )
+                amount = Number(token.get_other_balance(units))
+                message = refusals.format_replaced_coin(holder)
                 self._require_named_or_zero(
                     amount.uint, token, self.named.values(), message, last_line
                 )
@@ -272,7 +273,8 @@ class AnyTokens:
         If the circuit cannot tell whether a token is the one that is paid, its amount is 0 or the
         whole payment. That leaves no choice: operators sign no payment with two tokens.
         """
-        zero, knows_own = Field.constant(0), self._layout.holds_own
+        zero = Field.constant(0)
+        knows_own = self._layout.holds_own
         for ref, amount in amounts.items():
             if units.others:
                 if ref == OWN and not knows_own:

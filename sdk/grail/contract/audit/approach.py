@@ -28,7 +28,8 @@ class HillClimber:
     """The nearest misses of each action."""
 
     def __init__(self, players: Players) -> None:
-        self.players, self.random = players, players.random
+        self.players = players
+        self.random = players.random
         self._near: dict[str, dict[object, list[tuple[float, Moment, Deed]]]]
         self._near = defaultdict(lambda: defaultdict(list))
 
@@ -64,7 +65,8 @@ class HillClimber:
 
     def vary_arguments(self, step: Deed, state: State) -> Deed:
         """Return the step with the prices of this state, and with some other arguments."""
-        other, chance = self.players.use(step.action, state), self.random.choice((0, 0.3, 0.6))
+        other = self.players.use(step.action, state)
+        chance = self.random.choice((0, 0.3, 0.6))
         arguments = {
             name: other.given[name] if self.random.random() < chance else old
             for name, old in step.given.items()

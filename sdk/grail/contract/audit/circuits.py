@@ -39,7 +39,8 @@ class Circuits:
     """The circuits of a chain's app. An action is compiled when it is first needed."""
 
     def __init__(self, chain: Chain) -> None:
-        self._chain, self._layout = chain, chain.layout
+        self._chain = chain
+        self._layout = chain.layout
         self._methods: dict[str, Method] = {}
 
     def _compile_method(self, name: str) -> Method:
@@ -84,7 +85,8 @@ class Circuits:
                 ):
                     return error
                 continue
-            before, state = state or self._chain.build_initial_state(step), result.state
+            before = state or self._chain.build_initial_state(step)
+            state = result.state
             if not step.action:
                 continue
             if error := self.find_compile_error(step.action):
@@ -98,7 +100,8 @@ class Circuits:
         return ""
 
     def _run_circuit(self, step: Deed, state: State) -> Outcome:
-        chain, trees = self._chain, []
+        chain = self._chain
+        trees = []
         for app_map, content in zip(chain.plain.maps, state.maps, strict=True):
             trees.append(Tree(app_map.shape))
             for key, values in content.items():
@@ -142,7 +145,8 @@ class Circuits:
             facts[Fact(Name.SATS, coin)] = CARRIER + sats
         rows = [len(list_escrows(step))]
         for escrow in list_escrows(step):
-            units, sats = [*escrow.holds[1 : len(self._layout.refs)]], escrow.holds[-1]
+            units = [*escrow.holds[1 : len(self._layout.refs)]]
+            sats = escrow.holds[-1]
             rows += [
                 1,
                 CARRIER + sats,
@@ -154,7 +158,9 @@ class Circuits:
 
     def _has_same_effects(self, outcome: Outcome, step: Deed, before: State, result: Done) -> bool:
         """Return whether a circuit leaves the same coins and maps, and pays everybody the same."""
-        chain, path, value = self._chain, outcome.way, outcome.value
+        chain = self._chain
+        path = outcome.way
+        value = outcome.value
 
         def read_holdings(coin: Any) -> tuple[int, ...]:
             units = {ref: value(terms) for ref, terms in coin.units}

@@ -57,7 +57,8 @@ class _Skimmer(PriceThief):
         gifts = tuple(paid * (place == token_index) for place in range(len(state.pool.holds)))
         gift = self._try_step(Deed(None, blocks=1, prices=state.prices, gifts=gifts), state)
         assert gift is not None  # no rule applies to time and payments
-        waiting, unpaid = gift.done.state, self._wait(state).done.state
+        waiting = gift.done.state
+        unpaid = self._wait(state).done.state
         for sample in self._sample_moves(unpaid, self.players.actions):
             if min(sample.gets[1:]) >= 0 or max(sample.gets[1:]) > 0:  # it is no deposit
                 continue
@@ -109,7 +110,8 @@ class _Skimmer(PriceThief):
         for sample in self._sample_moves(now, self.players.actions, tries=12):
             if sample.gets[token_index] > 0:
                 yield self._optimize_move(now, sample, lambda move: move.gets[token_index])
-                arguments, names = sample.deed.given, self._list_amount_names(sample.deed)
+                arguments = sample.deed.given
+                names = self._list_amount_names(sample.deed)
                 steps = (
                     replace(sample.deed, given={**arguments, a: n}) for a in names for n in amounts
                 )

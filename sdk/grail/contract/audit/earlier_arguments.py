@@ -11,7 +11,8 @@ from grail.contract.audit.simulation import Chain, Deed, State
 
 def match_parameters(chain: Chain, action: str, earlier: str) -> dict[str, str]:
     """Pair the parameters of two actions: by name and type, and the rest by type, in order."""
-    types, earlier_types = chain.types_of(action), {**chain.types_of(earlier)}
+    types = chain.types_of(action)
+    earlier_types = {**chain.types_of(earlier)}
     pairs = {name: name for name, type_ in types.items() if earlier_types.get(name) == type_}
     for name, type_ in types.items():
         free = (
@@ -24,10 +25,8 @@ def match_parameters(chain: Chain, action: str, earlier: str) -> dict[str, str]:
 
 def reuse_arguments(players: Players, action: str, earlier: Deed, state: State) -> Deed:
     """Return a call with an earlier call's arguments, and in half of the cases its sender."""
-    call, pairs = (
-        players.use(action, state),
-        match_parameters(players.chain, action, earlier.action),
-    )
+    call = players.use(action, state)
+    pairs = match_parameters(players.chain, action, earlier.action)
     arguments = {name: earlier.given[other] for name, other in pairs.items()}
     sender = players.random.choice((call.by, earlier.by))
     return replace(call, by=sender, given={**call.given, **arguments})

@@ -61,7 +61,8 @@ def chain_of(app: type[Pooled], whole: Chain | None = None) -> Chain:
 def create_mutant_chain(original: Chain, codes: traced_code.CodeReplacements) -> Chain:
     """Return another chain of an app, on which some of its functions have this code."""
     chain = chain_of(original.app, original)
-    plain, copies = chain.plain, chain.plain.code.copies
+    plain = chain.plain
+    copies = chain.plain.code.copies
     for function in codes.keys() & copies.keys():
         copies[function].__code__ = codes[function]
     if shared := {function: codes[function] for function in codes.keys() - copies.keys()}:
@@ -94,10 +95,8 @@ class ChainOfApps(Chain):
 
     def _create_field_chains(self, field: str, numbers: Iterator[int]) -> list[Chain]:
         """Return the chains of a field's app: one for each order of its tokens."""
-        app, own_tokens = (
-            get_app_fields(self.app)[field],
-            {token.name: token for token in self.tokens},
-        )
+        app = get_app_fields(self.app)[field]
+        own_tokens = {token.name: token for token in self.tokens}
         names = [name for name, type_ in fields_of(app).items() if type_ is Token]
         shared_tokens = {
             name: token
@@ -138,7 +137,8 @@ class ChainOfApps(Chain):
 
     def build_initial_state(self, step: Deed) -> State:
         """Deploy the other apps, and return the state in which `start` runs. Raises `Refusal`."""
-        state, others = super().build_initial_state(step), {}
+        state = super().build_initial_state(step)
+        others = {}
         for field in self.others:
             first = step.given[field]
             assert isinstance(first, OtherDeployment)

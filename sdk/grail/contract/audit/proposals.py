@@ -58,7 +58,8 @@ def propose_invariants(
             result = chain.act(step, moment.state)
             gets = result.gets.get(step.by or 0, chain.nothing)
             calls.append(_ObservedCall(action, moment.state, result.state, gets))
-    tokens, gains = _format_token_names(chain), [call for call in calls if max(call.gets) > 0]
+    tokens = _format_token_names(chain)
+    gains = [call for call in calls if max(call.gets) > 0]
     only_trades = bool(gains) and all(
         _is_often_true([min(call.gets) < 0 for call in gains if call.action == name])
         for name in {call.action for call in gains}

@@ -115,7 +115,8 @@ class Players:
     """Chooses the steps of an audit, each as a `Deed`. The same seed chooses the same steps."""
 
     def __init__(self, chain: Chain, random: Random) -> None:
-        self.chain, self.random = chain, random
+        self.chain = chain
+        self.random = random
         self.actions = {
             name: chain.parameters(method) for name, method in actions_of(chain.app).items()
         }
@@ -173,7 +174,8 @@ class Players:
     def deployment(self, *, any_owners: bool = False) -> Deed:
         """Return a deployment by alice. With `any_owners`, two fields may name the same person."""
         chain = self.chain
-        fields, defaults = chain.types[0], defaults_of(chain.app)
+        fields = chain.types[0]
+        defaults = defaults_of(chain.app)
         types: dict[str, Any] = {n: type_ for n, type_ in fields.items() if n not in defaults}
         maps = {name: app_map for name, app_map in maps_of(chain.app).items() if app_map.is_given}
         types = {
@@ -209,7 +211,8 @@ class Players:
             owner = getattr(self.chain, "owner", APP)
             step = replace(step, given={**step.given, self.random.choice(owners): owner})
         deployment = OtherDeployment(token, token.name)
-        deployment.chain, deployment.deed = chain, step
+        deployment.chain = chain
+        deployment.deed = step
         return deployment
 
     def _of(self, chain: Chain) -> Players:
@@ -374,7 +377,8 @@ class Players:
 
     def _choose_quote(self, name: str, state: State) -> Quote:
         """Return the current price, or sometimes an old price or a price that a stranger signed."""
-        value, chance = state.prices[name], self.random.random()
+        value = state.prices[name]
+        chance = self.random.random()
         keys = self.chain.keys or (UNTRUSTED_KEY,)
         if chance < 0.1:
             return Quote(max(1, value * self.random.choice((1, 10_000)) // 100), 0, UNTRUSTED_KEY)
@@ -449,7 +453,8 @@ class Players:
         self, type_: Any, sender: Named, state: State | None, taken: Sequence[Coin]
     ) -> Named:
         """Return a member, a record or an `X | None`. A record is often the last one again."""
-        random, chain = self.random, self.chain
+        random = self.random
+        chain = self.chain
         if issubclass(type_, Flags):
             number = sum(flag.value for flag in type_.ENUM if random.random() < 0.6)
         elif issubclass(type_, Choice):
@@ -471,7 +476,8 @@ class Players:
         self, message_type: MessageType, sender: Named, state: State | None, taken: Sequence[Coin]
     ) -> Message:
         """Return a message that was used before, or a new one, which a stranger may have signed."""
-        random, in_maps = self.random, self._index_map_numbers(state)
+        random = self.random
+        in_maps = self._index_map_numbers(state)
         earlier = (
             [message for message in state.messages if message.shape == message_type.shape]
             if state
@@ -517,7 +523,8 @@ class Players:
         self, type_: type[Number], sender: Named, state: State | None, taken: Sequence[Coin]
     ) -> int:
         """Return a `U128` or an `I64`: a scaled amount, or a number near one in the state."""
-        random, coins = self.random, () if state is None else (state.pool, *taken)
+        random = self.random
+        coins = () if state is None else (state.pool, *taken)
         # For a subclass of `int`, `in` would go through the whole range.
         stored = (int(n) for coin in coins for n in self.chain.values(coin))
         near = [n for n in stored if n and n in type_.RANGE]
@@ -542,7 +549,8 @@ class Players:
 
     def _choose_escrow(self, numbers: int, sender: Named, state: State | None) -> Left:
         """Return an escrow (such as an order), usually with one token and with easy terms."""
-        random, owner = self.random, self.random.choice((sender, *OWNERS))
+        random = self.random
+        owner = self.random.choice((sender, *OWNERS))
         holds = [0] * len(self.chain.units)
         for _ in range(random.choice((1, 1, 1, 1, 2))):
             holds[random.randrange(1, self.chain.plain.amounts.width - 1)] = self._choose_number(
@@ -557,7 +565,8 @@ class Players:
 
     def _choose_number(self, sender: Named, state: State | None, taken: Sequence[Coin]) -> int:
         """Return an amount: a round number, or a number near one that the app uses."""
-        random, chance = self.random, self.random.random()
+        random = self.random
+        chance = self.random.random()
         in_maps = self._index_map_numbers(state)
         keys = in_maps.get(Number)
         if keys and random.random() < 0.25:  # only the very key finds its entry
@@ -621,7 +630,8 @@ def _find_constants(app: type[Pooled]) -> Iterator[int]:
 def _find_strings(app: type[Pooled]) -> Iterator[str]:
     """Yield the texts that the app compares with, and those in the constants that it uses."""
     for function in collect_app_code(app).functions:
-        tree, values = source.parse_function(function), list[object]()
+        tree = source.parse_function(function)
+        values = list[object]()
         for node in () if tree is None else ast.walk(tree):
             match node:
                 case ast.Compare() | ast.MatchValue() | ast.Tuple() | ast.List():
@@ -659,7 +669,8 @@ def _find_index_names(chain: Chain) -> dict[str, int]:
 
 def _find_time_names(app: type[Pooled]) -> tuple[set[str], set[str]]:
     """Return the names that the app compares with a height, and those that it adds to a height."""
-    deadlines, durations = set[str](), set[str]()
+    deadlines = set[str]()
+    durations = set[str]()
     for function in collect_app_code(app).functions:
         tree = source.parse_function(function)
         for node in () if tree is None else ast.walk(tree):

@@ -53,7 +53,8 @@ class Rule:
 
 def find_rules(app: type[Pooled]) -> list[Rule]:
     """Return all rules of an app and of the functions that it calls, sorted by file and line."""
-    code, maps = collect_app_code(app), maps_of(app)
+    code = collect_app_code(app)
+    maps = maps_of(app)
     called = {
         name: code.find_called_functions(name) for name in (*source.APP_HOOKS, *actions_of(app))
     }
@@ -135,7 +136,8 @@ def _parse_function(function: FunctionType) -> ast.FunctionDef:
         raise InvalidInput(
             f"the source of {function.__qualname__} is not available", hint="save the app in a file"
         )
-    tree.decorator_list, tree.returns = [], None
+    tree.decorator_list = []
+    tree.returns = None
     for node in ast.walk(tree.args):
         if isinstance(node, ast.arg):
             node.annotation = None
@@ -190,10 +192,8 @@ def _mutate_node(node: ast.AST, maps: Collection[str]) -> Iterator[RuleMutation]
             yield left, ast.unparse(left), [right]
             yield right, ast.unparse(right), [left]
         case ast.Compare(left=left, ops=[first, second], comparators=[middle, right]):
-            lower, upper = (
-                ast.Compare(left, [first], [middle]),
-                ast.Compare(middle, [second], [right]),
-            )
+            lower = ast.Compare(left, [first], [middle])
+            upper = ast.Compare(middle, [second], [right])
             yield left, ast.unparse(lower), [upper]
             yield right, ast.unparse(upper), [lower]
         case ast.Call():
@@ -272,7 +272,8 @@ class _NodeReplacer(ast.NodeTransformer):
     """Replaces one node by another node."""
 
     def __init__(self, old: ast.AST, new: ast.AST) -> None:
-        self.old, self.new = old, new
+        self.old = old
+        self.new = new
 
     def visit(self, node: ast.AST) -> Any:
         return self.new if node is self.old else self.generic_visit(node)

@@ -43,7 +43,8 @@ class SandwichThief(PriceThief):
         """Yield short call sequences after which the app can pay a deep pool's fees."""
 
         def rank(moment: Moment) -> tuple[float, int]:
-            own, best = moment.state.pool.holds, 0.0
+            own = moment.state.pool.holds
+            best = 0.0
             for _, held in self._walk_pools(moment.state):
                 if (
                     len(
@@ -140,7 +141,8 @@ class SandwichThief(PriceThief):
 
         def add_redemption(moves: list[Move]) -> list[Move]:
             """Add the call that redeems all her shares for the most."""
-            now, shares = _get_final_state(state, moves), sum(move.gets[0] for move in moves)
+            now = _get_final_state(state, moves)
+            shares = sum(move.gets[0] for move in moves)
             steps = (
                 replace(move.deed, given={**move.deed.given, name: shares})
                 for move in self._sample_moves(now, self.players.actions)
@@ -241,10 +243,12 @@ def _is_app_initial_owner(step: Deed) -> bool:
 
 def plan_sandwich(theft: PriceTheft) -> TheftPlan:
     """Return the plan of a theft that needs no further pool. Its amounts count at the old price."""
-    market, moves = theft.market, theft.moves
+    market = theft.market
+    moves = theft.moves
     money, goods = (
         -min(0, *accumulate(move.gets[index] for move in moves))
         for index in (market.money, market.goods)
     )
-    capital, profit = money + goods * market.price, sum(map(market.profit, moves))
+    capital = money + goods * market.price
+    profit = sum(map(market.profit, moves))
     return TheftPlan(theft, market.money, market.goods, None, (), round(capital), round(profit))

@@ -149,10 +149,12 @@ class NamedBytes(Named):
 
 
 def _hash_chain(byte: int) -> Iterator[NamedBytes]:
-    raw, name = bytes([byte]) * 32, f"bytes([{byte}] * 32)"
+    raw = bytes([byte]) * 32
+    name = f"bytes([{byte}] * 32)"
     for _ in range(3):
         yield NamedBytes(int.from_bytes(raw), name)
-        raw, name = hashlib.sha256(raw).digest(), f"grail.sha256({name})"
+        raw = hashlib.sha256(raw).digest()
+        name = f"grail.sha256({name})"
 
 
 HASH_CHAINS = tuple(tuple(_hash_chain(byte)) for byte in (0, 1, 255))
@@ -367,7 +369,10 @@ class Refusal(Exception):
     def __init__(
         self, message: str, file: str = "", line: int = 0, sides: Sequence[int] = ()
     ) -> None:
-        self.message, self.file, self.line, self.sides = message, file, line, sides
+        self.message = message
+        self.file = file
+        self.line = line
+        self.sides = sides
 
     def __str__(self) -> str:
         return str(location.unsatisfied(self.message, self.file, self.line, {}).args[0])
@@ -448,11 +453,13 @@ class Chain:
     ) -> None:
         """If the app is a copy that lacks a rule, `whole` is the chain of the original."""
         trace_if_needed(app)
-        self.app, self.plain = app, PlainApp(app, prices=_Quoted, messages=SimulatedSigned)
+        self.app = app
+        self.plain = PlainApp(app, prices=_Quoted, messages=SimulatedSigned)
         if whole is not None:  # it would be slow to trace each copy
             self.plain.divisions = whole.plain.divisions
         self.layout = self.plain.layout
-        self.token, self.owner = own_token, APP
+        self.token = own_token
+        self.owner = APP
         if own_token is not OWN_TOKEN:
             self.owner = AppOwner(10_000 + own_token, own_token.name)
         self.plain.own_token, self.plain.own_address = int(self.token), int(self.owner)
@@ -533,7 +540,8 @@ class Chain:
 
     def coin(self, state: State, ref: CoinRef) -> Coin:
         """Return the coin that a reference names. Raises `Refusal` if there is none."""
-        kind, index = ref.kind, self._serials[ref.kind]
+        kind = ref.kind
+        index = self._serials[ref.kind]
         for coin in state.coins:
             if coin.kind == kind and coin.fields[index] == ref.serial:
                 return coin
@@ -614,7 +622,8 @@ class Chain:
             return Done(state.at(state.height + step.blocks, step.prices), {})
         state = state or self.build_initial_state(step)
         height = state.height - step.late
-        arguments, context = self.arguments(step, state), self.build_context(state)
+        arguments = self.arguments(step, state)
+        context = self.build_context(state)
         try:
             tx = self.plain.run(
                 step.action,
@@ -654,7 +663,8 @@ class Chain:
 
     def arguments(self, step: Deed, state: State) -> list[Any]:
         """Return a step's arguments in the form of `PlainApp.run`. Raises `Refusal`."""
-        values, height = step.given, state.height - step.late
+        values = step.given
+        height = state.height - step.late
         if state.coins and len(coins := [*iter_coin_refs(step)]) > 1 and len({*coins}) < len(coins):
             raise Refusal("one coin is given twice")
         return [read(values[name], state, height) for name, read in self._readers[step.action]]
@@ -735,14 +745,17 @@ class Chain:
             paid = tuple(each.holds for each in tx.payouts)
             for escrow, payout in zip(list_escrows(step), paid, strict=True):
                 self._add_flows(gets, escrow.owner, [*map(int.__sub__, payout, escrow.holds)])
-        got, traded, coins = {**state.got}, state.traded, state.coins
+        got = {**state.got}
+        traded = state.traded
+        coins = state.coins
         for who, numbers in gets.items():
             got[who] = tuple(map(add, got.get(who, self.nothing), numbers))
         if got[sender][0] < 0 and not isinstance(sender, AppOwner):  # an app holds what it pays
             raise Refusal(f"{sender} has too few shares")
         if self._owners[0] and min(gets[sender]) < 0 < max(gets[sender]):
             self._add_flows(traded := {**traded}, sender, gets[sender])
-        (main_utxo, *outputs), taken = tx.after, tx.before[1:]
+        main_utxo, *outputs = tx.after
+        taken = tx.before[1:]
         if outputs or taken:
             spent = [*map(id, taken)]
             outputs.sort(key=lambda coin: coin.kind)
@@ -751,7 +764,8 @@ class Chain:
             grows = sender_flows[place] < 0 or paid
             if grows and sum(coin.holds[place] for coin in (main_utxo, *coins)) > MAX_AMOUNT:
                 raise Refusal(f"no token has so many units: {token} would exceed 2^64 - 1")
-        maps, has_found = state.maps, False
+        maps = state.maps
+        has_found = False
         if maps:
             maps = _apply_map_writes(maps, tx)
             has_found = any(any(get_map_reads(each).values()) for each in tx.maps)
@@ -770,7 +784,8 @@ class Chain:
             any(map(any, gets.values()))
             or self._snapshot_storage(state) != self._snapshot_storage(after)
         ):
-            after.messages, after.seen = (*state.messages, *used), None
+            after.messages = (*state.messages, *used)
+            after.seen = None
         return Done(after, gets, paid, tx.events, has_found, taken, outputs, used)
 
     def _snapshot_storage(self, state: State) -> object:
@@ -802,12 +817,14 @@ def _encode_escrow(escrow: Left) -> Coin:
 
 
 def _encode_price(quote: Quote, _: object, height: int) -> dict[str, int]:
-    value, signed_height = quote.value, max(0, height - quote.age)
+    value = quote.value
+    signed_height = max(0, height - quote.age)
     return {"value": value, "one": value, "other": value, "at": signed_height, "key": quote.key}
 
 
 def _make_number_reader(allowed: range) -> Reader:
-    minimum, end = allowed.start, allowed.stop
+    minimum = allowed.start
+    end = allowed.stop
 
     def read(value: int, _state: object, _height: int) -> int:
         if not minimum <= value < end:  # an invariant may ask about any number

@@ -16,7 +16,8 @@ from grail.contract.plain.around import (
 from grail.contract.values import MAX_AMOUNT, Condition
 
 _RESULTS = (0, 30, MAX_AMOUNT)
-_CHILD, _CHILDS_ADDRESS = 9_001, 9_002
+_CHILD = 9_001
+_CHILDS_ADDRESS = 9_002
 
 
 class WorstCaseApps(NamedTuple):

@@ -72,20 +72,24 @@ def _build_plan(theft: PriceTheft, money: int, goods: int, price: float) -> Thef
     )
     goods_reserve: int = 10 ** len(str(DEPTH * largest_swap))
     cash = round(float(f"{goods_reserve * price:.3g}"))
-    reserves, left = (cash, goods_reserve), 0
+    reserves = (cash, goods_reserve)
+    left = 0
     swaps: list[int] = []
     gains: list[int] = []
     for move in theft.moves:
         left += move.gets[goods]
         if left < 0:
             paid = cash * -left * SCALE // ((goods_reserve + left) * KEPT) + 1
-            got, sold = -paid, -_compute_swap_output(paid, cash, goods_reserve)
+            got = -paid
+            sold = -_compute_swap_output(paid, cash, goods_reserve)
             swaps.append(-paid)
         else:
             got = _compute_swap_output(left, goods_reserve, cash) if move.gets[goods] else 0
             sold = left if got else 0
             swaps.append(sold)
-        cash, goods_reserve, left = cash - got, goods_reserve + sold, left - sold
+        cash = cash - got
+        goods_reserve = goods_reserve + sold
+        left = left - sold
         gains.append(move.gets[money] + got)
     return TheftPlan(theft, money, goods, reserves, swaps, -min(0, *accumulate(gains)), sum(gains))
 
@@ -118,7 +122,9 @@ class TheftScript:
     """Writes the Python code of a plan. The code needs only the classes of the apps."""
 
     def __init__(self, players: Players, plan: TheftPlan) -> None:
-        self.players, self.chain, self.plan = players, players.chain, plan
+        self.players = players
+        self.chain = players.chain
+        self.plan = plan
         self.names = [*map(_format_ticker, self.chain.units)]
         self._others = dict(_walk_deployments(plan.theft.story[0].deed))
         """The deployments of the apps in fields, by the names of their variables."""
@@ -134,7 +140,8 @@ class TheftScript:
         )
 
     def _format_network_setup(self) -> Iterator[str]:
-        plan, names = self.plan, self.names
+        plan = self.plan
+        names = self.names
         participants = [move.deed.by for move in plan.theft.story]
         participants += [
             v for m in plan.theft.story for v in m.deed.given.values() if type(v) is Named
@@ -168,7 +175,8 @@ class TheftScript:
             yield f"{key}_signer = grail.{'Oracle' if Price in types else 'OracleGroup'}()"
 
     def _format_funding(self) -> Iterator[str]:
-        plan, names = self.plan, self.names
+        plan = self.plan
+        names = self.names
         if plan.reserves is None:
             for index in (plan.money, plan.goods):
                 if need := -min(0, *accumulate(move.gets[index] for move in plan.theft.moves)):
@@ -201,7 +209,8 @@ class TheftScript:
                 yield f"net.mine({step.blocks:_})" if step.blocks > 1 else "net.mine()"
 
     def _format_theft(self) -> Iterator[str]:
-        plan, money = self.plan, self.names[self.plan.money]
+        plan = self.plan
+        money = self.names[self.plan.money]
         if plan.reserves is None:
             yield "print(zoe.balance())"
             for move in plan.theft.moves:

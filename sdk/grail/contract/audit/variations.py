@@ -18,7 +18,8 @@ def vary_steps(players: Players, steps: Sequence[Deed], states: Sequence[State])
 
     `states[i]` is the state after `steps[i]`, for all deeds but the last. That one stays the last.
     """
-    random, last = players.random, len(steps) - 1
+    random = players.random
+    last = len(steps) - 1
     calls = [index for index in range(1, last + 1) if steps[index].action]
     if random.random() < 0.3:
         name = random.choice(list(players.actions))

@@ -75,7 +75,10 @@ class View:
     ) -> None:
         """A view of the pool needs the `state` to show the apps in its fields."""
         self._state = state
-        self._chain, self._coin, self._height, self._maps = chain, coin, height, maps
+        self._chain = chain
+        self._coin = coin
+        self._height = height
+        self._maps = maps
         self._answers: dict[str, int] = {}
 
     @property
@@ -121,7 +124,9 @@ class View:
 
 def _make_descriptor(chain: Chain, kind: int, name: str) -> Any:
     """Return the descriptor for an attribute of a coin's class. Raises `AttributeError`."""
-    coin_class, types, decode = chain.layout.classes[kind], chain.types[kind], chain.shown
+    coin_class = chain.layout.classes[kind]
+    types = chain.types[kind]
+    decode = chain.shown
     if not kind and name in chain.others and name not in get_own_tokens(coin_class):
         return property(lambda view: _get_other_app_view(view._state, name))
     if not kind and not has_member(chain.layout.app, name):
@@ -130,7 +135,8 @@ def _make_descriptor(chain: Chain, kind: int, name: str) -> Any:
         if name == "state" and chain.shares:  # of an app in another app's field
             return property(lambda view: view)
     if name in types:
-        index, type_ = chain.names[kind].index(name), types[name]
+        index = chain.names[kind].index(name)
+        type_ = types[name]
         if type_ is Number or type_ is Wide:
             return property(lambda view: view._coin.fields[index])
         if type_ in (Owner, Token):
@@ -164,7 +170,8 @@ def _wrap_method(
     chain: Chain, kind: int, name: str, function: Any, *, is_property: bool = False
 ) -> Callable[..., Any]:
     """Return a view's method for a function or a `staticmethod` of the app."""
-    is_of_app, app = name in chain.used_names, chain.plain
+    is_of_app = name in chain.used_names
+    app = chain.plain
     signature = app.methods.get(name) if not kind else None
     hints = signature.types if signature else {}
     names = names_of(getattr(function, "__func__", function))[isinstance(function, FunctionType) :]
@@ -215,7 +222,8 @@ def _wrap_method(
 def _convert_argument(chain: Chain, value: Any, hint: object) -> Any:
     """Convert an invariant's argument. Raises `TypeError` if no app has such a value."""
     value = to_builtin_value(value)
-    kind, declared = type(value), FIELD_CLASSES.get(hint)
+    kind = type(value)
+    declared = FIELD_CLASSES.get(hint)
     if declared and issubclass(declared, Packed) and declared.RECORD is None:
         _, declared = declared.PARTS.values()  # the X of `X | None`
     if declared and issubclass(declared, Packed | Choice):
@@ -289,7 +297,9 @@ class LeftView:
     """An escrow that an action took, such as an order, and the payment that its owner got."""
 
     def __init__(self, chain: Chain, left: Left, paid: tuple[int, ...]) -> None:
-        self._chain, self._left, self._paid = chain, left, paid
+        self._chain = chain
+        self._left = left
+        self._paid = paid
         self.owner = cast(Owner, left.owner)
 
     def holds(self, token: Token | Sats) -> int:
@@ -349,7 +359,8 @@ def build_map_view(
     app_map: Declared, content: Content, decode: Callable[[Any, int], int]
 ) -> PlainMap | PlainSet:
     """Return a map for invariants. `decode` converts a number of the given type."""
-    first_key, first_value = app_map.keys[0], app_map.values[0]
+    first_key = app_map.keys[0]
+    first_value = app_map.values[0]
     end = app_map.shape.levels[0]
 
     def key(numbers: Numbers) -> object:

@@ -22,7 +22,8 @@ from grail.contract.abi.parsing import parse_field_types
 from grail.contract.abi.results import join_pieces
 from grail.contract.abi.scalars import HexBytes as HexBytes  # noqa: PLC0414 -- pickles name it here
 
-BYTES32, HIGH = scalars.BYTES32.name, scalars.HIGH.name
+BYTES32 = scalars.BYTES32.name
+HIGH = scalars.HIGH.name
 
 PIECE_BITS = 128
 

@@ -42,7 +42,8 @@ class LongText(Split, Text):
     @classmethod
     def of(cls, *pieces: Field) -> Self:
         """Return a stored text. The type of a field on chain does not limit its highest piece."""
-        text, bits = super().of(*pieces), cls.BITS % PIECE_BITS
+        text = super().of(*pieces)
+        bits = cls.BITS % PIECE_BITS
         return cls(UInt.awaiting(pieces[0], bits), *text._pieces[1:]) if bits else text  # noqa: SLF001
 
     @classmethod

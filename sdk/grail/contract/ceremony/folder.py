@@ -47,7 +47,9 @@ def create_ceremony(
     Raises `CeremonyInvalid` if the powers of tau are unfit, and `InvalidInput` if the folder exists
     and is not empty.
     """
-    folder, circuits, keys = Path(folder), layout.list_circuits(apps), []
+    folder = Path(folder)
+    circuits = layout.list_circuits(apps)
+    keys = []
     with (
         _stage_folder(folder) as draft,
         showing("first keys", len(circuits) + 1, shown=progress) as step,
@@ -79,12 +81,15 @@ def contribute(
     """
     phase2.check_contributor_name(name)
     records.create_folder()
-    folder, circuits = Path(folder), layout.list_circuits(apps)
-    manifest, own_records = layout.load_manifest(folder, circuits), records.load_records()
+    folder = Path(folder)
+    circuits = layout.list_circuits(apps)
+    manifest = layout.load_manifest(folder, circuits)
+    own_records = records.load_records()
     with ExitStack() as stack:
         stack.enter_context(_lock_folder(folder))
         step = stack.enter_context(showing("ceremony", 2 * len(circuits) + 1, shown=progress))
-        previous, keys = _verify_keys(folder, manifest, circuits, step), []
+        previous = _verify_keys(folder, manifest, circuits, step)
+        keys = []
         for circuit, key in zip(circuits, previous.keys, strict=True):
             step(f"contribute to {circuit.file('zkey')}")
             zkey = _run_interruptibly(phase2.add_contribution, key.read(), name)
@@ -109,8 +114,10 @@ def verify(folder: AnyPath, apps: Sequence[CompiledApp], *, progress: bool = Fal
     Raises `CeremonyInvalid`, also if a key has no private contribution, or if the folder lacks the
     last contribution that this user made to it. Raises `InvalidInput` if it is for other apps.
     """
-    folder, circuits = Path(folder), layout.list_circuits(apps)
-    manifest, own_records = layout.load_manifest(folder, circuits), records.load_records()
+    folder = Path(folder)
+    circuits = layout.list_circuits(apps)
+    manifest = layout.load_manifest(folder, circuits)
+    own_records = records.load_records()
     with showing("ceremony", len(circuits) + 1, shown=progress) as step:
         verified = _verify_keys(folder, manifest, circuits, step)
     contributors = group_by_contributor(
@@ -153,7 +160,8 @@ def _verify_keys(
                 path, "it is not the circuit that was compiled here"
             )
     step("powers of tau")
-    raw, keys = read_file(folder / PTAU), []
+    raw = read_file(folder / PTAU)
+    keys = []
     powers = _load_powers_of_tau(folder / PTAU, raw, circuits)
     if powers.hash.hex() != manifest.ptau:
         message = "it is not the file that the manifest names"

@@ -65,7 +65,8 @@ def append_other_mistakes(first_error: InvalidInput, app: type[Pooled], trace: T
 
 class _MistakeCollector:
     def __init__(self, first_error: InvalidInput, app: type[Pooled]) -> None:
-        self._first_error, self._app = first_error, app
+        self._first_error = first_error
+        self._app = app
         self._errors = {str(first_error): first_error}
         self._fields: set[str] = set()  # these and the next are wrongly declared
         self._invalid_members: set[str] = set()
@@ -127,7 +128,8 @@ class _MistakeCollector:
                 self._add_error(error)
 
     def _trace_methods(self, trace: TraceClass) -> None:
-        code, invalid_names = collect_app_code(self._app), self._fields | self._invalid_members
+        code = collect_app_code(self._app)
+        invalid_names = self._fields | self._invalid_members
 
         def can_trace(*methods: str) -> bool:
             callees = code.find_called_functions(*methods)
@@ -204,7 +206,8 @@ def _find_parameter_errors(
     method: Callable[..., object], app: type[Pooled]
 ) -> Iterator[InvalidInput]:
     try:
-        names, types = list_parameter_names(method, app), {}
+        names = list_parameter_names(method, app)
+        types = {}
         for name in names:
             try:
                 types[name] = resolve_parameter_type(method, app, name)

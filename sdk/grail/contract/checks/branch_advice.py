@@ -103,7 +103,8 @@ def _find_failing_subexpression(
     larger, smaller = ast.unparse(a), ast.unparse(b)  # where this side is chosen
     for part in ast.walk(side):
         if isinstance(part, ast.BinOp):
-            left, right = ast.unparse(part.left), ast.unparse(part.right)
+            left = ast.unparse(part.left)
+            right = ast.unparse(part.right)
             is_zero_tested = smaller == "0" and larger == (
                 left if isinstance(part.op, ast.Sub) else right
             )

@@ -36,10 +36,8 @@ def find_underflowing_sign_tests(code: AppCode) -> Iterator[Doubt]:
         for node in ast.walk(tree) if tree else ():
             match _get_sign_test_operand(node):
                 case ast.BinOp(left, ast.Sub(), right) as difference:
-                    source_line, text = (
-                        (function.__code__.co_filename, difference.lineno),
-                        ast.unparse(node),
-                    )
+                    source_line = (function.__code__.co_filename, difference.lineno)
+                    text = ast.unparse(node)
                     if source_line in lines and "I64(" not in text:
                         difference_text = ast.unparse(difference)
                         signed_difference = ast.BinOp(

@@ -21,10 +21,12 @@ Genes = dict[Hashable, tuple[Any, int]]
 ComparisonHint = tuple[int, int]
 """Two numbers that a call has compared. A changed sample tries to bring them together."""
 
-FIRST_ID, FIRST_TOKEN = 1 << 220, 1 << 230
+FIRST_ID = 1 << 220
+FIRST_TOKEN = 1 << 230
 
 _NUMBERS = (0, 0, 1, 1, 2, 3, 7, 100, 1_000, 12_345, 10**6, 10**9)
-_SMALL_NUMBERS, _LARGE_NUMBERS = (0, 0, 1, 1, 2), (1, 12_345, 10**6, 10**9)
+_SMALL_NUMBERS = (0, 0, 1, 1, 2)
+_LARGE_NUMBERS = (1, 12_345, 10**6, 10**9)
 _BYTES = (0, 0, 1 << 255, *[int.from_bytes(hashlib.sha256(bytes(32)).digest())] * 2)
 _UPPER_BOUNDS = {values.Number: 1 << 63, values.Wide: 1 << 128, values.Signed: 1 << 64}
 
@@ -54,17 +56,16 @@ class ValueGenerator:
             if type(n) is int and 0 < n < 1 << 62
             for offset in (-1, 0, 1)
         }
-        self._limits, self._encoded_strings = (
-            sorted(boundary_values) or [1],
-            [values.text_number("")],
-        )
+        self._limits = sorted(boundary_values) or [1]
+        self._encoded_strings = [values.text_number("")]
         for text in sorted(string for string in self.strings if " " not in string):
             with suppress(InvalidInput):
                 self._encoded_strings.append(values.text_number(text))
 
     def begin(self, fixed_genes: Genes) -> None:
         """Begin a sample that has these values, and draws all others."""
-        self.genes, self._fixed_genes = {}, fixed_genes
+        self.genes = {}
+        self._fixed_genes = fixed_genes
         self._numbers = self.random.choice((_NUMBERS, _NUMBERS, _SMALL_NUMBERS, _LARGE_NUMBERS))
 
     def draw_choice(self, name: Hashable, options: Sequence[int]) -> int:
@@ -117,7 +118,8 @@ class ValueGenerator:
         self, genes: Genes, hints: Sequence[ComparisonHint], hashes: Sequence[int]
     ) -> Genes:
         """Mutate a sample's values, guided by its hints and hashes. Omitted ones are redrawn."""
-        random, new_genes = self.random, dict(genes)
+        random = self.random
+        new_genes = dict(genes)
         hash_names = [name for name, gene in genes.items() if gene[0] is Hash] if hashes else []
         if hash_names and random.random() < 0.3:
             return new_genes | {
@@ -159,7 +161,8 @@ class ValueGenerator:
             names = [*numbers] if random.random() < 0.5 else []
         if not names:
             return {}
-        name, step = random.choice(names), hint[1] - hint[0]
+        name = random.choice(names)
+        step = hint[1] - hint[0]
         is_left_operand = (
             numbers[name] == hint[0] if numbers[name] in hint else random.random() < 0.5
         )

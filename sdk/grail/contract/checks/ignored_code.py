@@ -180,7 +180,8 @@ def find_lost_decorators(
 def _unwrap_functions(member: object) -> list[FunctionType]:
     """Return a member's function, and the functions that its decorators wrap."""
     attributes = getattr(member, "__dict__", {}).values() if not isinstance(member, type) else ()
-    pending, functions = [member, *attributes], list[FunctionType]()
+    pending = [member, *attributes]
+    functions = list[FunctionType]()
     for value in pending:
         if (function := source.unwrap_function(value)) and function not in functions:
             functions.append(function)
@@ -208,10 +209,8 @@ def _find_decorators_ignoring_kwargs(code: AppCode) -> Iterator[Doubt]:
         tree = source.parse_function(function)
         if tree is None or not (tree.args.vararg and tree.args.kwarg):
             continue
-        wrapped, ignored_nodes = (
-            vars(function)["__wrapped__"],
-            printing.find_skipped_nodes(function, tree),
-        )
+        wrapped = vars(function)["__wrapped__"]
+        ignored_nodes = printing.find_skipped_nodes(function, tree)
         for call in (node for node in ast.walk(tree) if isinstance(node, ast.Call)):
             if source.resolve_name(function, getattr(call.func, "id", "")) is wrapped:
                 ignored_nodes |= {
@@ -229,7 +228,8 @@ def _find_decorators_ignoring_kwargs(code: AppCode) -> Iterator[Doubt]:
         name_nodes = {
             n.id: n for n in ast.walk(tree) if isinstance(n, ast.Name) and n not in ignored_nodes
         }
-        args, kwargs = tree.args.vararg.arg, tree.args.kwarg.arg
+        args = tree.args.vararg.arg
+        kwargs = tree.args.kwarg.arg
         if args in name_nodes and kwargs not in name_nodes:
             problem = f"`{args}` lacks the caller's arguments, because an action gets them by name"
             source_line = function.__code__.co_filename, name_nodes[args].lineno
@@ -239,7 +239,8 @@ def _find_decorators_ignoring_kwargs(code: AppCode) -> Iterator[Doubt]:
 def _find_unchecked_handlers(code: AppCode) -> Iterator[Doubt]:
     """Find each `try` or `with` near a rule that the syntax check does not cover."""
     for function in code.functions:
-        code_object, code_summary = function.__code__, summarize_bytecode(function.__code__)
+        code_object = function.__code__
+        code_summary = summarize_bytecode(function.__code__)
         if not code_summary.has_handler:
             continue
         if function in code.named:

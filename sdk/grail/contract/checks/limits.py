@@ -154,7 +154,8 @@ def check_read_permissions(
 
 def check_action(method: Callable[..., object], spec: ActionSpec) -> None:
     """Raise `InvalidInput` if one execution path reads too many values, or has too long a name."""
-    name, value_count = method.__name__, sum(width(fact, spec) for fact in spec.facts)
+    name = method.__name__
+    value_count = sum(width(fact, spec) for fact in spec.facts)
     if value_count > MAX_FACTS:
         raise InvalidInput(
             f"{place(method)}: {name} reads and writes {value_count} values, "

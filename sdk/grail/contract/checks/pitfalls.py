@@ -85,14 +85,16 @@ def _find_payees_used_as_senders(runs: Mapping[str, Sequence[TracedCall]]) -> It
 def find_swapped_parameters(app: type[Pooled]) -> Iterator[Finding]:
     """Yield the actions whose parameters are in a different order than in their interface."""
     for name, signature in get_interface_actions(app).items():
-        method, interface_names = getattr(app, name), [*signature.parameters]
+        method = getattr(app, name)
+        interface_names = [*signature.parameters]
         action_names = [parameter for parameter, _ in parameters(method, app)]
         if swapped := [
             (a, b)
             for a, b in zip(action_names, interface_names, strict=True)
             if a != b and a in interface_names
         ]:
-            code, (received_name, sent_name) = inspect.unwrap(method).__code__, swapped[0]
+            code = inspect.unwrap(method).__code__
+            received_name, sent_name = swapped[0]
             text = (
                 f"{app.__name__}.{name} takes ({', '.join(action_names)}), but its interface declares "
                 f"({', '.join(interface_names)}). Other apps pass arguments by position, so their {sent_name} "

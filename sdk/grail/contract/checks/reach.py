@@ -41,7 +41,8 @@ class SampleCoverage:
 
     def __init__(self, method: Method, logs: Sequence[Log], strings: Collection[str]) -> None:
         """`logs` has each path's merge log, and `strings` the string literals of the app."""
-        self._user_messages, self._sdk_goals = {*strings, "does not hold"}, 0
+        self._user_messages = {*strings, "does not hold"}
+        self._sdk_goals = 0
         self._message_fragments = tuple(
             string for string in strings if " " in string and string.strip()
         )
@@ -63,14 +64,13 @@ class SampleCoverage:
 
     def _find_decision_points(self, path: ExecutionPath, log: Log) -> Iterator[_DecisionPoint]:
         self.branch_goals |= self._register_goal(CoverageGoal(_ACCEPTED, variant=path.answers))
-        branch_counts, request_starts = (
-            Counter[object](),
-            {request.first for request in path.links.requests},
-        )
+        branch_counts = Counter[object]()
+        request_starts = {request.first for request in path.links.requests}
         for previous_claim, claim in zip(
             (*path.claims[:1], *path.claims), path.claims, strict=False
         ):
-            line, constraint = (claim.file, claim.line), claim.first
+            line = (claim.file, claim.line)
+            constraint = claim.first
             self.depths.setdefault(line, constraint)
             if (
                 not claim.file
@@ -138,7 +138,8 @@ class SampleCoverage:
         """Return whether a run has a new goal or pair, and a hint for each side that it missed."""
         if (outcome := run.outcome) is None:
             return False, []
-        path, hints = outcome.way, []
+        path = outcome.way
+        hints = []
         goals = (
             []
             if REJECTED in run.result

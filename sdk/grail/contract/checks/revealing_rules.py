@@ -24,14 +24,13 @@ def find_revealing_rules(
     for name, method in actions_of(app).items():
         if not (fork_lines := _find_fork_lines(runs.get(name, ()))):
             continue
-        types, function = dict(parameters(method, app)), inspect.unwrap(method)
+        types = dict(parameters(method, app))
+        function = inspect.unwrap(method)
         notes = {parameter for parameter, type_ in types.items() if type_ is Note}
         if not notes or (tree := source.parse_function(function)) is None:
             continue
-        file, hidden_parameters = (
-            function.__code__.co_filename,
-            _find_hidden_names(tree, notes) & types.keys(),
-        )
+        file = function.__code__.co_filename
+        hidden_parameters = _find_hidden_names(tree, notes) & types.keys()
         for rule in filter(None, map(_get_rule_condition, ast.walk(tree))):
             lines = {(file, line) for line in range(rule.lineno, (rule.end_lineno or 0) + 1)}
             for revealed_name in (

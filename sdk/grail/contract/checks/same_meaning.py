@@ -53,7 +53,8 @@ _MAX_IDLE_SAMPLES = 40
 _RUN_OVERHEAD = 1_000
 """The work around one run of a circuit, in constraints."""
 
-_MIN_CALLS, _MIN_ACCEPTED = 3, 4
+_MIN_CALLS = 3
+_MIN_ACCEPTED = 4
 
 
 class MeaningDiffers(InvalidInput):
@@ -94,7 +95,8 @@ def list_unreached_goals(app: type, description: Description) -> list[tuple[str,
 def _fuzz_methods(
     compiled: CompiledClass, runs: Mapping[str, Sequence[TracedCall]]
 ) -> dict[str, FuzzResult]:
-    app, description = compiled.layout.app, compiled.description
+    app = compiled.layout.app
+    description = compiled.description
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # the app's own warnings would tell of made-up calls
         try:
@@ -162,12 +164,18 @@ class _MethodFuzzer:
     """Generates, mutates and compares the samples of one method."""
 
     def __init__(self, app: SampledApp, method: Method, runs: Sequence[TracedCall]) -> None:
-        self._app, self._method, self._samples = app, method, SampleGenerator(app, method)
+        self._app = app
+        self._method = method
+        self._samples = SampleGenerator(app, method)
         self._coverage = SampleCoverage(
             method, [run.merged for run in runs], self._samples.draws.strings
         )
-        self._budget, self._seeks_pairs = MAX_WORK * (1 + self._coverage.has_merged_branches), False
-        self._error, self._sample_count, self._call_count, self._accepted_count = "", 0, 0, 0
+        self._budget = MAX_WORK * (1 + self._coverage.has_merged_branches)
+        self._seeks_pairs = False
+        self._error = ""
+        self._sample_count = 0
+        self._call_count = 0
+        self._accepted_count = 0
         self._idle_counts: dict[object, int] = {}
         """For each way to end, how often its circuit has run since it last reached anything new."""
         self._corpus: list[_FuzzCase] = []
@@ -175,7 +183,8 @@ class _MethodFuzzer:
 
     def run(self) -> tuple[int, int]:
         """Return the number of compared calls, and the goals that they reached."""
-        cases, coverage = [*self.first, *self._mutate_until_accepted()], self._coverage
+        cases = [*self.first, *self._mutate_until_accepted()]
+        coverage = self._coverage
         accepted = [case for case in cases if not case.is_rejected]
         rejected = sorted(
             (case for case in cases if case.is_rejected),
@@ -242,7 +251,8 @@ class _MethodFuzzer:
 
     def _choose_case_to_mutate(self) -> _FuzzCase:
         """Choose a sample that is close to an unreached goal and has not been mutated often."""
-        unreached_goals, recent = self._coverage.open, self._corpus[-32:]
+        unreached_goals = self._coverage.open
+        recent = self._corpus[-32:]
 
         def weigh_case(case: _FuzzCase) -> float:
             is_close = any(goal & unreached_goals for goal, _ in case.hints)
@@ -263,7 +273,8 @@ class _MethodFuzzer:
 
     def _should_run_circuits(self, case: _FuzzCase) -> bool:
         """Return whether running this sample on the circuits may reach a new goal."""
-        coverage, idle_count = self._coverage, self._idle_counts.get(case.python_run.shape)
+        coverage = self._coverage
+        idle_count = self._idle_counts.get(case.python_run.shape)
         if idle_count is None or (not case.is_rejected and self._accepted_count < _MIN_ACCEPTED):
             return True
         if self._seeks_pairs:
@@ -276,10 +287,8 @@ class _MethodFuzzer:
         """Run the circuits too, if that is worthwhile. Returns whether coverage grew."""
         if not (self._has_budget and self._should_run_circuits(case)):
             return False
-        python_run, circuit_run = (
-            case.python_run,
-            run_on_circuits(self._app, self._method, case.sample),
-        )
+        python_run = case.python_run
+        circuit_run = run_on_circuits(self._app, self._method, case.sample)
         if not case.is_rejected and is_duplicate_bound_message(circuit_run.message):
             return False  # a dict of Python has dropped one of two equal keys, so it cannot refuse
         if circuit_run.result != python_run.result:

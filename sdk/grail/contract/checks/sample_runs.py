@@ -67,7 +67,8 @@ class CircuitRun(NamedTuple):
 
 def run_as_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
     """Run a sample. Raises `NoSample` if no circuit decides it, and any error of the method."""
-    plain, (pool, arguments, maps, height, sender, context) = app.plain, sample
+    plain = app.plain
+    pool, arguments, maps, height, sender, context = sample
     values = [arguments[name] for name in plain.methods[method.name].types]
     try:
         tx = plain.run(
@@ -92,7 +93,8 @@ def run_as_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
 
 
 def _summarize_rejection(rejection: Refusal) -> PythonRun:
-    steps, place = rejection.steps, rejection.place
+    steps = rejection.steps
+    place = rejection.place
     lines = [place, *((step.tb_frame.f_code.co_filename, step.tb_lineno) for step in steps)]
     sides = [
         *map(int, rejection.compared[::2] if rejection.compared else rejection.values.values())
@@ -109,7 +111,8 @@ def _summarize_rejection(rejection: Refusal) -> PythonRun:
 
 def run_on_circuits(app: SampledApp, method: Method, sample: Sample) -> CircuitRun:
     """Run a sample on the circuits, reusing the callees' results from its Python run."""
-    inputs, paths = _CircuitInputs(app, method, sample), method.ways
+    inputs = _CircuitInputs(app, method, sample)
+    paths = method.ways
     outcome = failed_constraint = None
     while path := next(
         (candidate for candidate in paths if isinstance(candidate, ExecutionPath)), None
@@ -139,7 +142,9 @@ class _CircuitInputs:
     """A sample converted to the inputs of trial circuits. Also supplies those of other apps."""
 
     def __init__(self, app: SampledApp, method: Method, sample: Sample) -> None:
-        self._app, self._method, self._sample = app, method, sample
+        self._app = app
+        self._method = method
+        self._sample = sample
         self._mock_resolver = cast(MockAppResolver, sample.context.resolver)
         self._apps = {sampled_app.route: sampled_app for sampled_app in app.all()}
         self._resolved_apps: dict[Route, ResolvedApp] = {
@@ -189,8 +194,12 @@ class _CircuitInputs:
         return trees
 
     def _build_facts(self, route: Route, coins: Sequence[Coin]) -> dict[FactKey, int]:
-        app, resolved_app, sample = self._apps[route], self._resolved_apps[route], self._sample
-        plain, description, refs = app.plain, app.description, (OWN, *app.description.tokens)
+        app = self._apps[route]
+        resolved_app = self._resolved_apps[route]
+        sample = self._sample
+        plain = app.plain
+        description = app.description
+        refs = (OWN, *app.description.tokens)
         side = OUT if self._method.name == DEPLOY and not route else IN  # a deploy takes no pool
         facts: dict[FactKey, int] = {
             _make_fact(Name.SELF, ()): 0,
@@ -207,7 +216,8 @@ class _CircuitInputs:
         kind_counts = Counter[int]()
         for coin in (resolved_app.pool._replace(fields=tuple(main_fields.values())), *coins):
             kind, fields, (*units, sats) = coin
-            position, balances = (side, kind, kind_counts[kind]), plain.amounts.others(coin)
+            position = (side, kind, kind_counts[kind])
+            balances = plain.amounts.others(coin)
             kind_counts[kind] += 1
             stored_values = enumerate(split_field_values(description.coins[kind].means, fields))
             facts |= {_make_fact(Name.STATE, (*position, i)): number for i, number in stored_values}
@@ -237,10 +247,8 @@ class _CircuitInputs:
     ) -> tuple[Mapping[FactKey, int], Sequence[OtherAppAccesses]]:
         """Return the facts and the maps of the other apps of a trial."""
         if path.answers not in self._other_app_inputs:
-            uses, children = (
-                path.links.uses,
-                (n for n in path.links.requests if isinstance(n, Child)),
-            )
+            uses = path.links.uses
+            children = (n for n in path.links.requests if isinstance(n, Child))
             maps = [
                 OtherAppAccesses(use.prefix, use.accesses, self.trees[use.route]) for use in uses
             ]
@@ -296,7 +304,9 @@ class _CircuitInputs:
 
     def summarize_outcome(self, outcome: Outcome) -> SampleResult:
         """Return the comparable result of a call that has passed all rules."""
-        app, method, trees = self._app, self._method, self.trees[()]
+        app = self._app
+        method = self._method
+        trees = self.trees[()]
         try:
             call = CircuitCallRecorder(
                 app.description, method, self.facts, self.private, trees, app=None
@@ -389,7 +399,8 @@ def _summarize_effects(plain: PlainApp, method: Method, effects: Effects) -> Sam
         return result
     map_fields = {name for map_field in plain.maps for name in map_field.of.fields}
     for index, (kind, fields, holdings) in enumerate(effects.after):
-        suffix, names = f" of coin {index}" * bool(index), plain.kinds[kind].names
+        suffix = f" of coin {index}" * bool(index)
+        names = plain.kinds[kind].names
         pairs = zip(names, fields, strict=False)  # the circuit's pool also has the journal
         result |= {f"the field {name}{suffix}": n for name, n in pairs if name not in map_fields}
         result[f"the holdings{suffix}"] = tuple(holdings)

@@ -95,7 +95,8 @@ class SampledApp:
         self.description = description = compiled.description
         self.any_token = compiled.layout.any_token
         self.plain.divisions.described = description
-        self.route, app_counter = route, app_counter or count(1)
+        self.route = route
+        app_counter = app_counter or count(1)
         self.owner = FIRST_ID + (number := next(app_counter))
         self.token = FIRST_TOKEN + (number << 16)
         self.apps: dict[str, SampledApp] = {}
@@ -163,7 +164,9 @@ class SampleGenerator:
     """Generates the sample calls of one method."""
 
     def __init__(self, app: SampledApp, method: Method) -> None:
-        self._app, self._method, self._is_deploy = app, method, method.name == DEPLOY
+        self._app = app
+        self._method = method
+        self._is_deploy = method.name == DEPLOY
         functions = (
             function for sampled_app in app.all() for function in sampled_app.plain.code.functions
         )
@@ -182,7 +185,9 @@ class SampleGenerator:
 
     def call(self, fixed_genes: Genes | None = None) -> Sample:
         """Return a sample that has the values in `fixed_genes`. Raises `NoSample`."""
-        app, plain, draws = self._app, self._app.plain, self.draws
+        app = self._app
+        plain = self._app.plain
+        draws = self.draws
         draws.begin(fixed_genes or {})
         height = self._height = draws.draw_choice("height", (2, 1_000, 2 * 10**6))
         _, main_utxo, maps, _, context, _ = self._draw_app_state(
@@ -208,9 +213,11 @@ class SampleGenerator:
     ) -> ResolvedApp:
         if app.route in self._unused_apps:
             return self._unused_apps[app.route]
-        plain, choices = app.plain, self._draw_id_choices(app, caller)
+        plain = app.plain
+        choices = self._draw_id_choices(app, caller)
         self._names[app.route] = choices
-        main_utxo, apps = self._draw_coin(app.route, plain.kinds[0], choices), {}
+        main_utxo = self._draw_coin(app.route, plain.kinds[0], choices)
+        apps = {}
         maps = [
             self._draw_map_entries((app.route, map_field.name), map_field.of, choices)
             for map_field in plain.maps
@@ -241,7 +248,8 @@ class SampleGenerator:
 
     def _draw_id_choices(self, app: SampledApp, caller: _IdChoices | None) -> _IdChoices:
         """Draw distinct tokens for an app, mostly from its caller's, and list its owners."""
-        kind, main_utxo_tokens = app.plain.kinds[0], list[int]()
+        kind = app.plain.kinds[0]
+        main_utxo_tokens = list[int]()
         for index in app.plain.token_fields:
             if other := app.apps.get(kind.names[index]):
                 main_utxo_tokens.append(other.token)
@@ -283,7 +291,8 @@ class SampleGenerator:
         self, name: Hashable, declaration: Declared, choices: _IdChoices
     ) -> dict[Numbers, Numbers]:
         """Return up to three entries. The smallest maps are sometimes full."""
-        entries, capacity = dict[Numbers, Numbers](), declaration.shape.capacity
+        entries = dict[Numbers, Numbers]()
+        capacity = declaration.shape.capacity
         for index in range(
             self.draws.draw_choice(
                 name, (1, 3, 3, 3 * capacity if capacity <= _SMALL_MAP_CAPACITY else 3)
@@ -298,7 +307,8 @@ class SampleGenerator:
         return entries
 
     def _draw_coin(self, name: Hashable, kind: Kind, choices: _IdChoices) -> Coin:
-        plain, description = choices.app.plain, choices.app.description
+        plain = choices.app.plain
+        description = choices.app.description
         classes = kind.classes.values()
         fields = [
             0
@@ -332,7 +342,9 @@ class SampleGenerator:
     # ---- arguments
 
     def _draw_argument(self, name: str, hint: Any) -> Any:
-        choices, draw_choice, key = self._names[()], self.draws.draw_choice, ("@argument", name)
+        choices = self._names[()]
+        draw_choice = self.draws.draw_choice
+        key = ("@argument", name)
         if hint in FIELD_CLASSES:
             return self._draw_value(key, FIELD_CLASSES[hint], choices)
         if isinstance(hint, ListType):
@@ -365,7 +377,8 @@ class SampleGenerator:
         return self._draw_composite_argument(key, hint)
 
     def _draw_composite_argument(self, name: Hashable, hint: type) -> dict[str, int]:
-        draw_choice, number_class = self.draws.draw_choice, values.Number
+        draw_choice = self.draws.draw_choice
+        number_class = values.Number
         if issubclass(hint, Price):
             value = self.draws.value(name, number_class)
             parts = {
@@ -389,10 +402,8 @@ class SampleGenerator:
     def _build_message_inputs(self, message_type: MessageType, fields: Numbers) -> dict[str, int]:
         signature = 0, 0, 0, 0, 0
         if not self._method.is_action:  # signed for the app 0 on the network 0
-            public_key, eddsa = (
-                _derive_signing_key(0).public,
-                _derive_signing_key(0).sign(message_type.shape.digest((0, 0), fields)),
-            )
+            public_key = _derive_signing_key(0).public
+            eddsa = _derive_signing_key(0).sign(message_type.shape.digest((0, 0), fields))
             signature = public_key.x, public_key.y, eddsa.r8.x, eddsa.r8.y, eddsa.s
         return dict(zip(message_type.shape.inputs, (*fields, *signature), strict=True))
 

@@ -49,7 +49,8 @@ def count_cbor_items(parts: Iterable[bytes]) -> int:
                 offset += (
                     int.from_bytes(part[offset + 1 : offset + 1 + width]) if width else argument
                 )
-            count, offset = count + 1, offset + 1 + width
+            count = count + 1
+            offset = offset + 1 + width
         offset -= len(part)
     return count
 
@@ -64,8 +65,11 @@ class CircuitSizeLimiter:
     def __init__(
         self, app: type[Pooled], *, is_short: bool, can_merge: Callable[[], bool] = bool
     ) -> None:
-        self._app, self._is_short = app, is_short
-        self._bytes, self._constraints, self._can_merge = (0, 0), 0, can_merge
+        self._app = app
+        self._is_short = is_short
+        self._bytes = (0, 0)
+        self._constraints = 0
+        self._can_merge = can_merge
         self._circuits: list[tuple[str, Callable[[], Circuit]]] = []
 
     @cached_property
@@ -145,7 +149,8 @@ class CircuitSizeLimiter:
         if self._can_merge():  # nobody reads this error, and finding the lines takes long
             return TooLarge(excess)
         files = collect_app_code(self._app).files
-        counts, sizes = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
+        counts = Counter[tuple[str, str]]()
+        sizes = Counter[tuple[str, str]]()
         format_location = cache(location.place)
         loop_lines = {
             format_location(file, line)
@@ -155,7 +160,8 @@ class CircuitSizeLimiter:
         }
         for method, trace_circuit in self._circuits:
             circuit = trace_circuit()
-            statements, offsets = circuit.stated(), circuit.constraints.sizes_before()
+            statements = circuit.stated()
+            offsets = circuit.constraints.sizes_before()
             bounds = pairwise([*(first for first, _ in statements), len(circuit.constraints)])
             for (first, end), (_, statement) in zip(bounds, statements, strict=True):
                 source_line = statement.file, statement.line

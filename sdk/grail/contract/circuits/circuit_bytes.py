@@ -34,7 +34,9 @@ class CircuitBytes(Immutable):
     """Whether this user's compiler wrote the circuit, so that it is well-formed."""
 
     def __init__(self, r1cs: bytes, program: bytes) -> None:
-        self.r1cs, self.program, self._sizes = r1cs, program, (len(r1cs), len(program))
+        self.r1cs = r1cs
+        self.program = program
+        self._sizes = (len(r1cs), len(program))
 
     @cached_property
     def short(self) -> compact.ShortCircuit:
@@ -176,7 +178,8 @@ class ShortBytes(CircuitBytes):
     def __init__(
         self, parts: list[bytes], program: bytes | compact.Folded, sizes: Sequence[int]
     ) -> None:
-        self._parts, self._sizes = parts, (sizes[0], sizes[1])
+        self._parts = parts
+        self._sizes = (sizes[0], sizes[1])
         self.folded = compact.Folded.of(program) if isinstance(program, bytes) else program
 
     @property

@@ -100,7 +100,8 @@ class ExpansionBudget:
     """Counts the bytes and sums of untrusted circuits, before they are expanded."""
 
     def __init__(self) -> None:
-        self._bytes, self._sums = (0, 0), 0
+        self._bytes = (0, 0)
+        self._sums = 0
 
     def measure_circuit(self, parts: Sequence[bytes], program: bytes | Folded) -> tuple[int, int]:
         """Return the sizes of a circuit when expanded. Raises `TooLarge` and `DecodeError`."""
@@ -176,7 +177,9 @@ class _SumTable:
 
     def add(self, sums: Iterable[bytes]) -> None:
         """Add sums as they stand in an `.r1cs` file."""
-        distinct, uses, shift = self.distinct, list[int](), self.wire_shift
+        distinct = self.distinct
+        uses = list[int]()
+        shift = self.wire_shift
         seen: dict[bytes, tuple[int, int]] = {}
         for raw in sums:
             if raw not in seen:
@@ -240,7 +243,8 @@ def shorten_circuit(r1cs: bytes, program: bytes) -> ShortCircuit:
     """Return the short form of a circuit."""
     start = 24 + int.from_bytes(r1cs[16:24], "little") + 12  # the constraints are section 2
     end = start + int.from_bytes(r1cs[start - 8 : start], "little")
-    sums, offset = _SumTable(), start
+    sums = _SumTable()
+    offset = start
     while offset < end:
         batch: list[bytes] = []
         while offset < end and len(batch) < 1_000:
@@ -268,8 +272,12 @@ def shorten_blocks(r1cs: R1csFile, program: ProgramFile) -> ShortCircuit:
 
 def _iter_relative_program(file: ProgramFile) -> Iterator[bytes]:
     """Yield the short form of a program."""
-    program, first_result, routine_cache = file.program, file.first, dict[object, bytes]()
-    runs, bases, start = [*program.runs()], list[int](), _RELATIVE + first_result
+    program = file.program
+    first_result = file.first
+    routine_cache = dict[object, bytes]()
+    runs = [*program.runs()]
+    bases = list[int]()
+    start = _RELATIVE + first_result
     for span, call in runs:
         bases += range(start, start + span.stop - span.start)
         start += span.stop - span.start + (call.routine.length if call else 0)
@@ -284,7 +292,8 @@ def _iter_relative_program(file: ProgramFile) -> Iterator[bytes]:
         yield plain_operations[OPERATION.size * span.start : OPERATION.size * span.stop]
         if call is not None:
             if (key := (call.routine, call.distances)) not in routine_cache:
-                (mask, mirror), placed = _make_operand_mirror(call.routine), file.placed(call)
+                mask, mirror = _make_operand_mirror(call.routine)
+                placed = file.placed(call)
                 routine_cache[key] = call.routine.written(placed + mirror - 2 * (placed & mask))
             yield routine_cache[key]
     yield _pack_int32s([len(file.wires), *map(sub, file.wires, [0, *file.wires])])
@@ -293,7 +302,8 @@ def _iter_relative_program(file: ProgramFile) -> Iterator[bytes]:
 @lru_cache(maxsize=512)
 def _make_operand_mirror(routine: Routine) -> tuple[int, int]:
     """Return a mask for the operands that are results, and the number to subtract them from."""
-    mask, base = routine.ones * 0xFFFF_FFFF, _RELATIVE + ORIGIN
+    mask = routine.ones * 0xFFFF_FFFF
+    base = _RELATIVE + ORIGIN
     return mask, _pack_uniform_operands(range(base, base + routine.length)) & mask
 
 
@@ -304,7 +314,8 @@ def expand_r1cs(parts: Sequence[bytes], constraints: int | None = None) -> bytes
     """
     head, raw, uses, tail = parts
     if constraints is not None:
-        uses, tail = uses[: 24 * constraints], b""
+        uses = uses[: 24 * constraints]
+        tail = b""
     with _translate_decode_errors():
         return join_chunks(chain([head], _expand_sums(raw, uses), [tail]))
 
@@ -323,11 +334,9 @@ def _expand_sums(raw: bytes, uses: bytes) -> Iterator[bytes]:
     runs = [*pairwise([0, *islice(cuts, _MAX_RUNS), len(numbers)])]
     repeats = Counter(uses[8 * start : 8 * end] for start, end in runs)
     shiftable = [*map(_prepare_sum_for_shift, distinct)]
-    writers, base, capacity = (
-        dict[bytes, tuple[Callable[[int], bytes], int, int]](),
-        0,
-        _MAX_TEMPLATE_BYTES,
-    )
+    writers = dict[bytes, tuple[Callable[[int], bytes], int, int]]()
+    base = 0
+    capacity = _MAX_TEMPLATE_BYTES
 
     for start, end in runs:
         if (run := uses[8 * start : 8 * end]) in writers:
@@ -335,7 +344,9 @@ def _expand_sums(raw: bytes, uses: bytes) -> Iterator[bytes]:
             yield write(base - first)
             base += length
             continue
-        first, sums, repeats_often = base, list[bytes](), repeats[run] > 3
+        first = base
+        sums = list[bytes]()
+        repeats_often = repeats[run] > 3
         for number, step in struct.iter_unpack("<Ii", run):
             base += step
             normalized, increment, size = shiftable[number]
@@ -383,7 +394,8 @@ def expand_program(program: Folded) -> bytes:
 def _convert_registers(program: bytes, *, to_absolute: bool) -> bytes:
     """Make the registers of results relative to the operation that reads them, or absolute."""
     inputs, constants = struct.unpack_from("<II", program, 4)
-    first_result, start = inputs + constants, 16 + 32 * constants
+    first_result = inputs + constants
+    start = 16 + 32 * constants
     [count] = struct.unpack_from("<I", program, start - 4)
     end = start + OPERATION.size * count
     if end + 4 > len(program):
@@ -407,11 +419,10 @@ def _make_operands_absolute(raw: memoryview, first_result: int) -> Iterator[byte
     """Invert `_make_operands_relative`, for many operations at once as one large integer."""
     if _RELATIVE + first_result + len(raw) // OPERATION.size + _BATCH_SIZE >= 1 << 32:
         raise DecodeError("a circuit's program has too many registers")
-    ones, size = _pack_uniform_operands([1] * _BATCH_SIZE), OPERATION.size * _BATCH_SIZE
-    bases, sign_bits = (
-        _pack_uniform_operands(range(_BATCH_SIZE)) + (_RELATIVE + first_result) * ones,
-        ones << 31,
-    )
+    ones = _pack_uniform_operands([1] * _BATCH_SIZE)
+    size = OPERATION.size * _BATCH_SIZE
+    bases = _pack_uniform_operands(range(_BATCH_SIZE)) + (_RELATIVE + first_result) * ones
+    sign_bits = ones << 31
     for offset in range(0, len(raw), size):
         number = int.from_bytes(piece := raw[offset : offset + size], "little")
         mask = ((number & sign_bits) >> 31) * 0xFFFF_FFFF

@@ -78,7 +78,8 @@ class Forms:
         if size > _TRIM_THRESHOLD:
             release_free_memory()
         with _lock:
-            self._forms[key], _lru_sizes[entry] = value, size
+            self._forms[key] = value
+            _lru_sizes[entry] = size
         return value
 
     def clear(self) -> None:

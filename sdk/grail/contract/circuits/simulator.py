@@ -18,8 +18,10 @@ class SharingSimulator(groth16.Simulator):
     """
 
     def __init__(self, raw: CircuitBytes, vk: bytes, seed: bytes) -> None:
-        self._raw, self._publics = raw, range(1, (len(vk) - groth16.key_size(0)) // 32 + 1)
-        stub, one = Circuit(), Field.constant(1)
+        self._raw = raw
+        self._publics = range(1, (len(vk) - groth16.key_size(0)) // 32 + 1)
+        stub = Circuit()
+        one = Field.constant(1)
         for wire in self._publics:
             stub.public(str(wire))
         stub.enforce(one, one, one)  # an `.r1cs` file needs at least one constraint

@@ -28,7 +28,9 @@ class SlicedBytes(CircuitBytes):
     def __init__(
         self, circuit: CircuitBytes, wires: Collection[int], constraints: Collection[int]
     ) -> None:
-        self._whole, self._wires, self._constraints = circuit, wires, constraints
+        self._whole = circuit
+        self._wires = wires
+        self._constraints = constraints
 
     @cached_property
     def digest(self) -> bytes:

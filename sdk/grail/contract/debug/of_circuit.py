@@ -56,13 +56,15 @@ class CircuitCallRecorder:
         foreign_coins: Mapping[str, Any] | None = None,
         resolver: ReplayResolver | None = None,
     ) -> None:
-        self._chain, self._foreign_coins, self._resolver = (
-            chain,
-            foreign_coins or {},
-            resolver or ReplayResolver({}, {}),
-        )
-        self._description, self._method, self._facts = description, method, facts
-        self._private, self._trees, self._app = private, trees, app
+        self._chain = chain
+        self._foreign_coins = foreign_coins or {}
+        self._resolver = resolver or ReplayResolver({}, {})
+        self._description = description
+        self._method = method
+        self._facts = facts
+        self._private = private
+        self._trees = trees
+        self._app = app
         self._refs: tuple[AppRef, ...] = (OWN, *description.tokens)
         self._kind_counts: Counter[int] = Counter()
         self._input_coins: list[CoinNumbers] = []
@@ -79,7 +81,9 @@ class CircuitCallRecorder:
 
     def record_acceptance(self, outcome: Outcome) -> Recorded:
         """Return the record of the call. Raises `AmountTooLarge`."""
-        path, trees, plain_app = outcome.way, self._trees, self._description.python
+        path = outcome.way
+        trees = self._trees
+        plain_app = self._description.python
         outputs = [
             (
                 c.kind,
@@ -122,7 +126,8 @@ class CircuitCallRecorder:
         call.around = self._build_call_context(
             has_maps=any(use.accesses for use in path.links.uses)
         )
-        journal, answer = self._description.journal, path.answer
+        journal = self._description.journal
+        answer = path.answer
         entries = journal.read(outputs[0][1]) if journal and self._method.is_action else []
         call.effects = Effects(
             self._input_coins,
@@ -153,7 +158,8 @@ class CircuitCallRecorder:
         return join_field_pieces(self._description.coins[kind].means, stored_values)
 
     def _build_call_context(self, *, has_maps: bool) -> CallContext | None:
-        plain_app, chain = self._description.python, self._chain
+        plain_app = self._description.python
+        chain = self._chain
         if plain_app is None or chain is None:
             return None
         needs_own_ids = self._description.identity or self._description.any_token
@@ -230,7 +236,9 @@ class CircuitCallRecorder:
         ]
 
     def _build_record(self, maps: Sequence[Mapping[Numbers, Numbers]]) -> Recorded:
-        description, facts, name = self._description, self._facts, self._method.name
+        description = self._description
+        facts = self._facts
+        name = self._method.name
         self._kind_counts.clear()
         self._input_coins = []
         main_utxo = None if name == DEPLOY else self._read_next_coin(0)
@@ -271,7 +279,8 @@ class CircuitCallRecorder:
 
     def _read_next_coin(self, kind: int) -> CoinNumbers:
         """Return the next coin of this kind that the call takes."""
-        facts, position = self._facts, (IN, kind, self._kind_counts[kind])
+        facts = self._facts
+        position = (IN, kind, self._kind_counts[kind])
         self._kind_counts[kind] += 1
         count = len(self._description.coins[kind].fields)
         fields = self._join_field_limbs(
@@ -291,11 +300,13 @@ class CircuitCallRecorder:
     def _read_escrows(self, term_count: int) -> list[CoinNumbers]:
         """Return the escrows. Each row has a flag, sats and units with their payouts, and terms."""
         tokens = self._description.tokens
-        rows_fact, width = Fact(Name.ROWS, tokens), 3 + 2 * len(tokens) + term_count
+        rows_fact = Fact(Name.ROWS, tokens)
+        width = 3 + 2 * len(tokens) + term_count
         escrows: list[CoinNumbers] = []
         for start in range(1, 1 + width * self._facts[rows_fact, 0], width):
             _, sats, _, *rest = (self._facts.get((rows_fact, start + i), 0) for i in range(width))
-            units, fields = rest[: 2 * len(tokens) : 2], rest[2 * len(tokens) :]
+            units = rest[: 2 * len(tokens) : 2]
+            fields = rest[2 * len(tokens) :]
             escrows.append((ESCROW, tuple(fields), (0, *units, sats - CARRIER)))
         return escrows
 

@@ -30,7 +30,8 @@ def read_call_context(
     apps = {}
     for field_index, other in chain.peers.items():
         field, _ = chain.description.coins[0].fields[field_index]
-        plain, main_utxo = app.others[field], _to_plain_coin(other, other.pool)
+        plain = app.others[field]
+        main_utxo = _to_plain_coin(other, other.pool)
         main_utxo = main_utxo._replace(
             fields=main_utxo.fields[: len(plain.kinds[0].names)]
         )  # without the journal

@@ -81,11 +81,9 @@ class Guard:
         if not call.shows or call.is_looking:
             return None
         source_line = debug_code.__code__.co_filename, debug_code.__code__.co_firstlineno
-        variables, calls_before, collected_before = (
-            _snapshot_mutable_variables(debug_code),
-            call.called,
-            call.collected,
-        )
+        variables = _snapshot_mutable_variables(debug_code)
+        calls_before = call.called
+        collected_before = call.collected
         call.check_print_purity(debug_code)
         with _discard_debug_reads(call):
             try:
@@ -156,12 +154,14 @@ def _snapshot_mutable_variables(debug_code: Any) -> list[tuple[str, Any, list[An
 def _discard_debug_reads(call: Any) -> Iterator[None]:
     """Undo what reads in this block record in a call, such as `tx.blocks_since_last` does."""
     reads = [(entries, {**entries._reads}) for entries in call.maps]  # noqa: SLF001 -- public names belong to the app's methods
-    reads_sender, last_block = call.reads_sender, call.pool.last_block
+    reads_sender = call.reads_sender
+    last_block = call.pool.last_block
     call.is_looking = True
     try:
         yield
     finally:
-        call.is_looking, call.reads_sender = False, reads_sender
+        call.is_looking = False
+        call.reads_sender = reads_sender
         call._set(call.pool, "last_block", last_block)  # noqa: SLF001
         for entries, saved_reads in reads:
             entries._reads = saved_reads  # noqa: SLF001
@@ -237,7 +237,8 @@ def _guard_functions(functions: Iterable[FunctionType], callees: Iterable[Functi
         [get_original_code(candidate.__code__) for candidate in callees]
     )
     for function in printing_functions:
-        code, old_guard = get_original_code(function.__code__), find_print_guard(function.__code__)
+        code = get_original_code(function.__code__)
+        old_guard = find_print_guard(function.__code__)
         if old_guard is None or old_guard.effects != effects:
             function.__code__ = _recompile_with_guards(
                 code, code.co_filename, read_file_source(code), effects
@@ -350,7 +351,8 @@ class DebugCodeTransformer(ast.NodeTransformer):
     """Finds and guards the debug code in the syntax tree of one function."""
 
     def __init__(self, tree: source.FunctionNode, effects: Effects) -> None:
-        self._tree, self._effects = tree, effects
+        self._tree = tree
+        self._effects = effects
         local_names = {n.arg for n in ast.walk(tree) if isinstance(n, ast.arg)}
         local_names |= {n.id for n in _iter_name_nodes(tree) if isinstance(n.ctx, ast.Store)}
         self._names = DEBUG_FUNCTIONS - local_names - effects.changing

@@ -60,10 +60,8 @@ class Effects(NamedTuple):
             return (), self
         sides = self.before, self.after
         inputs, outputs = ([(*coin[:2], movements.holds(coin)) for coin in side] for side in sides)
-        payments, receipts = (
-            movements.paid(self.paid),
-            [(movements.get_index(place), n) for place, n in self.received],
-        )
+        payments = movements.paid(self.paid)
+        receipts = [(movements.get_index(place), n) for place, n in self.received]
         return movements.tokens, self._replace(
             before=inputs, after=outputs, paid=payments, received=receipts
         )
@@ -203,7 +201,8 @@ def record_call_inputs(tx: Any) -> Recorded:
     )
     if tx.around is None:
         return Recorded(*record_fields)
-    runs, resolver = [*_walk_nested_calls(tx)], ReplayResolver({}, {})
+    runs = [*_walk_nested_calls(tx)]
+    resolver = ReplayResolver({}, {})
     for resolved_app in (other for run in (tx, *(run for _, run in runs)) for other in run.met):
         if resolved_app.new is None:
             resolver.apps[resolved_app.around.token] = _snapshot_app(resolved_app, runs, resolver)

@@ -120,7 +120,8 @@ class StatementRecorder:
         self.statements: list[ExecutedStatement] = []
         self.failed: list[ExecutedStatement] = []
         self._frames: list[_RecordedFrame] = []
-        self.hides_all, self._hidden_reads = hides_all, 0
+        self.hides_all = hides_all
+        self._hidden_reads = 0
         self._names: set[str] = set()
         self._hidden_objects: dict[int, object] = {}
 
@@ -183,8 +184,10 @@ class StatementRecorder:
     def end(self, value: object) -> None:
         """Record the value of the innermost open expression."""
         current = self._frames[-1]
-        operand, statement = current.open.pop(), current.statements[-1]
-        expression, node = operand.of, operand.of.node
+        operand = current.open.pop()
+        statement = current.statements[-1]
+        expression = operand.of
+        node = operand.of.node
         self._hidden_reads += self._is_hidden(value)
         if isinstance(value, _MUTABLE_TYPES) or _has_call_to(statement.node, "setattr"):
             current.mutable_values += [value, value.items] if isinstance(value, Cells) else [value]
@@ -373,7 +376,8 @@ class _Probes:
 @lru_cache(512)
 def compile_with_probes(code: CodeType, _file: str, text: str) -> CodeType | None:
     """Return a function's code with probes, or None if `text`, its file, lacks its source."""
-    guard, probes = printing.find_print_guard(code), _Probes()
+    guard = printing.find_print_guard(code)
+    probes = _Probes()
 
     def insert_probes(tree: ast.FunctionDef) -> None:
         transformer = None if guard is None else printing.DebugCodeTransformer(tree, guard.effects)
@@ -392,7 +396,8 @@ class _ProbeInserter:
     """Inserts probes into a syntax tree. The nodes that the probes report stay unchanged."""
 
     def __init__(self, probes: _Probes, text: str, skipped: set[ast.AST]) -> None:
-        self._probes, self._skipped_nodes = probes, skipped
+        self._probes = probes
+        self._skipped_nodes = skipped
         self._lines = [line.encode() for line in text.split("\n")]
 
     def instrument_function(self, tree: ast.FunctionDef) -> None:
@@ -424,10 +429,8 @@ class _ProbeInserter:
     def _instrument_statement(self, node: ast.stmt, indent: int) -> list[ast.stmt]:
         if node in self._skipped_nodes or isinstance(node, ast.Nonlocal):
             return [node]
-        prologue, index = (
-            self._build_statement_probe(node, indent),
-            len(self._probes.statements) - 1,
-        )
+        prologue = self._build_statement_probe(node, indent)
+        index = len(self._probes.statements) - 1
         if isinstance(node, ast.FunctionDef):
             self.instrument_function(inner := copy.copy(node))
             return [*prologue, inner]

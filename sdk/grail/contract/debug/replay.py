@@ -57,10 +57,12 @@ class CallReplay:
 
     def __init__(self, call: Recorded, app: Any) -> None:
         """`app` is the `PlainApp` that makes this replay."""
-        self._call, self._app = call, app
+        self._call = call
+        self._app = app
 
     def _execute_call(self, *, with_prints: bool) -> Refusal | None:
-        call, app = self._call, self._app
+        call = self._call
+        app = self._app
         if call.pool is None:
             main_utxo = app.build_initial_utxo(call.arguments, call.height)
         else:  # without the journal's fields
@@ -105,11 +107,9 @@ class CallReplay:
 
     def _redact_traceback(self, step: TracebackType) -> list[TracebackType]:
         """Keep at most the action's frame, because pytest prints each frame's arguments."""
-        code, frame_locals, display_values = (
-            step.tb_frame.f_code,
-            step.tb_frame.f_locals,
-            self._format_locals(step),
-        )
+        code = step.tb_frame.f_code
+        frame_locals = step.tb_frame.f_locals
+        display_values = self._format_locals(step)
         names = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
         for argument in map(frame_locals.get, names):
             for coin in argument if isinstance(argument, tuple) else [argument]:
@@ -207,10 +207,8 @@ class CallReplay:
             return replayed_rejection.words
         if not run.failed:
             return name + colon + (".." if name else re.sub(r"\d[\d,_]*", "..", text))
-        nodes, module_globals = (
-            [statement.node for statement in run.failed],
-            run.failed[-1].frame.f_globals,
-        )
+        nodes = [statement.node for statement in run.failed]
+        module_globals = run.failed[-1].frame.f_globals
         return name + colon + redact_message_values(text, nodes, module_globals)
 
     def fill_message(self, error: Unsatisfied) -> None:

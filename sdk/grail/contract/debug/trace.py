@@ -118,7 +118,8 @@ class CallTrace(Renderable):
         yield "payments and events" if self.events else "payments", ("", ""), results
 
     def _truncate_lines(self) -> list[Line]:
-        lines, half = [*self.lines], MAX_LINES // 2
+        lines = [*self.lines]
+        half = MAX_LINES // 2
         if len(lines) <= MAX_LINES:
             return lines
         gap = lines[half]._replace(code=f".. {len(lines) - MAX_LINES:,} more lines", values="")
@@ -230,13 +231,16 @@ class CallTraceBuilder:
     """Makes the traces of one app's calls. `name` is the app's, and that of its own token."""
 
     def __init__(self, description: Description, name: str, name_of: NameLookup) -> None:
-        self._description, self._name, self._name_of = description, name, name_of
+        self._description = description
+        self._name = name
+        self._name_of = name_of
 
     def build_trace(
         self, call: Recorded, rejection: str = "", no_lines_reason: str = ""
     ) -> CallTrace:
         """Return a call's trace. `rejection` is the error's message, if the app rejected it."""
-        effects, run = call.effects, call.replay.run if call.replay else None
+        effects = call.effects
+        run = call.replay.run if call.replay else None
         lines = [_build_trace_line(statement) for statement in run.statements] if run else []
         if not lines and call.python is None:
             no_lines_reason = (
@@ -366,7 +370,8 @@ class CallTraceBuilder:
     def _decode_coin(self, coin: CoinNumbers | None, tokens: Sequence[str]) -> dict[str, Value]:
         if coin is None:
             return {}
-        coin_class, values = self._get_coin_class(coin), dict[str, Value]()
+        coin_class = self._get_coin_class(coin)
+        values = dict[str, Value]()
         fields = zip(coin_class.fields, coin_class.types, coin_class.lists, coin[1], strict=False)
         for (name, _), type_, list_name, number in fields:
             if not isinstance(type_, Internal) and not (coin[0] < 0 and name == "mark"):
@@ -378,7 +383,8 @@ class CallTraceBuilder:
         self, effects: Effects, *, hides_reads: bool
     ) -> tuple[dict[str, Value], dict[str, Change]]:
         """Return map reads and writes. Writes are public, but a read may reveal a secret key."""
-        read_values, changes = dict[str, Value](), dict[str, Change]()
+        read_values = dict[str, Value]()
+        changes = dict[str, Change]()
         maps = zip(self._description.maps, effects.reads, effects.writes, strict=False)
         for shape, reads, writes in maps:
             for key, old in reads.items():
@@ -449,10 +455,8 @@ def _iter_coins(arguments: Any) -> Iterator[CoinNumbers]:
 
 
 def _build_trace_line(statement: ExecutedStatement) -> Line:
-    node, operands = (
-        statement.node,
-        [operand for operand in statement.operands if operand.value is not None],
-    )
+    node = statement.node
+    operands = [operand for operand in statement.operands if operand.value is not None]
     value_texts = [
         f"{o.of.text} = {_format_with_rounding(o, statement)}" for o in operands if o.of.is_result
     ]

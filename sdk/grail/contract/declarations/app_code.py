@@ -49,7 +49,8 @@ class AppCode:
 
     def __init__(self, app: type, coins: Sequence[type], inherited: Collection[str]) -> None:
         """`inherited` has the attributes that every app inherits, except the hooks."""
-        self.app, self.classes = app, (app, *coins)
+        self.app = app
+        self.classes = (app, *coins)
         self.named = self._find_named_functions(inherited)
         self._walk = _ReferenceWalk(self).run([*self.named, *self.classes])
         self.functions = self._walk.functions
@@ -206,7 +207,8 @@ class _ReferenceWalk:
     """Follows what functions use. A class's member is followed once some function names it."""
 
     def __init__(self, code: AppCode, *, follows_all_members: bool = False) -> None:
-        self._code, self._follows_all_members = code, follows_all_members
+        self._code = code
+        self._follows_all_members = follows_all_members
         self._modules = source.find_defining_modules(code.classes)
         self._pending: list[Any] = []
         self._unreferenced: list[tuple[str, object]] = []
@@ -222,7 +224,8 @@ class _ReferenceWalk:
     def run(self, roots: Sequence[object]) -> _ReferenceWalk:
         self._pending += roots
         while self._pending:
-            values, self._pending = self._pending, []
+            values = self._pending
+            self._pending = []
             for value in values:
                 if type(value) is str:
                     self.strings.add(value)
@@ -234,7 +237,8 @@ class _ReferenceWalk:
 
     def _pop_referenced_members(self) -> Iterator[object]:
         self.attributes |= self.strings if self.has_lookup else set()
-        members, self._unreferenced = self._unreferenced, []
+        members = self._unreferenced
+        self._unreferenced = []
         for name, member in members:
             if name in self.attributes:
                 yield member
@@ -328,7 +332,8 @@ class _ReferenceWalk:
 
     def _iter_annotation_classes(self, annotated: object, scope: dict[str, Any]) -> Iterator[type]:
         """Yield the classes in annotations, such as those of a map's values or of a message."""
-        hints, names = [*get_own_annotations(annotated).values()], set[str]()
+        hints = [*get_own_annotations(annotated).values()]
+        names = set[str]()
         for hint in hints:
             if isinstance(text := getattr(hint, "__forward_arg__", hint), str):
                 for dotted in sorted({*re.findall(r"[\w.]+", text)} - names):

@@ -92,7 +92,8 @@ def build_list_type(
             f"an enum, a record, or a tuple of 2 to {MAX_PARTS} of these: list[tuple[Owner, U64]]",
         )
     length = lengths[-1] if lengths else Length(1, 8)
-    minimum, maximum = length.least, length.least if length.most is None else length.most
+    minimum = length.least
+    maximum = length.least if length.most is None else length.most
     are_integers = type(minimum) is int and type(maximum) is int
     if not (are_integers and 0 <= minimum <= maximum and 0 < maximum <= MAX_ITEMS):
         raise InvalidInput(

@@ -42,10 +42,8 @@ def given_defaults(
 ) -> dict[str, int]:
     """Return the default values of parameters. Raises `InvalidInput` for an unsupported default."""
     function = inspect.unwrap(method)
-    names, default_values = (
-        names_of(method)[: function.__code__.co_argcount],
-        function.__defaults__ or (),
-    )
+    names = names_of(method)[: function.__code__.co_argcount]
+    default_values = function.__defaults__ or ()
     positional = dict(zip(names[len(names) - len(default_values) :], default_values, strict=True))
     defaults: dict[str, int] = {}
     for name, value in (positional | (function.__kwdefaults__ or {})).items():

@@ -70,7 +70,8 @@ def _unwrap_aliases(hint: Any) -> Any:
         return _unwrap_aliases(hint.__supertype__)
     if type(hint).__name__ == "TypeAliasType":  # the statement `type` of Python 3.12
         return _unwrap_aliases(hint.__value__)
-    origin, parts = typing.get_origin(hint), typing.get_args(hint)
+    origin = typing.get_origin(hint)
+    parts = typing.get_args(hint)
     if origin is typing.Final:
         return _unwrap_aliases(parts[0])
     unwrapped = tuple(map(_unwrap_aliases, parts))
@@ -100,7 +101,8 @@ def _resolve_sized_texts(hint: Any) -> Any:
 def _evaluate_annotations(
     annotated: object, globalns: dict[str, Any] | None, localns: Mapping[str, Any] | None
 ) -> dict[str, Any]:
-    package, sdk_names = sys.modules["grail"], dict[str, Any]()
+    package = sys.modules["grail"]
+    sdk_names = dict[str, Any]()
     while True:
         try:
             return typing.get_type_hints(annotated, globalns, localns, include_extras=True)
@@ -121,7 +123,8 @@ def _evaluate_annotations(
 
 def _make_unknown_name_error(annotated: object, error: NameError | AttributeError) -> InvalidInput:
     """Return the error for an unknown name in a quoted or postponed annotation."""
-    name, label = error.name or "", getattr(annotated, "__name__", "an annotation")
+    name = error.name or ""
+    label = getattr(annotated, "__name__", "an annotation")
     fields = (
         field
         for base in reversed(getattr(annotated, "__mro__", ()))

@@ -41,10 +41,8 @@ def check_description(app: Description) -> None:
 
 
 def _check_hidden_fields(app: Description) -> None:
-    main_utxo, hidden = (
-        app.coins[0],
-        dict.fromkeys(app.journal.fields if app.journal else (), JOURNAL),
-    )
+    main_utxo = app.coins[0]
+    hidden = dict.fromkeys(app.journal.fields if app.journal else (), JOURNAL)
     hidden |= dict.fromkeys(identity.FIELDS, IDENTITY)
     for shape in app.maps:
         hidden |= {shape.root_field: ROOT, shape.size_field: SIZE}

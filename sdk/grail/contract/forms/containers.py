@@ -36,7 +36,8 @@ class _PackedCell:
     write: Callable[[Any, str], None]
 
     def value(self) -> Any:
-        stored, record = self.read(), find_mutable_record(self.form)
+        stored = self.read()
+        record = find_mutable_record(self.form)
         if record is None:
             return unpack_value(stored, self.name)
         is_none = record is not self.form and stored.is_none()
@@ -149,10 +150,13 @@ class PackedList(MutableSequence[Any]):
     """The value of a `PackedListField`."""
 
     def __init__(self, field: PackedListField, items: Any) -> None:
-        self._of, self._items = field, items
+        self._of = field
+        self._items = items
 
     def _make_cell(self, index: Any) -> _PackedCell:
-        field, items, key = self._of, self._items, []
+        field = self._of
+        items = self._items
+        key = []
         if find_mutable_record(field.form):
             items[index]  # refuses an index outside the list
             key = runs.to_stored_elements(
@@ -277,7 +281,9 @@ class FormedMap:
     def __init__(
         self, declaration: Declared, entries: Any, outer_key: tuple[Any, ...] = ()
     ) -> None:
-        self._of, self._entries, self._outer_key = declaration, entries, outer_key
+        self._of = declaration
+        self._entries = entries
+        self._outer_key = outer_key
         self._key_end = next(end for end in declaration.shape.levels if end > len(outer_key))
         self._is_from_get = False
         self._has_maps = self._key_end < len(declaration.keys)
@@ -305,7 +311,8 @@ class FormedMap:
         )
 
     def _locate_entry(self, flat_key: Any) -> _RecordEntry | _PackedCell | None:
-        declaration, entries = self._of, self._entries
+        declaration = self._of
+        entries = self._entries
         if declaration.form is None and (
             declaration.record or not issubclass(declaration.values[0], Packed)
         ):
@@ -369,7 +376,8 @@ class FormedMap:
             inner = self[key]
             inner._is_from_get = True
             return inner
-        flat_key, declaration = self._flatten_key(key, "look for"), self._of
+        flat_key = self._flatten_key(key, "look for")
+        declaration = self._of
         is_number = type(default) is not bool and isinstance(default, int | Number)
         if is_number and not declaration.record and issubclass(declaration.values[0], Number):
             return self._entries.get(flat_key, default)

@@ -329,7 +329,8 @@ def _build_enum_class(enum: type[Enum], names: tuple[str, ...]) -> type[Choice]:
     def reject_enum(problem: str, hint: str) -> NoReturn:
         raise InvalidInput(f"the enum {enum.__name__} {problem}", hint=hint)
 
-    is_flag, members = issubclass(enum, Flag), [*enum]
+    is_flag = issubclass(enum, Flag)
+    members = [*enum]
     if (
         not members
         or len(names) > MAX_MEMBERS

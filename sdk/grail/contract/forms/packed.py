@@ -118,7 +118,8 @@ class Packed(Split):
 
     def is_none(self) -> bool:
         """Branch on whether an `X | None` is None; once on an execution path."""
-        is_set, flow = Condition(Bool(self.pieces[0])), current_flow.get()
+        is_set = Condition(Bool(self.pieces[0]))
+        flow = current_flow.get()
         if flow is None or is_set.element.is_constant:
             return not _compute_once(is_set.element, "is set", lambda: bool(is_set))
         reason = f"a {self.ABI.written}, unlike a value such as 0, NOBODY or a member EMPTY"
@@ -141,7 +142,8 @@ class PlainPacked:
 
     def read_parts(self, _name: str = "") -> list[Any]:
         """Return the parts, as `Packed.read_parts` does."""
-        types, numbers = current_plain_call.get().types, self.form.ABI.numbers(self.number)
+        types = current_plain_call.get().types
+        numbers = self.form.ABI.numbers(self.number)
         return [types[t].read(n) for t, n in zip(self.form.PARTS.values(), numbers, strict=True)]
 
     def with_part(self, name: str, value: object) -> PlainPacked:
@@ -187,7 +189,8 @@ def unpack_value(value: Any, name: str = "", *, is_argument: bool = False) -> An
 
 def _run_post_init(packed_class: Any, record: Any) -> None:
     """Run `__post_init__`. It has also run for the caller, so it must change nothing."""
-    before, post_init = packed_class.parts_of(record), record.__post_init__
+    before = packed_class.parts_of(record)
+    post_init = record.__post_init__
     if current_plain_call.get() is None:
         current_traced_call.get().invoke(current_traced_call.get().plan, post_init)
     else:
@@ -319,10 +322,8 @@ def _resolve_record_type(hint: Any, classes: Mapping[object, Any]) -> type[Packe
     if hint in _records_in_progress.get():
         raise InvalidInput(f"a {hint.__name__} contains itself", hint="keep a key of a map instead")
     names = getattr(hint, "_fields", None) or [field.name for field in dataclasses.fields(hint)]
-    hints, token = (
-        resolve_type_hints(hint),
-        _records_in_progress.set((*_records_in_progress.get(), hint)),
-    )
+    hints = resolve_type_hints(hint)
+    token = _records_in_progress.set((*_records_in_progress.get(), hint))
     try:
         parts = {
             n: _resolve_part_type(f"{hint.__name__}.{n}", hints.get(n), classes) for n in names

@@ -108,7 +108,8 @@ class RecordTracker:
         write: Callable[[], None],
     ) -> None:
         """Store a record at a location by calling `write`. With None, empty the location."""
-        tracked, flow = self._tracked.get(id(record)), current_flow.get()
+        tracked = self._tracked.get(id(record))
+        flow = current_flow.get()
         if (
             flow is not None
             and record is not None
@@ -148,7 +149,8 @@ class RecordTracker:
             misused(
                 message, f"use one of {', '.join(tracked.form.PARTS)}, or declare it in the class"
             )
-        value, identity = runs.convert_for_field(type_, value), [tracked.slot.identity]
+        value = runs.convert_for_field(type_, value)
+        identity = [tracked.slot.identity]
         for other in self._tracked.values():
             if other.form.ABI == tracked.form.ABI:
                 condition = _logical_and(

@@ -57,7 +57,8 @@ def count_traced_characters(text: Field, width: int = ID_BITS) -> Field:
     """Count a string's characters in a circuit, as `_count_characters` does."""
     if text.is_constant:
         return Field.constant(_count_characters(text.value))
-    circuit, count = existing_circuit(text), Field.constant(0)
+    circuit = existing_circuit(text)
+    count = Field.constant(0)
     with circuit.statement(NO_TEXT):
         bits = decompose(text, width)
         for offset in range(0, width, 8):

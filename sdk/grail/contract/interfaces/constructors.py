@@ -20,7 +20,8 @@ def given_to(app: Pooled) -> dict[str, object]:
 
     Raises `InvalidInput` if `__init__` has assigned a field whose first value the class fixes.
     """
-    values, app_class = dict(vars(app).get("_given", {})), type(app)
+    values = dict(vars(app).get("_given", {}))
+    app_class = type(app)
     for name, value in vars(app).items() if Correction.WHOLE_CLASS.applies else ():
         default = inspect.getattr_static(app_class, name, ABSENT)
         default = [*default.start] if isinstance(default, Several) else default

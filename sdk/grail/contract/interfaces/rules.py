@@ -57,10 +57,8 @@ class Invoking(Pending):
     def of(cls, app: Any, name: str, args: Sequence[object], kwargs: Mapping[str, Any]) -> Invoking:
         """Bind the arguments of an action. Raises `InvalidInput`."""
         declared = type(app).OF
-        signature, arguments = (
-            get_action_signature(declared, name),
-            bind_arguments(declared, name, args, kwargs),
-        )
+        signature = get_action_signature(declared, name)
+        arguments = bind_arguments(declared, name, args, kwargs)
         values = {parameter: value for parameter, (_, value) in arguments.items()}
         return cls(declared.__name__, name, values, location.app_line(), app, signature)
 
@@ -101,14 +99,16 @@ def bind_deploy_arguments(
     app: type[Pooled], child: object, kwargs: Mapping[str, object]
 ) -> tuple[dict[str, tuple[Any, Any]], dict[str, tuple[Any, Any]]]:
     """Return the type and the value of each open field of a child, and of `start`'s parameters."""
-    label, arguments = f"{DEPLOY} of {app.__name__}", dict(kwargs)
+    label = f"{DEPLOY} of {app.__name__}"
+    arguments = dict(kwargs)
     for name, value in given_to(child).items() if isinstance(child, Pooled) else ():
         if arguments.setdefault(name, value) is not value:
             misused(f"{label}: {name} is given twice", "give it once")
     for name, list_field in several_of(app).items():
         arguments |= list_field.map_to_field_names(arguments.pop(name)) if name in arguments else {}
     fields = {n: type_ for n, type_ in fields_of(app).items() if n not in defaults_of(app)}
-    (hints, defaults), start_types = _inspect_start(cast(type, app), app.start), {}
+    hints, defaults = _inspect_start(cast(type, app), app.start)
+    start_types = {}
     for name, hint in hints:
         if hint not in FIELD_CLASSES:
             misused(
@@ -116,7 +116,8 @@ def bind_deploy_arguments(
                 "let `start` take single values, such as U64, Owner or Token",
             )
         start_types[name] = FIELD_CLASSES[hint]
-    required, arguments = fields | start_types, defaults | arguments
+    required = fields | start_types
+    arguments = defaults | arguments
     if fixed := sorted((arguments.keys() - required.keys()) & defaults_of(app).keys()):
         misused(
             f"{label}: {fixed[0]} has its first value in the class",

@@ -124,7 +124,8 @@ def get_interface_actions(declared: type) -> dict[str, ActionSignature]:
 
 
 def _read_signature(declared: Any, method: Callable[..., object]) -> ActionSignature:
-    name, parameter_hints = method.__name__, dict(parameters(method, declared))
+    name = method.__name__
+    parameter_hints = dict(parameters(method, declared))
     hint = SimpleNamespace(__annotations__={"return": get_own_annotations(method).get("return")})
     namespace = inspect.unwrap(method).__globals__
     result = resolve_type_hints(
@@ -169,7 +170,8 @@ def _split_return_type(hint: Any) -> tuple[Sequence[Any], Any]:
 
 
 def _check_implements(app: Any, interface: type, expected: ActionSignature) -> None:
-    method, label = getattr(app, expected.name), f"{interface.__name__}.{expected.name}"
+    method = getattr(app, expected.name)
+    label = f"{interface.__name__}.{expected.name}"
     if method is getattr(interface, expected.name) or expected.name not in actions_of(app):
         raise InvalidInput(
             f"{app.__name__} does not implement {label}",

@@ -118,10 +118,14 @@ class ZkeyProver:
     """
 
     def __init__(self, action: str, raw: bytes, r1cs: bytes, program: bytes) -> None:
-        self._action, self._r1cs, self._program = action, r1cs, program
-        self._key, info = Zkey(raw), native.r1cs_info(r1cs)
+        self._action = action
+        self._r1cs = r1cs
+        self._program = program
+        self._key = Zkey(raw)
+        info = native.r1cs_info(r1cs)
         self.vk = self._key.vk
-        actual, expected = (self._key.wires, self._key.publics), (info.wires, info.publics)
+        actual = (self._key.wires, self._key.publics)
+        expected = (info.wires, info.publics)
         if actual != expected or self._key.domain <= info.constraints:
             raise Incorrect(
                 f"{action}: got a {self._key}, expected one for this circuit, which has "

@@ -75,7 +75,8 @@ def _compute_power_of_two(bits: object, operator: str, require_below: RequireBel
     if _is_constant_int(bits) or isinstance(bits, float):
         return 1 << _require_constant_exponent(bits, operator)
     rest = require_below(bits, 1 << SHIFT_BITS, f"the shift of `{operator}` is too large")
-    rest, result = rest % (1 << SHIFT_BITS), 1
+    rest = rest % (1 << SHIFT_BITS)
+    result = 1
     for index in range(SHIFT_BITS):
         rest, bit = divmod(rest, 2)
         result *= bit * ((1 << (1 << index)) - 1) + 1

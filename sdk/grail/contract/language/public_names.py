@@ -55,7 +55,8 @@ def format_python_error(error: Exception) -> str:
 
 def described(value: object) -> str:
     """Describe a value for an error: the type of an app's value, or the constant itself."""
-    class_, name = type(value), type_name(type(value))
+    class_ = type(value)
+    name = type_name(type(value))
     if name == "tx":
         return name
     if class_.__module__.startswith("grail.contract.") or hasattr(class_, "holds"):

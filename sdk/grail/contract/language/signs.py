@@ -156,7 +156,8 @@ def _can_be_negative(circuit: Circuit, input_count: int, left: Field, right: Fie
     if (goal := next(matches, None)) is None:
         return False
     rng, program, r1cs = Random(0), circuit.program(), circuit.r1cs()  # noqa: S311 -- no secret
-    best, furthest = [1] * input_count, -1
+    best = [1] * input_count
+    furthest = -1
     for _ in range(min(_MAX_TRIES, _MAX_WORK // len(circuit.constraints))):
         candidate = [*best]
         for index in rng.choices(range(input_count), k=2):
@@ -170,7 +171,8 @@ def _can_be_negative(circuit: Circuit, input_count: int, left: Field, right: Fie
         if progress == goal and _evaluate_field(left, witness) < _evaluate_field(right, witness):
             return True
         if progress >= furthest:
-            best, furthest = candidate, progress
+            best = candidate
+            furthest = progress
     return False
 
 

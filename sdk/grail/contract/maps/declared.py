@@ -57,7 +57,8 @@ class _Default:
                 f"got {entries!r:.40}, but a map starts empty, or is given at the deployment",
                 hint="write Map(capacity=500), or Map(..., capacity=500) and give it to deploy",
             )
-        self.is_given, self.removes = entries is ..., removes
+        self.is_given = entries is ...
+        self.removes = removes
         if type(capacity) is not int or not 1 <= capacity <= MAX_CAPACITY:
             raise InvalidInput(f"capacity: got {capacity!r:.40}, expected 1 to {MAX_CAPACITY:,}")
         self.depth = -(-capacity.bit_length() // LEVEL_BITS)
@@ -219,7 +220,8 @@ def declared(
         return None
     levels, value = _split_nested_keys(what, hint)
     keys = [type_ for level in levels for type_ in level]
-    is_set, value = value is None, value or bool
+    is_set = value is None
+    value = value or bool
     record = value if isinstance(value, type) and hasattr(value, "_fields") else None
     values = resolve_type_hints(record) if record else {"value": value}
     if record and [*values] != [*record._fields]:
@@ -228,7 +230,8 @@ def declared(
     packed_class = classes.get(value) if has_packed or is_dataclass(value) else None
     if packed_class is not None:
         hints = resolve_type_hints(value)
-        record, values = packed_class.ROW, {name: hints[name] for name in packed_class.PARTS}
+        record = packed_class.ROW
+        values = {name: hints[name] for name in packed_class.PARTS}
     if len(keys) > MAX_PARTS or not 0 < len(values) <= MAX_PARTS:
         raise InvalidInput(f"{what}: expected 1 to {MAX_PARTS} parts in a key and in a value")
     for type_ in (*keys, *values.values()):

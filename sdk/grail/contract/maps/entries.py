@@ -67,8 +67,11 @@ class Entries:
     """
 
     def __init__(self, declaration: Declared, fields: dict[str, Any], recorder: Recorder) -> None:
-        self._of, self._fields, self._recorder = declaration, fields, recorder
-        self._shape, self._name = declaration.shape, declaration.shape.name
+        self._of = declaration
+        self._fields = fields
+        self._recorder = recorder
+        self._shape = declaration.shape
+        self._name = declaration.shape.name
         self._open_entry: OpenEntry | None = None
         self._is_starting = False
         self._written_at: tuple[str, int] | None = None
@@ -102,7 +105,8 @@ class Entries:
 
     def _flush_open_entry(self) -> None:
         """Prove the open entry's write without a guard, because any branch may have made it."""
-        entry, self._open_entry = self._open_entry, None
+        entry = self._open_entry
+        self._open_entry = None
         if entry is not None:
             self._recorder.set_access_condition(entry.at, entry.use_guard)
         if entry is not None and entry.is_written:
@@ -126,7 +130,8 @@ class Entries:
             misused(f"{self._name}: got a key of {len(parts)} parts", f"give {len(types)} parts")
         fields = to_checked_elements(t.assigned(part) for t, part in zip(types, parts, strict=True))
         key_terms: list[object] = [element.terms for element in fields]
-        entry, flow = self._open_entry, current_flow.get()
+        entry = self._open_entry
+        flow = current_flow.get()
         branch_guard = None if flow is None else flow.guard
         is_open = entry is not None and entry.requested_key == key_terms
         if (
@@ -145,7 +150,8 @@ class Entries:
         if branch_guard is not None and not all(
             map(_is_always_in_range, parts, types, repeat(flow))
         ):
-            fields, mask = [branch_guard.field * element for element in fields], branch_guard
+            fields = [branch_guard.field * element for element in fields]
+            mask = branch_guard
         with _suspend_guard():
             self._flush_open_entry()
             access_index = len(self._recorder.accesses)
@@ -192,7 +198,8 @@ class Entries:
         if self._is_starting:
             self._check_writable_in_start(self._of)
         new_values = [t.assigned(value) for t, value in zip(self._of.values, values, strict=True)]
-        entry, capacity = self._at(key), self._shape.capacity
+        entry = self._at(key)
+        capacity = self._shape.capacity
         if stays and not _is_known_to_fit(entry):
             is_full = ~entry.was_present & equal(self._size, capacity)
             enforce_zero(is_full.field, f"{self._name} is full: it has room for {capacity:,} keys")
@@ -229,7 +236,8 @@ class Entries:
         if self._shape.removes:  # its field has the next free slot
             self._reject_len()
         self._recorder.counted.add(self._name)
-        size, entry = self._size, self._open_entry
+        size = self._size
+        entry = self._open_entry
         if entry is not None:
             size += entry.is_present.field - entry.was_present.field
         return Number(UInt(size.named(f"len({self._name})"), self._shape.capacity))

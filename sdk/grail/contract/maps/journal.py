@@ -17,7 +17,8 @@ from grail.contract.abi.scalars import BOOL, I64, U64, get_scalar
 from grail.contract.abi.types import Scalar
 from grail.errors import DecodeError
 
-ID_BITS, WORD_BITS = 253, 128
+ID_BITS = 253
+WORD_BITS = 128
 
 BITS = {"bool": 1, "u64": 64, "u128": WORD_BITS, "id": ID_BITS, "bytes32": 256}
 BITS |= {f"text{words}": WORD_BITS * words for words in range(1, 17)}
@@ -32,7 +33,9 @@ MAX_KINDS = 255
 MAX_PARTS = 14
 """Maximum number of parts of a key or a value. A leaf's hash has two more inputs."""
 
-ARITY, LEVEL_BITS, MAX_DEPTH = 8, 3, 8
+ARITY = 8
+LEVEL_BITS = 3
+MAX_DEPTH = 8
 
 Numbers = tuple[int, ...]
 
@@ -145,11 +148,9 @@ class MapShape:
 
     def iter_initial_entries(self) -> Iterator[tuple[Numbers, Numbers]]:
         """Yield the keys and values in `first`. Raises `DecodeError`."""
-        raw, bits, key_count = (
-            self.first,
-            [BITS[column.type] for column in self.columns],
-            len(self.keys),
-        )
+        raw = self.first
+        bits = [BITS[column.type] for column in self.columns]
+        key_count = len(self.keys)
         *_, width = ends = [*accumulate((column.size for column in self.columns), initial=0)]
         if len(raw) % width or len(raw) // width > self.capacity:
             raise DecodeError(f"{self.name}: the first entries are cut short, or too many")
@@ -215,7 +216,9 @@ class Journal:
         The entry that removes a key has only the key.
         """
         kinds, *words = state[-1 - self.words :]
-        entries, rest, shapes = [], iter(words), self.shapes
+        entries = []
+        rest = iter(words)
+        shapes = self.shapes
         for number in kinds.to_bytes(MAX_ENTRIES, "little").rstrip(b"\0"):
             if not 0 < number <= len(shapes):
                 raise DecodeError("the app's journal names a map that its description lacks")

@@ -65,7 +65,8 @@ class Proven(Entries):
     _is_changed = False
 
     def _read_leaf(self, key: list[Field]) -> tuple[Bool, Sequence[Field]]:
-        shape, width = self._shape, 2 + halves.count_elements(self._shape.values)
+        shape = self._shape
+        width = 2 + halves.count_elements(self._shape.values)
         slot, *inputs = self._recorder.record_access(shape, key, 1 + width + shape.depth * ARITY)
         leaf = low, next_, *_ = inputs[:width]
         with existing_circuit(slot).statement(f"{self._name}: {INVALID_PATH}"):
@@ -89,7 +90,8 @@ class Proven(Entries):
     def _write_leaf(self, entry: OpenEntry, values: list[Field]) -> Field:
         if self._shape.removes:
             return self._write_or_remove(entry, values)
-        ((low, next_, *stored), path, rank), was_present = self._opened, entry.was_present
+        ((low, next_, *stored), path, rank) = self._opened
+        was_present = entry.was_present
         nodes = self._recorder.record_access(
             self._shape, [*entry.key, *values], self._shape.depth * ARITY
         )
@@ -118,8 +120,10 @@ class Proven(Entries):
 
     def _write_or_remove(self, entry: OpenEntry, values: list[Field]) -> Field:
         """Write to a map with removable keys. `Tree.write_with_proof` explains the inputs."""
-        ((low, next_, *stored), path, rank), size = self._opened, self._size
-        circuit, count = existing_circuit(path.slot), self._shape.depth * ARITY
+        ((low, next_, *stored), path, rank) = self._opened
+        size = self._size
+        circuit = existing_circuit(path.slot)
+        count = self._shape.depth * ARITY
         with circuit.statement(f"{self._name}: {INVALID_PATH}"):
             updates = entry.was_present & entry.is_present
             adds, removes = (
@@ -153,10 +157,8 @@ class Proven(Entries):
                 adds.field * new + other for new, other in zip(values, other_values, strict=True)
             ]
             new = poseidon([adds.field * rank + other_rank, next_, *second_values])
-            self._root, self._is_changed = (
-                second_path.compute_root_with_leaf(select(is_same_slot, first_leaf, new)),
-                True,
-            )
+            self._root = second_path.compute_root_with_leaf(select(is_same_slot, first_leaf, new))
+            self._is_changed = True
             return select(removes, path.slot - 1, size + adds.field + skipped)
 
     def _store_root(self) -> None:

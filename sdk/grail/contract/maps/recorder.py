@@ -66,7 +66,8 @@ class Recorder:
     """The accesses and the journal's entries of one run. `private` adds a private input."""
 
     def __init__(self, maps: Sequence[MapShape], private: Callable[[str], Field]) -> None:
-        self._maps, self._private = maps, private
+        self._maps = maps
+        self._private = private
         self.accesses: list[Access] = []
         self.entries: list[tuple[Shape, list[Field]]] = []
         """The writes and the events, each with its words."""
@@ -111,7 +112,8 @@ class Recorder:
 
         Returns this many private inputs, which `grail.contract.maps.witness` fills in.
         """
-        index, is_write = len(self.accesses), len(numbers) > count_elements(shape.keys)
+        index = len(self.accesses)
+        is_write = len(numbers) > count_elements(shape.keys)
         if index == MAX_ACCESSES:
             misused(
                 f"the method reads and writes maps more than {MAX_ACCESSES} times",
@@ -160,7 +162,8 @@ class Recorder:
             conditions := [condition for condition in self._conditions if condition is not None]
         ):
             return
-        circuit, zero = existing_circuit(*conditions), Field.constant(0)
+        circuit = existing_circuit(*conditions)
+        zero = Field.constant(0)
         active_flags = [
             Bool(Field.constant(1) if condition is None else condition)
             for condition in self._conditions

@@ -90,7 +90,8 @@ def trace_if_deleting(app: type[Pooled], trace: Callable[[type[Pooled]], object]
             Context().run(trace, app)
             _trace_results[app] = codes, _trace_results[app][1]
         except Exception:  # noqa: BLE001 -- the app's own code may raise anything
-            _trace_results[app], _soft_deletes[app] = (codes, non_removing), {}
+            _trace_results[app] = (codes, non_removing)
+            _soft_deletes[app] = {}
 
 
 def _list_code_objects(app: type[Pooled]) -> list[CodeType]:

@@ -63,7 +63,8 @@ class Tree:
         """The slots that were ever in use. A free slot has only the number that it holds."""
         self.size = 0
         """The slot that the next new key takes, less 1. If no key has left, the number of keys."""
-        self._ranks, self._slots = [0], {0: 0}
+        self._ranks = [0]
+        self._slots = {0: 0}
         self._keys: dict[int, Numbers] = {}
         """The key that each slot has, or had last."""
         self._nodes: list[dict[int, int]] = [{} for _ in range(shape.depth + 1)]
@@ -91,7 +92,8 @@ class Tree:
         Only the circuit checks the capacity.
         """
         rank = compute_rank(self.shape, key)
-        slot, previous = self._find_floor_slot(rank), self.entries.get(key)
+        slot = self._find_floor_slot(rank)
+        previous = self.entries.get(key)
         if previous is None and (self._leaves[slot][0] == rank or not values):
             return slot  # nothing to remove; or an unchecked key that has the rank of another
         self._undo.append((key, rank, previous))
@@ -116,7 +118,8 @@ class Tree:
             floor_leaf[2:] = values
             return slot
         slot = self._slots[rank] = self.size + 1
-        self.size, self._keys[slot] = slot + self._get_free_slot_gap(slot), key
+        self.size = slot + self._get_free_slot_gap(slot)
+        self._keys[slot] = key
         self._leaves[slot : slot + 1] = [[rank, floor_leaf[1], *values]]
         floor_leaf[1] = rank
         insort(self._ranks, rank)
@@ -145,7 +148,8 @@ class Tree:
         return [rank, next_, *split_row(self.shape.values, values)]
 
     def _get_children(self, level: int, parent: int) -> list[int]:
-        nodes, empty = self._nodes[level], _hash_empty_subtree(level)
+        nodes = self._nodes[level]
+        empty = _hash_empty_subtree(level)
         return [nodes.get(parent * ARITY + i, empty) for i in range(ARITY)]
 
     def _rehash_stale_nodes(self) -> None:
@@ -201,17 +205,22 @@ class Tree:
         value before a key that leaves. Those that do not apply are 0.
         """
         removal_inputs = [0] * (3 + count_elements(self.shape.values))
-        was_present, rank = key in self.entries, compute_rank(self.shape, key)
-        gap, slot = self._get_free_slot_gap(self.size + 1), self.put(key, values)
+        was_present = key in self.entries
+        rank = compute_rank(self.shape, key)
+        gap = self._get_free_slot_gap(self.size + 1)
+        slot = self.put(key, values)
         if was_present == (key in self.entries):
             return self.path(slot) + removal_inputs * self.shape.removes
         if was_present:
             slot = self._find_floor_slot(rank)
             low, _, *stored = self._get_leaf_elements(slot)
-            old, removal_inputs = [low, rank, *self._leaves[slot][2:]], [0, slot, low, *stored]
+            old = [low, rank, *self._leaves[slot][2:]]
+            removal_inputs = [0, slot, low, *stored]
         else:
-            old, removal_inputs[0] = [gap], gap
-        new, self._leaves[slot] = self._leaves[slot], old
+            old = [gap]
+            removal_inputs[0] = gap
+        new = self._leaves[slot]
+        self._leaves[slot] = old
         path = self.path(slot)
         self._leaves[slot] = new
         self._stale.add(slot)
@@ -229,7 +238,8 @@ class Tree:
         The row of a free slot is all zeros. If keys can leave, `size` comes last.
         """
         self._rehash_stale_nodes()
-        slots, sizes = len(self._leaves) - 1, self._sizes()
+        slots = len(self._leaves) - 1
+        sizes = self._sizes()
         raw = [slots.to_bytes(32)]
         for slot, (rank, *rest) in enumerate(self._leaves[1:], 1):
             row = (rank, *self._keys[slot], *rest[1:]) if rest else [0] * len(sizes)
@@ -242,13 +252,13 @@ class Tree:
         return [32, *(column.size for column in self.shape.columns)]
 
     def _load(self, raw: bytes) -> None:
-        slots, key_count, free_count = int.from_bytes(raw[:32]), len(self.shape.keys), 0
+        slots = int.from_bytes(raw[:32])
+        key_count = len(self.shape.keys)
+        free_count = 0
         *_, length = ends = [*accumulate(self._sizes(), initial=0)]
-        widths, end, spans = (
-            self._count_nodes_per_level(slots),
-            32 + slots * length,
-            [*pairwise(ends)],
-        )
+        widths = self._count_nodes_per_level(slots)
+        end = 32 + slots * length
+        spans = [*pairwise(ends)]
         if len(raw) != end + 32 * (sum(widths) + self.shape.removes):
             raise DecodeError(f"{self.shape.name}: the saved tree has another size")
         numbers = [int.from_bytes(raw[offset : offset + 32]) for offset in range(end, len(raw), 32)]
@@ -262,7 +272,8 @@ class Tree:
                 free_count += 1
                 continue
             self.entries[key := tuple(row[:key_count])] = tuple(row[key_count:])
-            self._slots[rank], self._keys[slot] = slot, key
+            self._slots[rank] = slot
+            self._keys[slot] = key
             self._leaves.append([rank, 0, *row[key_count:]])
         if not len(self.entries) == len(self._slots) - 1 == slots - free_count:
             raise DecodeError(f"{self.shape.name}: the saved tree has a key twice")

@@ -95,10 +95,8 @@ def solve_map_inputs(
             accesses, numbers[:offset], trees, proven=proven, paths=paths
         )
         for other in others:
-            rows, offset = (
-                numbers[offset : offset + len(other.accesses)],
-                offset + len(other.accesses),
-            )
+            rows = numbers[offset : offset + len(other.accesses)]
+            offset = offset + len(other.accesses)
             other_inputs, _ = _replay_accesses(
                 other.accesses, rows, other.trees, proven=proven, paths=paths
             )

@@ -186,11 +186,13 @@ def measure_costs(
 ) -> Costs:
     """Compute `costs`. 0.4.0 assumed `one_token_output`, and 0.6.0 did not count children."""
     description = describe(app)
-    tracer, circuits = PathTracer(app, description), description.compiled.circuits
+    tracer = PathTracer(app, description)
+    circuits = description.compiled.circuits
     methods = {name: method for name, method in description.methods.items() if method.is_action}
     runs = {name: [*tracer.trace_paths(name).values()] for name in methods}
     sizer = TxSizeEstimator(description, [call for calls in runs.values() for call in calls])
-    sizer.one_token_output, sizer.include_children = one_token_output, include_children
+    sizer.one_token_output = one_token_output
+    sizer.include_children = include_children
     actions = {}
     with showing(f"costs of {app.__name__}", len(methods), shown=progress and timed) as step:
         for name, method in methods.items():

@@ -98,7 +98,8 @@ class Coverage:
         for item, count in self.items.items():
             if item.kind != "line":
                 apps[item.home, item.app, item.variant].append((item, count))
-        parts, variant_counts = [], Counter(key[:2] for key in apps)
+        parts = []
+        variant_counts = Counter(key[:2] for key in apps)
         for (home, app, variant), items in sorted(apps.items()):
             rows: list[list[Cell]] = []
             for (item, count), previous in zip(items, [None, *items], strict=False):
@@ -122,7 +123,8 @@ class Coverage:
             files[item.file].append((item, count))
         records = []
         for file, items in sorted(files.items()):
-            lines, cases = Counter[int](), []
+            lines = Counter[int]()
+            cases = []
             for block, (item, count) in enumerate(items):
                 if item.kind == "line":
                     lines[item.line] += count.passed or 0
@@ -171,7 +173,8 @@ def measure_app_coverage(
     With `include_opened`, the calls of apps with these rules that were opened, and not deployed, count too.
     """
     description = describe(app)
-    tracer, rules = PathTracer(app, description), fingerprint_app(description)[1:]
+    tracer = PathTracer(app, description)
+    rules = fingerprint_app(description)[1:]
     app_keys = {(format_class_origin(app), *rules), *[("", *rules)] * include_opened}
     outcome_counts = Counter(outcome[1:] for outcome in outcomes if outcome[0] in app_keys)
     variant = _describe_class_variant(app, rules)

@@ -82,7 +82,8 @@ def find_callee_rejections(app: Any, outcomes: Iterable[CallOutcome]) -> Iterato
         elif constraint is not None:
             spans = [first for first, end in path.links.spans if first < constraint < end]
             if spans:
-                claim, method = path.claim_at(constraint), path.claim_at(max(spans)).message
+                claim = path.claim_at(constraint)
+                method = path.claim_at(max(spans)).message
                 rule = claim.file, claim.line, claim.message
                 yield from [*_find_rule_rejections(app, method.partition(".")[2], rule)][:1]
 

@@ -38,7 +38,8 @@ def measure_proof_seconds(r1cs: bytes, program: bytes) -> float:
 def _relax_constraints(r1cs: bytes, wires: Sequence[int]) -> bytes:
     """Return an `.r1cs` file in which a * b = c holds for these wires, by changing some c."""
     start = 24 + int.from_bytes(r1cs[16:24], "little") + 12  # the constraints are section 2
-    offset, end = start, start + int.from_bytes(r1cs[start - 8 : start], "little")
+    offset = start
+    end = start + int.from_bytes(r1cs[start - 8 : start], "little")
     parts = []
     while offset < end:
         values = []

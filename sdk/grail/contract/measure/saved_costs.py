@@ -96,7 +96,8 @@ def describe_cost_changes(saved: SavedCosts, costs: Costs, key: str, tolerance: 
             differences.append(f"{name}: is not in the file")
             continue
         for metric in ("constraints", "vbytes"):
-            old, new = getattr(saved_actions[name], metric), getattr(cost, metric)
+            old = getattr(saved_actions[name], metric)
+            new = getattr(cost, metric)
             percent = max(
                 (100 * (b - a) / max(a, 1) for a, b in zip(old, new, strict=True)), key=abs
             )

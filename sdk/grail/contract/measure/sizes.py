@@ -56,7 +56,8 @@ class TxSizeEstimator:
         calls: Iterable[Any],
         contract: Contract = PLACEHOLDER_CONTRACT,
     ) -> None:
-        self._description, self._contract = description, contract
+        self._description = description
+        self._contract = contract
         self.one_token_output = False
         """Whether the sender gets all his tokens in one output, as version 0.4.0 assumed."""
         self.include_children = True
@@ -84,7 +85,8 @@ class TxSizeEstimator:
     def estimate_vbytes(self, call: Trace, action: str) -> int:
         """Return the size for a run of a path. `action` is the path's name in the app's bundle."""
         outs = [self._build_coin_charms(call, coin) for coin in call.live]
-        guarded_count, rows = sum(call.taken.values()), []
+        guarded_count = sum(call.taken.values())
+        rows = []
         for i, escrow in enumerate(call.answered):
             assert self._description.escrow is not None
             terms = (MAX_VALUES["u64"],) * len(self._description.escrow.fields)
@@ -115,7 +117,8 @@ class TxSizeEstimator:
         )
         outs += [{token: MAX_VALUES["u64"]} for token in dynamic_tokens]
         token_input_count += len(dynamic_tokens)
-        public_inputs, proofs = dict[Contract, Inputs](), list[tuple[Contract, int]]()
+        public_inputs = dict[Contract, Inputs]()
+        proofs = list[tuple[Contract, int]]()
         sender_index = (
             guarded_count + len(rows) + self._add_other_apps(call, outs, public_inputs, proofs)
         )

@@ -45,7 +45,8 @@ class Trace(TracedCall):
             trial=True,
             places=original_run.places,
         )
-        self._codes, self._files = codes, {code.co_filename for code in codes}
+        self._codes = codes
+        self._files = {code.co_filename for code in codes}
         self.lines: set[SourceLine] = set()
         self.required: set[tuple[str, int, str]] = set()
         self.guards: dict[SourceLine | tuple[str, int, str], set[Guard | None]] = defaultdict(set)
@@ -93,7 +94,8 @@ class Trace(TracedCall):
         return escrows
 
     def _decide_branch(self, condition: Condition) -> bool:
-        index, answer = len(self.went), super()._decide_branch(condition)
+        index = len(self.went)
+        answer = super()._decide_branch(condition)
         if len(self.went) > index:
             self.conditions[index] = self.asked[-1], _describe_condition(condition, answer)
         return answer

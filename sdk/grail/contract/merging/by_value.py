@@ -120,7 +120,8 @@ def look_up_symbolic_key(
             f"the table has {len(table):,} items, expected at most {MAX_TABLE_SIZE:,}",
             "keep them in a Map, and give its entries to deploy",
         )
-    keys, flow = [*table], current_flow.get()
+    keys = [*table]
+    flow = current_flow.get()
     if not isinstance(table, dict):
         key = _convert_to_index(operand(key))
         is_unsigned = [*split_by_kind(key)] == [Kind.UNSIGNED]

@@ -20,7 +20,8 @@ class _QuotientUses:
     """The uses of a quotient and of its copy."""
 
     def __init__(self, site: Site) -> None:
-        self._site, self._is_rounded_up = site, False
+        self._site = site
+        self._is_rounded_up = False
         self._used_roles: set[str] = set()
 
     def note(self, role: str, rounds_up: bool) -> None:
@@ -53,7 +54,8 @@ class FrozenLists:
 
     def __init__(self, shared: list[ListSnapshot]) -> None:
         """`shared` has the lists that stay frozen from one function of the call to the next."""
-        self._shared, self._lists = shared, [*shared]
+        self._shared = shared
+        self._lists = [*shared]
         self._merged_lists: dict[int, tuple[int, MergedList]] = {}
 
     def add(self, merged_lists: Iterable[MergedList], site: Site) -> None:
@@ -74,7 +76,8 @@ class FrozenLists:
             (_, older), (_, newer) = sorted((self._merged_lists.get(n, (-1,))[0], n) for n in pair)
             if newer not in self._merged_lists:
                 return False
-            merged_list, other_ids = self._merged_lists[newer][1], [older, older]
+            merged_list = self._merged_lists[newer][1]
+            other_ids = [older, older]
             if (
                 older in self._merged_lists
                 and (sibling := self._merged_lists[older][1]).selector is merged_list.selector

@@ -113,7 +113,9 @@ class MergedFlow:
         *,
         merges_tokens: bool,
     ) -> None:
-        self.circuit, self.plan, self.log = circuit, plan, log
+        self.circuit = circuit
+        self.plan = plan
+        self.log = log
         self.guard: Guard | None = None
         self.frozen = FrozenLists(log.shared)
         self.why = ""
@@ -128,7 +130,8 @@ class MergedFlow:
         """Whether the message of a rule is being computed."""
         self.entry_frame: FrameType | None = None
         """The frame that calls the app's function."""
-        self._roots, self._merges_tokens = roots, merges_tokens
+        self._roots = roots
+        self._merges_tokens = merges_tokens
         self._blocks: list[object] = []
         self._suspended_states: list[SuspendedState] = []
         self._jump_targets: Mapping[Hashable, list[SuspendedState]] = {}
@@ -198,7 +201,8 @@ class MergedFlow:
 
     def run_and_detect_effects(self, block: Block, *extra_roots: object) -> tuple[bool, Any]:
         """Run a block. Returns whether it may have changed anything, and its result."""
-        snapshot, write_count = self._snapshot_heap(extra_roots), self.log.writes
+        snapshot = self._snapshot_heap(extra_roots)
+        write_count = self.log.writes
         result = block()
         has_iterator = snapshot.has_nested_opaque or (
             snapshot.has_opaque_variable and ITERATORS in self.plan.forks
@@ -274,12 +278,15 @@ class MergedFlow:
         side, *others = guard.sides
         if not others and side.test.answer == (not side.holds):
             return False
-        current_guard, self.guard, self.why = self.guard, None, reason
+        current_guard = self.guard
+        self.guard = None
+        self.why = reason
         try:
             with self.circuit.guarded(None):
                 is_taken = branch_decider.get()(Condition(Bool(guard.field)))
         finally:
-            self.guard, self.why = current_guard, ""
+            self.guard = current_guard
+            self.why = ""
         guards.propagate_fork_result(guard, is_taken=is_taken)
         return is_taken
 
@@ -346,7 +353,8 @@ class MergedFlow:
 
     def scope(self, label: Hashable, block: Block, dead_cells: Collection[CellType] = ()) -> Any:
         """Run a block that `jump` leaves with this label. Nothing reads `dead_cells` later."""
-        outer_targets, end_states = self._jump_targets, list[SuspendedState]()
+        outer_targets = self._jump_targets
+        end_states = list[SuspendedState]()
         self._jump_targets = {**outer_targets, label: end_states}
         self._blocks.append(block)
         try:

@@ -52,7 +52,8 @@ class Guard:
 
     def implies(self, other: Guard) -> bool:
         """Return whether the structure of the code shows that `other` is 1 if this guard is."""
-        pending, seen = [*self.sides], {*other.sides}
+        pending = [*self.sides]
+        seen = {*other.sides}
         while pending:
             if (side := pending.pop()) not in seen:
                 if side.outer is None:

@@ -206,7 +206,8 @@ def _make_min_or_max(builtin: Callable[..., Any], comparison: str) -> Callable[.
         return _select_value(_evaluate_comparison(comparison, item[0], best[0]), item, best)
 
     def min_or_max(*args: Any, key: Any = None, **kwargs: Any) -> Any:
-        flow, items = _get_flow(), args[0] if len(args) == 1 else args
+        flow = _get_flow()
+        items = args[0] if len(args) == 1 else args
 
         def find_best(candidates: Iterable[Any]) -> Any:
             keyed_items = (_pair_with_key(item, key) for item in candidates)
@@ -316,7 +317,8 @@ def _read_attribute(owner: Any, name: str, /, *default: Any) -> Any:
 
 def _read_cached_property(coin: Any, name: str, cached: Cached) -> Any:
     """Read a `cached_property` that a side has filled. Elsewhere, Python may compute it anew."""
-    flow, (value, guard) = _get_flow(), cached.unwrap_value()
+    flow = _get_flow()
+    value, guard = cached.unwrap_value()
     if not flow.holds(guard):
         constraint_count = len(flow.circuit.constraints)
         try:
@@ -467,7 +469,8 @@ def _evaluate_comparison(op_name: str, a: Any, b: Any) -> Any:
         return op(a, b)
     if not _are_compared_itemwise(a, b, f"__{op.__name__}__"):
         return _compare_scalars(op, *unmask_operands(a, b))
-    flow, is_order = _get_flow(), op_name not in {"Eq", "NotEq"}
+    flow = _get_flow()
+    is_order = op_name not in {"Eq", "NotEq"}
     if not is_order and type(a) is list and len(a) != len(b):
         return op_name == "NotEq"
 
@@ -531,7 +534,8 @@ def to_merging_callable(callee: Any) -> Any:
         return callee if function is callee.__func__ else MethodType(function, callee.__self__)
     if not isinstance(callee, FunctionType) or id(callee) in _BUILTIN_REPLACEMENTS:
         return _BUILTIN_REPLACEMENTS.get(id(callee), callee)
-    code, code_cache = callee.__code__, _get_flow().plan.codes
+    code = callee.__code__
+    code_cache = _get_flow().plan.codes
     if id(code) not in code_cache:
         is_user_code = source.is_outside_sdk(callee) and not source.is_generated(callee)
         needs_no_rewrite = code.co_name == "<lambda>" or is_rewritten(code) or not is_user_code
@@ -609,14 +613,22 @@ def _check_list_not_converted(value: Any) -> Any:
 class Hooks:
     """The functions that rewritten code calls by name. This class is a constant of that code."""
 
-    show, allowed = staticmethod(printing.Guard.show), staticmethod(printing.Guard.allowed)
+    show = staticmethod(printing.Guard.show)
+    allowed = staticmethod(printing.Guard.allowed)
     in_order = staticmethod(set_order.in_order)
-    truth, negated, boolean = staticmethod(truth), staticmethod(negated), staticmethod(boolean)
-    branch, both, either = staticmethod(branch), staticmethod(both), staticmethod(either)
-    compare, called = staticmethod(compare), staticmethod(to_merging_callable)
-    inverted, changing = staticmethod(inverted), staticmethod(changing)
+    truth = staticmethod(truth)
+    negated = staticmethod(negated)
+    boolean = staticmethod(boolean)
+    branch = staticmethod(branch)
+    both = staticmethod(both)
+    either = staticmethod(either)
+    compare = staticmethod(compare)
+    called = staticmethod(to_merging_callable)
+    inverted = staticmethod(inverted)
+    changing = staticmethod(changing)
     decided = staticmethod(bools.decided)
-    operand, arithmetic = staticmethod(by_value.operand), staticmethod(by_value.arithmetic)
+    operand = staticmethod(by_value.operand)
+    arithmetic = staticmethod(by_value.arithmetic)
 
     @staticmethod
     def read(value: Any) -> Any:
@@ -658,7 +670,8 @@ class Hooks:
             positions = [*items]
         else:
             return items[index]
-        flow, bounds = _get_flow(), index.sint
+        flow = _get_flow()
+        bounds = index.sint
 
         def search_positions() -> NoReturn:
             for position in positions:
@@ -692,7 +705,8 @@ class Hooks:
         elif test is False:
             _reject_call(message)
         else:
-            flow, text = _get_flow(), clean_message(str(message)) or "does not hold"
+            flow = _get_flow()
+            text = clean_message(str(message)) or "does not hold"
             flow.log.rules.append((location.app_line(), text, flow.guard))
             for conjunct in iter_conjuncts(test):
                 state_that(conjunct, text)
@@ -700,7 +714,8 @@ class Hooks:
     @staticmethod
     def begin_message() -> bool:
         """Mark the start of a rule's message, and return the old flag for `end_message`."""
-        was_in_message, _get_flow().in_message = _get_flow().in_message, True
+        was_in_message = _get_flow().in_message
+        _get_flow().in_message = True
         return was_in_message
 
     @staticmethod
@@ -727,21 +742,25 @@ class Hooks:
     @staticmethod
     def rounds(end_label: Hashable, test: Block) -> Iterator[None]:
         """Yield once for each round of a `while` loop."""
-        flow, symbolic_rounds = _get_flow(), 0
-        constants, rounds_since_check, size_at_check = None, 0, 0
+        flow = _get_flow()
+        symbolic_rounds = 0
+        constants = None
+        rounds_since_check = 0
+        size_at_check = 0
         while (condition := test()) is not False:
             symbolic_rounds += condition is not True
-            size, rounds_since_check, is_idle = (
-                len(flow.circuit.constraints),
-                rounds_since_check + 1,
-                False,
-            )
+            size = len(flow.circuit.constraints)
+            rounds_since_check = rounds_since_check + 1
+            is_idle = False
             is_due = rounds_since_check > IDLE_ROUNDS and size - size_at_check > IDLE_CONSTRAINTS
             if is_due or (
                 constants is None and rounds_since_check > 1
             ):  # the first round sets variables
-                old_constants, constants = constants, flow.snapshot_variables()
-                rounds_since_check, size_at_check, is_idle = 0, size, constants == old_constants
+                old_constants = constants
+                constants = flow.snapshot_variables()
+                rounds_since_check = 0
+                size_at_check = size
+                is_idle = constants == old_constants
             if symbolic_rounds > MAX_ROUNDS or is_idle:
                 misused(
                     f"this loop may take more than {MAX_ROUNDS} rounds, or never end",

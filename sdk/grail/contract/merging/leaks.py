@@ -51,7 +51,8 @@ class Cached(Unmergeable):
 
     def __init__(self, value: object, guard: Guard) -> None:
         super().__init__(guard.sites)
-        self.__value, self.__guard = value, guard
+        self.__value = value
+        self.__guard = guard
 
     def unwrap_value(self) -> tuple[Any, Guard]:
         """Return the value and its guard."""
@@ -126,10 +127,10 @@ class LeakDetector:
 
     def poll_changed_objects(self) -> list[object]:
         """Return the objects that have changed since the last call."""
-        old_contents, self._opaque_contents = (
-            self._opaque_contents,
-            {n: _read_opaque_contents(self._seen[n]) for n in self._opaque_contents},
-        )
+        old_contents = self._opaque_contents
+        self._opaque_contents = {
+            n: _read_opaque_contents(self._seen[n]) for n in self._opaque_contents
+        }
         changed_objects = [
             self._seen[key]
             for key, contents in old_contents.items()
@@ -141,7 +142,8 @@ class LeakDetector:
         for obj, old_referents in [*self._watched]:
             if not _are_items_identical(referents := gc.get_referents(obj), old_referents):
                 changed_objects.append(obj)
-                known_ids, old_referents[:] = {*map(id, old_referents)}, referents
+                known_ids = {*map(id, old_referents)}
+                old_referents[:] = referents
                 self.add(referent for referent in referents if id(referent) not in known_ids)
         return changed_objects
 
@@ -150,7 +152,8 @@ class LeakDetector:
     ) -> Iterator[Guard]:
         """Yield each guard whose use of a `functools.cache` has now had an effect outside it."""
         for watched_cache in self._caches:
-            old_info, new_info = watched_cache.info, watched_cache.function.cache_info()
+            old_info = watched_cache.info
+            new_info = watched_cache.function.cache_info()
             watched_cache.info = new_info
             if new_info.hits != old_info.hits:
                 yield from (filler for filler in watched_cache.fillers if not is_implied(filler))
@@ -206,7 +209,8 @@ class LeakDetector:
         return gc.get_referents(obj) if is_wrapper else ()
 
     def _iter_used_globals(self, function: FunctionType) -> Iterator[object]:
-        code, namespace = summarize_bytecode(function.__code__), function.__globals__
+        code = summarize_bytecode(function.__code__)
+        namespace = function.__globals__
         if code.stored_globals:
             self._track_referents(namespace)
         imported_modules = (sys.modules.get(import_.module) for import_ in code.imports)

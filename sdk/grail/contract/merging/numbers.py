@@ -35,7 +35,8 @@ from grail.zk.gadgets import wide
 from grail.zk.gadgets.integers import MAX_BITS, UInt
 from grail.zk.gadgets.signed import LIMIT, SInt
 
-ZERO, ONE = Field.constant(0), Field.constant(1)
+ZERO = Field.constant(0)
+ONE = Field.constant(1)
 
 Operator = Callable[..., Any]
 
@@ -179,7 +180,9 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
     """
 
     def __init__(self, parts: NumberCases, origins: Origins, enums: Enums = frozenset()) -> None:
-        self._parts, self.merged_at, self._enums = parts, origins, enums
+        self._parts = parts
+        self.merged_at = origins
+        self._enums = enums
         self._products: dict[Kind, tuple[Field, Field]] = {}
 
     # ---- as a number of one kind
@@ -188,9 +191,13 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
         """Return a part's number where it counts, and else 0. An unsigned one may have 252 bits."""
         condition, number = self._parts[kind]
         if kind is Kind.UNSIGNED:
-            field, low, high = number.uint.field, 0, number.uint.bound
+            field = number.uint.field
+            low = 0
+            high = number.uint.bound
         else:
-            field, low, high = number.sint.field, number.sint.low, number.sint.high
+            field = number.sint.field
+            low = number.sint.low
+            high = number.sint.high
         if len(self._parts) == 1:
             return SInt(field, low, high)
         if kind not in self._products or self._products[kind][0] is not field:
@@ -269,10 +276,10 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
             raise TypeError(
                 f"expected numbers, got {[type(operand).__name__ for operand in operands]}"
             )
-        mixed_operands, parts = (
-            [Mixed(split_by_kind(n), origins) if not isinstance(n, Mixed) else n for n in operands],
-            {},
-        )
+        mixed_operands = [
+            Mixed(split_by_kind(n), origins) if not isinstance(n, Mixed) else n for n in operands
+        ]
+        parts = {}
         for kind, condition in _compute_result_kinds(
             mixed_operands, keeps_ints=on_ints is not None
         ).items():
@@ -390,8 +397,10 @@ class Masked(Mixed):
     _enums: Enums = frozenset()
 
     def __init__(self, number: Any, *operands: Any, is_quotient: bool = False) -> None:
-        self._number, self.merged_at = number, get_merge_origins(number)
-        self._operands, self._is_quotient = operands, is_quotient
+        self._number = number
+        self.merged_at = get_merge_origins(number)
+        self._operands = operands
+        self._is_quotient = is_quotient
         if _reaches_signed_limit(number):
             _retry_with_exact_and()
 
@@ -500,13 +509,12 @@ def _correct_and_result_kind(result: Any, *operands: Any) -> Any:
         for mixed in mixed_operands
     ]
     stays_signed = _multiply_all([*signs, is_signed])
-    field, bound = number.sint.field, max(number.sint.high, 0)
+    field = number.sint.field
+    bound = max(number.sint.high, 0)
     was_unsigned, unsigned_number = parts.get(Kind.UNSIGNED, (ZERO, None))
     if unsigned_number is not None:
-        field, bound = (
-            field + was_unsigned * (unsigned_number.uint.field - field),
-            max(bound, unsigned_number.uint.bound),
-        )
+        field = field + was_unsigned * (unsigned_number.uint.field - field)
+        bound = max(bound, unsigned_number.uint.bound)
     parts[Kind.UNSIGNED] = Part(was_unsigned + is_signed - stays_signed, Number(UInt(field, bound)))
     if stays_signed.terms:
         parts[Kind.SIGNED] = Part(stays_signed, number)
@@ -533,12 +541,11 @@ def _relabel_unsigned_as_signed(value: Any) -> Any:
     condition, number = parts.pop(Kind.UNSIGNED)
     if Kind.SIGNED in parts:
         other_condition, other = parts[Kind.SIGNED]
-        a, b = number.sint, other.sint
+        a = number.sint
+        b = other.sint
         field = b.field + condition * (a.field - b.field)
-        condition, number = (
-            condition + other_condition,
-            Signed(SInt(field, min(a.low, b.low), max(a.high, b.high))),
-        )
+        condition = condition + other_condition
+        number = Signed(SInt(field, min(a.low, b.low), max(a.high, b.high)))
     return combine_kinds({**parts, Kind.SIGNED: Part(condition, number)}, value.merged_at)
 
 

@@ -49,7 +49,9 @@ class CannotMerge(BaseException):
 
     def __init__(self, sites: Iterable[Site], why: str, error: Exception | None = None) -> None:
         super().__init__(why)
-        self.sites, self.why, self.error = frozenset(sites), why, error
+        self.sites = frozenset(sites)
+        self.why = why
+        self.error = error
 
 
 @dataclass(eq=False)

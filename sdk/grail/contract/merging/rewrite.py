@@ -154,7 +154,8 @@ def _rewrite_into_closures(function: ast.FunctionDef) -> ast.FunctionDef:
     captured_names = {
         n.id for node in nested_scopes for n in ast.walk(node) if isinstance(n, ast.Name)
     }
-    rewriter, anchor = _BlockRewriter(sorted(names), parameters[:1]), _build_line_anchor(function)
+    rewriter = _BlockRewriter(sorted(names), parameters[:1])
+    anchor = _build_line_anchor(function)
     body = rewriter.rewrite_block(function.body, anchor, is_function_body=True)
     declarations = [
         copy_locations(ast.AnnAssign(ast.Name(name, ast.Store()), ast.Constant(0), None, 1), anchor)
@@ -179,7 +180,9 @@ class _BlockRewriter(ast.NodeTransformer):
     """Rewrites the body of one function. `names` are its variables."""
 
     def __init__(self, names: list[str], first_parameter: Sequence[str]) -> None:
-        self._names, self._first_parameter, self._counter = names, first_parameter, count()
+        self._names = names
+        self._first_parameter = first_parameter
+        self._counter = count()
         self._loops: list[dict[type, int]] = []
         self._depth = 0
 
@@ -415,7 +418,8 @@ def _pattern_to_condition(
 
     `captures` gets an expression for each name, which assigns it and is true.
     """
-    subject, subtests = copy.deepcopy(subject), list[ast.expr | None]()
+    subject = copy.deepcopy(subject)
+    subtests = list[ast.expr | None]()
     bool_op: ast.boolop = ast.And()
     match pattern:
         case ast.MatchValue(value):
@@ -432,10 +436,10 @@ def _pattern_to_condition(
                 else _pattern_to_condition(inner, subject, captures)
             )
         case ast.MatchOr(patterns) if not any(map(_get_bound_name, ast.walk(pattern))):
-            bool_op, subtests = (
-                ast.Or(),
-                [_pattern_to_condition(subpattern, subject, captures) for subpattern in patterns],
-            )
+            bool_op = ast.Or()
+            subtests = [
+                _pattern_to_condition(subpattern, subject, captures) for subpattern in patterns
+            ]
         case ast.MatchSequence([_, *_] as patterns):
             subtests.append(build_hook_call("is_row", subject, len(patterns), anchor=pattern))
             for index, subpattern in enumerate(patterns):

@@ -61,12 +61,10 @@ class HeapMerger:
         *,
         merges_tokens: bool,
     ) -> None:
-        self._selector, self._heaps, self._site, self._plan = (
-            selector,
-            (if_true, if_false),
-            site,
-            plan,
-        )
+        self._selector = selector
+        self._heaps = (if_true, if_false)
+        self._site = site
+        self._plan = plan
         self._merges_tokens = merges_tokens
         self._cache: dict[tuple[int, int], Any] = {}
         self._merges_lists = True
@@ -144,7 +142,8 @@ class HeapMerger:
 
     def _merge_conversions(self, a: Cells, b: Cells) -> Contents:
         """Merge a list field's converted items. Each is valid only on a side that checked it."""
-        true_conversions, false_conversions = self._saved(a, 0), self._saved(b, 1)
+        true_conversions = self._saved(a, 0)
+        false_conversions = self._saved(b, 1)
         conversions = {
             key: pair
             for key, pair in true_conversions.items()
@@ -262,7 +261,8 @@ class HeapMerger:
             vars(cells).update(vars(a), items=self.value(a.items, b.items))
             cells._converted = self._merge_conversions(a, b)
             return cells
-        true_items, false_items = self._get_saved_items(a, 0), self._get_saved_items(b, 1)
+        true_items = self._get_saved_items(a, 0)
+        false_items = self._get_saved_items(b, 1)
         if len(true_items) != len(false_items):
             raise Differs("a list whose length depends on a condition")
         merged = [*map(self.value, true_items, false_items)]
@@ -272,13 +272,13 @@ class HeapMerger:
     def _merge_numbers(self, a: Any, b: Any) -> Any:
         if any(map(has_own_operators, enums := get_possible_enums(a, b))):
             raise Differs("a choice between members of an enum that defines operators")
-        true_parts, false_parts = split_by_kind(a), split_by_kind(b)
-        kinds, parts = (
-            [kind for kind in Kind if kind in true_parts or kind in false_parts],
-            dict[Kind, Part](),
-        )
+        true_parts = split_by_kind(a)
+        false_parts = split_by_kind(b)
+        kinds = [kind for kind in Kind if kind in true_parts or kind in false_parts]
+        parts = dict[Kind, Part]()
         for kind in kinds:
-            x, y = true_parts.get(kind), false_parts.get(kind)
+            x = true_parts.get(kind)
+            y = false_parts.get(kind)
             if kind is kinds[-1]:
                 condition = ONE - sum((part.when for part in parts.values()), ZERO)
             else:
@@ -293,7 +293,8 @@ class HeapMerger:
     def _merge_signed(self, a: Any, b: Any) -> Any:
         if a is None or b is None:
             return b if a is None else a
-        x, y = a.sint, b.sint
+        x = a.sint
+        y = b.sint
         return Signed(
             SInt(self._select_field(x.field, y.field), min(x.low, y.low), max(x.high, y.high))
         )
@@ -305,7 +306,8 @@ class HeapMerger:
             for side, n in enumerate((a, b))
             if n is not None
         ]
-        (first, x, x_remainder), (last, y, y_remainder) = sides[0], sides[-1]
+        first, x, x_remainder = sides[0]
+        last, y, y_remainder = sides[-1]
         if (
             len(sides) == 1
             and not states.is_unrounded_quotient(first)

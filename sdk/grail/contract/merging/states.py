@@ -262,7 +262,8 @@ class HeapSnapshot:
             if Correction.EXACT_MERGING.applies
             else MaybeAssigned
         )
-        pending, seen = [(obj, False, False) for obj in roots], dict[int, object]()
+        pending = [(obj, False, False) for obj in roots]
+        seen = dict[int, object]()
         while pending:
             obj, is_variable, is_one_sided = pending.pop()
             if isinstance(obj, _ATOMIC_TYPES):

@@ -32,7 +32,9 @@ class OtherMap:
     """A map or a set of another app."""
 
     def __init__(self, app: str, name: str, read_live: LiveReader) -> None:
-        self._app, self._name, self._read_live = app, name, read_live
+        self._app = app
+        self._name = name
+        self._read_live = read_live
 
     def has(self, key: object) -> Any:
         """Return `key in self` without a branch."""

@@ -57,7 +57,8 @@ def trace_with_token_names(
 
     So a helper can read `app.token`, and `hasattr(self, "token")` is false where that is handled.
     """
-    uncertain, needed = _find_uncertain_names(code, candidates), frozenset[str]()
+    uncertain = _find_uncertain_names(code, candidates)
+    needed = frozenset[str]()
     while uncertain:
         _trace_results[code.app] = [], needed
         try:

@@ -75,7 +75,8 @@ class AnyPlaces(Places):
 
     def finalize_holdings(self, tx: Any) -> None:
         """Check what the coins and payments of a `PlainCall` hold, and add it to `tx.after`."""
-        amounts, input_counts = self._amounts, Counter(coin.kind for coin in tx.before)
+        amounts = self._amounts
+        input_counts = Counter(coin.kind for coin in tx.before)
         named_tokens = {token for coin in tx.before for token in amounts.named(*coin[:2])}
         for coin in tx.after:
             input_counts[coin.kind] -= 1

@@ -128,14 +128,16 @@ class PlainApp:
         saved_rules, app = (app, app.app) if isinstance(app, Rules) else (None, app)
         constants = None if saved_rules is None else saved_rules.constants
         check_app_fields(app)
-        self.apps, self._name_of = get_app_fields(app), name_of
+        self.apps = get_app_fields(app)
+        self._name_of = name_of
         sdk_bases = (
             base for base in app.__mro__[1:] if base.__module__.startswith("grail.contract.")
         )
         base_replacements: dict[type, type] = {
             base: PlainPool for base in sdk_bases if issubclass(base, Pooled)
         }
-        self.layout, self._messages = Layout(app), messages
+        self.layout = Layout(app)
+        self._messages = messages
         add_interfaces_to_layout(self.layout)
         for enum in self.layout.code.enums:  # also those that only uncopied code reaches
             if issubclass(enum, IntFlag) and not get_stdlib_module(enum):
@@ -291,7 +293,8 @@ class PlainApp:
 
     def build_token_slots(self, tokens: Sequence[int], own_token: int = 0) -> Places:
         """Return the token slots for a main UTXO that names these tokens."""
-        own_token, holds_own = own_token or self.own_token, self.layout.holds_own
+        own_token = own_token or self.own_token
+        holds_own = self.layout.holds_own
         token_ids = [*map(self.types[values.Token].read, (*tokens, *self.more_tokens))]
         if self.layout.any_token:
             return AnyPlaces(token_ids, self.amounts, own_token, holds_own=holds_own)
@@ -338,7 +341,8 @@ class PlainApp:
         tx = PlainCall(self.types, self._has_wide, sender, height, scope)
         tx._deploys = is_deploy = name == DEPLOY  # noqa: SLF001 -- this is what runs it
         tx.own = (self.own_token, self.own_address) if around is None else around[:2]
-        tx.places, tx.shows = self.places(main_utxo, tx.own[0]), shows
+        tx.places = self.places(main_utxo, tx.own[0])
+        tx.shows = shows
         tx.inputs = self, name, main_utxo, arguments
         reset_token = current_plain_call.set(tx)
         try:
@@ -438,14 +442,17 @@ class PlainApp:
     ) -> tuple[PlainCall, Any]:
         """Return a call that has run nothing, and a coin whose methods can run in that call."""
         tx = PlainCall(self.types, self._has_wide, NO_SENDER, height, (0, 0))
-        tx.places, tx.shows, tx.inputs = slots, False, (self, STATE, coin, ())
+        tx.places = slots
+        tx.shows = False
+        tx.inputs = (self, STATE, coin, ())
         tx.own = (self.own_token, self.own_address) if context is None else context[:2]
         instance = self.kinds[coin.kind].opened(coin, slots)
         typed_maps = zip(self.maps, maps, strict=False)
         tx.maps = [PlainEntries(type_, content, is_starting=False) for type_, content in typed_maps]
         vars(instance).update(zip((map_type.name for map_type in self.maps), tx.maps, strict=False))
         if context is not None:
-            tx.around, tx.pool = context, instance
+            tx.around = context
+            tx.pool = instance
             other_apps.bind_app_fields(tx, instance)
         return tx, instance
 

@@ -40,7 +40,9 @@ class PlainPrice(Price):
     """
 
     def __init__(self, parts: Mapping[str, int]) -> None:
-        self.parts, self._call, self._used_at = parts, current_plain_call.get(), None
+        self.parts = parts
+        self._call = current_plain_call.get()
+        self._used_at = None
         self.signed_for: tuple[int, ...] | None = None
         self.at = Unsigned(parts["at"])
         self.values_signed = [parts[name] for name in self.PARTS[: self.PARTS.index("at")]]
@@ -59,7 +61,8 @@ class PlainPrice(Price):
 
     def check_signature(self, key: int, token: int) -> None:
         """Raise `Refusal` unless this key has signed the price for this token and this app."""
-        parts, scope = self.parts, (token, *current_plain_call.get().scope)
+        parts = self.parts
+        scope = (token, *current_plain_call.get().scope)
         messages = [poseidon([value, parts["at"], *scope]) for value in self.values_signed]
         if isinstance(self, AgreedPrice):
             keys = [(parts[f"x{i}"], parts[f"y{i}"]) for i in (1, 2, 3)]
@@ -98,7 +101,8 @@ class PlainSecret:
     """A secret number. It does not print its number."""
 
     def __init__(self, parts: Mapping[str, int]) -> None:
-        self.number, self._salt = Unsigned(parts["number"]), parts["salt"]
+        self.number = Unsigned(parts["number"])
+        self._salt = parts["salt"]
 
     def opens(self, seal: object) -> Any:
         """Return whether `seal` commits to this secret."""

@@ -99,8 +99,11 @@ class PlainCall(Call):
         """`scope` has the app and the network as field elements, which prices are signed for."""
         self._init_effects()
         self.before: list[Coin] = []
-        self.types, self._has_wide, self.scope = types, has_wide, scope
-        self.sender_number, self._block = sender, Unsigned(height)
+        self.types = types
+        self._has_wide = has_wide
+        self.scope = scope
+        self.sender_number = sender
+        self._block = Unsigned(height)
 
     @property
     def _layout(self) -> Any:  # type: ignore[override]
@@ -111,7 +114,10 @@ class PlainCall(Call):
 
         This leaves out payments `to=` him, what his escrows pay him, and the sats that carry coins.
         """
-        inputs, outputs, payments, movements = self.before, self.after, self.paid, self.moved
+        inputs = self.before
+        outputs = self.after
+        payments = self.paid
+        movements = self.moved
         if movements is not None:
             inputs, outputs = (
                 [c._replace(holds=movements.holds(c)) for c in s] for s in (inputs, outputs)
@@ -204,7 +210,8 @@ class PlainCall(Call):
     @wraps(Call.pay_in)
     def pay_in(self, token: Any, amount: Any, to: Any = None) -> None:  # type: ignore[override]  # noqa: D102
         if to is None and type(amount) is Unsigned and type(self.places) is Places:
-            units, slot = self._units(self.pool), self.places[token]
+            units = self._units(self.pool)
+            slot = self.places[token]
             if (
                 type(balance := units[slot]) is Unsigned
                 and (new_balance := index(balance) + index(amount)) < 2**64
@@ -225,7 +232,8 @@ class PlainCall(Call):
     ) -> None:
         is_number = type(amount) is Quotient or type(amount) is Unsigned
         if is_number and to is None is out_of and type(self.places) is Places:
-            units, slot = self._units(self.pool), self.places[token]
+            units = self._units(self.pool)
+            slot = self.places[token]
             if (
                 0
                 < (payout := index(numbers.finalize_number(amount)))
@@ -304,7 +312,8 @@ class PlainCall(Call):
             )
 
     def _keep(self, ref: Any, amount: Any) -> None:
-        units, slot = self._units(self.pool), 0 if ref == OWN else ref
+        units = self._units(self.pool)
+        slot = 0 if ref == OWN else ref
         balance = Unsigned(int(units[slot]) + int(numbers.finalize_number(amount)))
         if ref == OWN:  # any pool can keep the shares that it has minted
             list.__setitem__(units, 0, balance)
@@ -342,7 +351,8 @@ class PlainCall(Call):
         return Unsigned(sum(amounts))
 
     def _publish(self, name: str, fields: Mapping[str, object]) -> None:
-        classes, encoded_values = [], []
+        classes = []
+        encoded_values = []
         for field_name, value in fields.items():
             type_ = (
                 Hash

@@ -88,7 +88,9 @@ class Kind:
     def __init__(
         self, number: int, user_class: type[Held], plain_class: Any, types: FieldTypes
     ) -> None:
-        self.number, self.held, self.plain = number, user_class, plain_class
+        self.number = number
+        self.held = user_class
+        self.plain = plain_class
         self.classes = fields_of(user_class)
         for name in ("_kind", "_places", "_stored"):
             if name in self.classes or hasattr(user_class, name):
@@ -147,7 +149,8 @@ class Kind:
 
     def opened(self, coin: Coin, slots: Places) -> Any:
         """Decode a stored coin into the instance that methods work on."""
-        instance, stored_fields = _new_object(self.plain), coin.fields
+        instance = _new_object(self.plain)
+        stored_fields = coin.fields
         numbers = (
             stored_fields if self._places is None else map(stored_fields.__getitem__, self._places)
         )
@@ -337,7 +340,8 @@ def encode_field_value(type_: FieldType, value: object) -> int:
 
 
 _Setter = Callable[[Any, Any], None]
-_new_object, _new_tuple = object.__new__, tuple.__new__
+_new_object = object.__new__
+_new_tuple = tuple.__new__
 _set_stored: _Setter = vars(PlainHeld)["_stored"].__set__
 set_units: _Setter = vars(PlainHeld)["_units"].__set__
 set_token_slots: _Setter = vars(PlainHeld)["_places"].__set__

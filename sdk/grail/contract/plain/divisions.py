@@ -43,7 +43,8 @@ class Divisions:
             self._lines[method] = Context().run(
                 self._find_division_lines, method
             )  # outside the running call
-        (narrow, wide), line = self._lines[method], location.app_line()
+        narrow, wide = self._lines[method]
+        line = location.app_line()
         if line in narrow and line in wide:
             misused(
                 "this mul_div exceeds 64 bits, and plain Python cannot tell whether its circuit "
@@ -76,7 +77,8 @@ class Divisions:
 def _classify_division_lines(
     rules: Iterable[tuple[Any, Sequence[Sequence[object]]]],
 ) -> tuple[set[Line], set[Line]]:
-    narrow, wide = set[Line](), set[Line]()
+    narrow = set[Line]()
+    wide = set[Line]()
     for rule, operands in rules:
         if any(role == "divisor" for role, *_ in operands):
             (narrow if rule.message == DIVISION else wide).add((rule.file, rule.line))

@@ -63,7 +63,8 @@ def hash_syntax_trees(codes: Iterable[Code]) -> bytes | None:
 
 def _is_portable(function: FunctionType) -> bool:
     """Return False for code that differs between versions, such as a dataclass's `__repr__`."""
-    module, file = function.__globals__.get("__name__", ""), function.__code__.co_filename
+    module = function.__globals__.get("__name__", "")
+    file = function.__code__.co_filename
     return not source.is_generated(function) and not source.is_foreign(module, file)
 
 

@@ -46,7 +46,8 @@ class _FieldTypeTable(dict[type, FieldType]):
     """Returns the run's copy of an author's class."""
 
     def _build_enum_type(self, enum_type: Any) -> FieldType:
-        enum, encode = self.copy_of(enum_type.ENUM), cache(enum_type.number_of)
+        enum = self.copy_of(enum_type.ENUM)
+        encode = cache(enum_type.number_of)
         decode = cache(lambda n: member_in(enum, enum_type.member_at(n)))
 
         def coerce_member(value: Any) -> Any:
@@ -84,8 +85,10 @@ class _FieldTypeTable(dict[type, FieldType]):
             )
             return self.setdefault(type_, field_type)
         if issubclass(type_, LongText):
-            decode, coerce = ids.PlainLongText.of, ids.PlainLongText.fit_to_size
-            size, encode = type_.SIZE, attrgetter("number")
+            decode = ids.PlainLongText.of
+            coerce = ids.PlainLongText.fit_to_size
+            size = type_.SIZE
+            encode = attrgetter("number")
             return FieldType(partial(decode, size), partial(coerce, size), encode)
         if type_.__base__ is None:
             raise KeyError(type_)
@@ -127,7 +130,8 @@ def build_field_types(
         Size: FieldType(int, int, int),
     }
     table = _FieldTypeTable(base_types)
-    table.name_of, table.copy_of = name_of, copy_of
+    table.name_of = name_of
+    table.copy_of = copy_of
     return table
 
 

@@ -63,7 +63,8 @@ class ClassCopier:
         self._roots = tuple(bases)
         self._modules: set[str | None] = set()  # those of the app's classes, even if installed
         self._originals: list[object] = []  # keeps each `id` in `_made` unique
-        self._saved_constants, self._has_debug_code = constants or {}, False
+        self._saved_constants = constants or {}
+        self._has_debug_code = False
         self.constants: dict[tuple[str, str], object] = {}
         self.functions: list[FunctionType] = []
         """The copies of the app's functions."""
@@ -297,7 +298,8 @@ class ClassCopier:
         return cast(type, new)
 
     def _copy_function(self, old: FunctionType) -> FunctionType:
-        old_globals, cells = old.__globals__, old.__closure__ or ()
+        old_globals = old.__globals__
+        cells = old.__closure__ or ()
         if id(old_globals) not in self._copies:
             # A debugger can evaluate these. The other globals, such as frames, are not kept alive.
             lightweight_types = (*SCALARS, FunctionType, ModuleType, type)

@@ -40,7 +40,8 @@ class PlainId(Immutable):
     """The name of the type in an app's class."""
 
     def __init__(self, number: int, name_of: NameOf = get_empty_name) -> None:
-        self.number, self._name_of = number, name_of
+        self.number = number
+        self._name_of = name_of
 
     @classmethod
     def assigned(cls, value: object) -> Self:
@@ -211,7 +212,8 @@ class InternedIds(dict[int, PlainId]):
 
     def __init__(self, type_: type[PlainId], name_of: NameOf) -> None:
         super().__init__()
-        self._type, self._name_of = type_, name_of
+        self._type = type_
+        self._name_of = name_of
 
     def __missing__(self, number: int) -> PlainId:
         return self.setdefault(number, self._type(number, self._name_of))
@@ -265,7 +267,8 @@ class PlainLongText(PlainText):
     def of(cls, size: int, number: int) -> Self:
         """Return the string that a stored number encodes."""
         text = cls(values.text_of(number, size))
-        text.SIZE, text.number = size, number
+        text.SIZE = size
+        text.number = number
         return text
 
     @classmethod

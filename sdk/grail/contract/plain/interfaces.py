@@ -47,7 +47,8 @@ def bind_interface_action(app: Any, name: str) -> Callable[..., Invoking]:
     """Return an action of an app value, ready for its arguments."""
 
     def make_pending_call(*args: object, **kwargs: object) -> Invoking:
-        tx, pending = current_plain_call.get(), Invoking.of(app, name, args, kwargs)
+        tx = current_plain_call.get()
+        pending = Invoking.of(app, name, args, kwargs)
         types = pending.signature.parameters.values()
         pending.given = _encode_values(
             tx, dict(zip(pending.given, zip(types, pending.given.values())))
@@ -68,7 +69,9 @@ def _encode_values(tx: PlainCall, typed_values: Mapping[str, tuple[Any, Any]]) -
 
 def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: object) -> object:
     """Call an action of an app value within bounds, and return its result."""
-    call_text, signature, min_amounts = pending.written, pending.signature, dict[int | None, int]()
+    call_text = pending.written
+    signature = pending.signature
+    min_amounts = dict[int | None, int]()
     bounds = rules.read_bounds(pay, get)
     keys = [None if b.token is SATS else PlainToken.assigned(b.token).number for b in bounds]
     source_bound_count = tx.inputs[0].bound_counts.get(pending.line, 0)
@@ -96,7 +99,8 @@ def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: 
 
 
 def _execute_request(tx: PlainCall, pending: Invoking, request: InterfaceRequest) -> InterfaceReply:
-    callee_token, callers = pending.app.number, (*_callers.get(), tx.own[0])
+    callee_token = pending.app.number
+    callers = (*_callers.get(), tx.own[0])
     name = tx.types[Token].read(callee_token)
     if callee_token and callee_token in callers:
         raise Refusal(rules.REENTRY.format(name))

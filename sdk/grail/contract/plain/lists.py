@@ -16,12 +16,15 @@ from grail.contract.plain.refusal import Refusal
 class PlainCells(Cells):
     """A list as seen through a field. An item is converted whenever it is read or written."""
 
-    assigned_at, resized_at = ("", 0), None
+    assigned_at = ("", 0)
+    resized_at = None
 
     def __init__(
         self, declaration: Several, items: list[Any], coerce: Callable[[Any], Any]
     ) -> None:
-        self._of, self.items, self._coerce = declaration, items, coerce
+        self._of = declaration
+        self.items = items
+        self._coerce = coerce
 
     def _convert_item(self, item: object) -> Any:
         return self._coerce(item)
@@ -52,15 +55,14 @@ class PlainCells(Cells):
         if type(index) is int:
             self._coerce(value)
         else:
-            index, value = self._check_index(index), self._coerce(value)
+            index = self._check_index(index)
+            value = self._coerce(value)
             self.items[:] = [*map(self._coerce, self.items)]
         self.items[index] = value
 
     def _check_index(self, number: Any) -> int:
-        index, count = (
-            int(number if type(number) is Unsigned else finalize_number(number)),
-            len(self.items),
-        )
+        index = int(number if type(number) is Unsigned else finalize_number(number))
+        count = len(self.items)
         if not 0 <= index < count and not (is_signed(number) and -count <= index < 0):
             comparison = (index, "less than", count) if index >= 0 else (index, "at least", -count)
             raise Refusal(f"{self._of.name} has {count} numbers, from 0 on", compared=comparison)
@@ -89,7 +91,8 @@ class PlainListField:
     """The descriptor of a list field. Its items begin at `offset` in the coin's fields."""
 
     def __init__(self, declaration: Several, type_: FieldType, offset: int) -> None:
-        self.of, self.type = declaration, type_
+        self.of = declaration
+        self.type = type_
         self.field_slice = slice(offset, offset + len(declaration.start))
 
     def __get__(self, coin: Any, _: object = None) -> Any:

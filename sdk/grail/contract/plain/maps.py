@@ -29,16 +29,15 @@ class MapType:
     """A map of an app's class, with the plain types of its keys and values."""
 
     def __init__(self, declaration: Declared, types: FieldTypes, record: Any) -> None:
-        self.of, self.shape, self.name, self.record = (
-            declaration,
-            declaration.shape,
-            declaration.shape.name,
-            record,
-        )
+        self.of = declaration
+        self.shape = declaration.shape
+        self.name = declaration.shape.name
+        self.record = record
         self.keys = [types[class_] for class_ in declaration.keys]
         self.values = [types[class_] for class_ in declaration.values]
         self.read, self.assigned, self.stored = zip(*self.values, strict=True)
-        self.zeros, self.capacity = declaration.shape.zeros, declaration.shape.capacity
+        self.zeros = declaration.shape.zeros
+        self.capacity = declaration.shape.capacity
         self.was_emptied = False
         self.deleted_at: tuple[str, int] | None = None
         """A line that has deleted a key that stays. From then on, nobody may look for keys."""
@@ -48,8 +47,11 @@ class PlainEntries(Entries):
     """A map during one call. It leaves `content` unchanged, and collects its writes."""
 
     def __init__(self, type_: MapType, content: Content, is_starting: bool) -> None:
-        self._type, self._content, self._is_starting = type_, content, is_starting
-        self._shape, self._name = type_.shape, type_.name
+        self._type = type_
+        self._content = content
+        self._is_starting = is_starting
+        self._shape = type_.shape
+        self._name = type_.name
         self._writes: dict[Numbers, Numbers] = {}
         self._reads: dict[Numbers, Numbers | None] = {}
 
@@ -83,7 +85,8 @@ class PlainEntries(Entries):
             new_row = tuple(map(call, type_.stored, map(call, type_.assigned, values)))
         else:
             new_row = (type_.stored[0](type_.assigned[0](values[0])),)
-        encoded_key, content = self._encode_key(key), self._content
+        encoded_key = self._encode_key(key)
+        content = self._content
         if (
             self._find_row(encoded_key) is None
             and len(content) + len(self._writes) >= type_.capacity
@@ -181,7 +184,8 @@ class PlainEntries(Entries):
         keys = content.sorted_keys() if isinstance(content, Stored | Snapshot) else sorted(content)
         index = bisect_right(keys, key)
         removed_keys = [other_key for other_key, values in self._writes.items() if not values]
-        first, last = index - 1, index
+        first = index - 1
+        last = index
         while first > 0 and keys[first] in removed_keys:
             first -= 1
         while last < len(keys) and keys[last] in removed_keys:

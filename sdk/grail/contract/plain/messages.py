@@ -26,7 +26,8 @@ class PlainSigned(Signed[Any]):
         super().__init__(
             message_type.record._make(types[type_].read(inputs[n]) for type_, n in fields)
         )
-        self._shape, self._inputs = message_type.shape, inputs
+        self._shape = message_type.shape
+        self._inputs = inputs
 
     def require_signed(self, key: Any) -> None:
         """See `Signed.require_signed`."""

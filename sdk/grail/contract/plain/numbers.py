@@ -79,12 +79,16 @@ class Truth:
     def __eq__(self, other: object) -> Any:
         return NO if self != other else YES
 
-    __rand__, __ror__, __xor__, __rxor__ = __and__, __or__, __ne__, __ne__
+    __rand__ = __and__
+    __ror__ = __or__
+    __xor__ = __ne__
+    __rxor__ = __ne__
     __hash__ = __int__
     __index__ = __int__
 
 
-YES, NO = Truth(), Truth()
+YES = Truth()
+NO = Truth()
 
 
 def to_condition(value: object) -> Truth:
@@ -159,7 +163,8 @@ class Unsigned(PlainNumber):
             return Unsigned(n)
         return _apply_arithmetic(operator.mul, self, other)
 
-    __radd__, __rmul__ = __add__, __mul__
+    __radd__ = __add__
+    __rmul__ = __mul__
 
     def __sub__(self, other: Any) -> Any:
         if type(other) is Unsigned:
@@ -233,7 +238,8 @@ class Member(int):
     __hash__ = int.__hash__
 
 
-ZERO, _SIGNED_ZERO = Unsigned(0), Signed(0)
+ZERO = Unsigned(0)
+_SIGNED_ZERO = Signed(0)
 
 
 def finalize_number(number: Any) -> Any:
@@ -291,7 +297,8 @@ def round_quotient_up(value: Any) -> Any:
             if call.is_looking:
                 return Unsigned(int(value) + 1)
             if call.printed and any(value is printed_quotient for printed_quotient in call.printed):
-                source_location, floor = location.place(*location.app_line()), int(value)
+                source_location = location.place(*location.app_line())
+                floor = int(value)
                 sys.stderr.write(
                     f"{source_location}: the printed {floor:,} is rounded up to {floor + 1:,} here\n"
                 )
@@ -303,7 +310,8 @@ def _apply_arithmetic(op: Callable[[Any, Any], Any], left: Any, right: Any) -> A
     """Apply an arithmetic operator, with all checks."""
     kinds = type(left), type(right)
     if kinds in _SIGNED_TYPE_PAIRS and op is not operator.and_ and (b := _to_raw_int(right)):
-        result, call = op(a := _to_raw_int(left), b), _get_current_call()
+        result = op(a := _to_raw_int(left), b)
+        call = _get_current_call()
         if abs(a) | abs(b) | abs(result) < LIMIT and call is not None and not call.is_looking:
             return Signed(result)
     if is_inspecting():
@@ -312,7 +320,8 @@ def _apply_arithmetic(op: Callable[[Any, Any], Any], left: Any, right: Any) -> A
         left, right = (int(n) if type(n) in (Truth, bool) else n for n in (left, right))
         if op not in _DIVISIONS or type(right) is not int or right:
             return op(left, right)
-    left, right = finalize_number(left), finalize_number(right)
+    left = finalize_number(left)
+    right = finalize_number(right)
     with_sign = kinds not in _UNSIGNED_TYPE_PAIRS and (is_signed(left) or is_signed(right))
     a, b = (int(to_signed(left)), int(to_signed(right))) if with_sign else (int(left), int(right))
     if not b and op in _DIVISIONS:
@@ -359,9 +368,11 @@ def _make_comparison_method(name: str, relation: str) -> Callable[[Any, Any], An
                 return getattr(operator, name)(_unwrap_number(left), _unwrap_number(right))
             if right is None and name in {"__eq__", "__ne__"}:
                 return YES if name == "__ne__" else NO
-            left, right = finalize_number(left), finalize_number(right)
+            left = finalize_number(left)
+            right = finalize_number(right)
             if is_signed(left) or is_signed(right):
-                left, right = to_signed(left), to_signed(right)
+                left = to_signed(left)
+                right = to_signed(right)
         if compare_ints(left, right):
             return YES
         failure = Truth()
@@ -386,7 +397,8 @@ def _borrow_compiler_operator(name: str) -> Callable[..., Any]:
 
 
 def _make_quotient_operator(name: str) -> Callable[..., Any]:
-    fast_operator, checked_operator = getattr(Unsigned, name), getattr(PlainNumber, name)
+    fast_operator = getattr(Unsigned, name)
+    checked_operator = getattr(PlainNumber, name)
 
     def apply(quotient: Any, other: Any) -> Any:
         call, caller = _get_current_call(), sys._getframe(1).f_code  # noqa: SLF001 -- `is_looking`, but faster
@@ -483,7 +495,8 @@ def make_unsigned_converter(bits: int) -> Callable[[Any], Any]:
     return fit
 
 
-to_u64, to_u128 = make_unsigned_converter(64), make_unsigned_converter(128)
+to_u64 = make_unsigned_converter(64)
+to_u128 = make_unsigned_converter(128)
 
 
 def to_i64(value: object) -> Signed:

@@ -120,7 +120,8 @@ class OtherApp:
 
     def _read_and_record(self, label: str, read: Callable[[PlainCall], Any]) -> Any:
         """Read from the app's current state, and record it for the check against stale reads."""
-        caller, run = self._caller, self._get_current_run()
+        caller = self._caller
+        run = self._get_current_run()
         value = read(run)
         if run is self._run and not caller.is_looking:
             label = f"{self._class.__name__}.{label}"
@@ -140,7 +141,8 @@ class OtherApp:
 
     def _get_current_run(self) -> PlainCall:
         """Return the run of an earlier call of the app, at any depth, or else that of a read."""
-        caller, resolved_app = self._caller, self._resolve_app()
+        caller = self._caller
+        resolved_app = self._resolve_app()
         if not caller.is_looking and not _has_called_through_fields(
             caller, resolved_app.around.token
         ):
@@ -247,7 +249,9 @@ class OtherApp:
         return pending
 
     def _call(self, pending: Pending) -> object:
-        caller, callee, passed_coins = self._caller, self._resolve_app(), list[OtherCoin]()
+        caller = self._caller
+        callee = self._resolve_app()
+        passed_coins = list[OtherCoin]()
 
         def unwrap_argument(name: str, value: Any) -> Any:
             if isinstance(value, list):
@@ -345,7 +349,8 @@ def _propagate_rejection(caller: PlainCall, rejection: Refusal, callee: Resolved
 
 def settle_nested_call(caller: PlainCall, amounts: Mapping[int | None, int], name: str) -> None:
     """Apply to the caller's main UTXO what its callee `name` takes from and pays to its sender."""
-    units, slots = caller._units(caller.pool), caller.places
+    units = caller._units(caller.pool)
+    slots = caller.places
     for number, amount in amounts.items():
         if not amount:
             continue
@@ -394,7 +399,8 @@ class OtherCoin:
             misused(f"{self._name}.{name} is no field of this coin", f"read one of: {fields}")
         if self._read_at is None and not self._app._caller.is_looking:
             vars(self)["_read_at"] = location.app_line()
-        value, was_taken = get_raw_attribute(self._get_instance(), name), self._taken is not None
+        value = get_raw_attribute(self._get_instance(), name)
+        was_taken = self._taken is not None
         if name not in self._kind.lists:
             return reads.wrap_foreign_field(self._kind.held, name, localize_enum_members(value))
 
@@ -448,7 +454,8 @@ def _to_read_only(value: Any) -> Any:
 
 def bind_app_fields(tx: PlainCall, main_utxo: Any) -> None:
     """Put the other apps into the fields of a run's main UTXO."""
-    fields, own_tokens = vars(main_utxo), get_own_tokens(tx.inputs[0].layout.app)
+    fields = vars(main_utxo)
+    own_tokens = get_own_tokens(tx.inputs[0].layout.app)
     for field, app in tx.inputs[0].apps.items():
         if field not in own_tokens:
             fields[field] = OtherApp(tx, field, app, fields[field])
@@ -492,12 +499,14 @@ def finish_app_calls(tx: PlainCall) -> None:
 
 def check_call_order(steps: Mapping[int, PlainCall]) -> None:
     """Raise `InvalidInput` if the reads of these runs, by their apps' tokens, fit no order."""
-    runs, callers = dict(steps), dict[int, int | None].fromkeys(steps)
+    runs = dict(steps)
+    callers = dict[int, int | None].fromkeys(steps)
     interface_callees: list[int] = []
     for token in (queue := [*steps]):
         for nested_call in runs[token].called:
             queue.append(callee := nested_call.callee.around.token)  # the loop reaches it later
-            runs[callee], callers[callee] = nested_call.tx, token
+            runs[callee] = nested_call.tx
+            callers[callee] = token
             interface_callees += [callee] * (not nested_call.field)
     rules.check_serial_order(
         callers,

@@ -54,7 +54,8 @@ def describe_without_circuits(layout: Layout) -> Description:
 
     The result has no execution paths and no circuits. It serves to read arguments and show coins.
     """
-    app, escrow_type = layout.app, escrow_class(layout.app)
+    app = layout.app
+    escrow_type = escrow_class(layout.app)
     actions = {DEPLOY: app.start, **actions_of(app)}
     methods = {
         name: replace(describe_method(layout, method, name, []), is_action=name in actions)
@@ -105,7 +106,8 @@ def describe_method(
     is_action = bool(calls)
     parameter_types: dict[str, Any] = {}
     if name == DEPLOY:
-        fields, defaults = fields_of(layout.app), defaults_of(layout.app)
+        fields = fields_of(layout.app)
+        defaults = defaults_of(layout.app)
         preset_fields = {*defaults, *get_own_tokens(layout.app)}
         parameter_types = {
             name: type_ for name, type_ in fields.items() if name not in preset_fields

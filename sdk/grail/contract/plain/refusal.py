@@ -47,7 +47,9 @@ class Refusal(Exception):
         values: Mapping[str, int] | None = None,
         compared: FailedComparison | None = None,
     ) -> None:
-        self.message, self.values, self.compared = message, values or {}, compared
+        self.message = message
+        self.values = values or {}
+        self.compared = compared
         self.call = current_plain_call.get()
 
     @property
@@ -84,7 +86,8 @@ class Refusal(Exception):
     @property
     def steps(self) -> list[TracebackType]:
         """The steps of the traceback that are in the app's own code, the innermost last."""
-        app_steps, step = [], self.__traceback__
+        app_steps = []
+        step = self.__traceback__
         while step is not None and not location.is_language_frame(step.tb_frame):
             step = step.tb_next  # the callers of the app
         while step is not None:
@@ -105,8 +108,10 @@ class Refusal(Exception):
 
     def error(self) -> Unsatisfied:
         """Return the error for the user. Its traceback has the app's own frames."""
-        text, values = str(self), {role: int(number) for role, number in self.values.items()}
-        call, steps = None if self.call is None else record_call_inputs(self.call), self.steps
+        text = str(self)
+        values = {role: int(number) for role, number in self.values.items()}
+        call = None if self.call is None else record_call_inputs(self.call)
+        steps = self.steps
         if has_secrets := call is not None and call.has_secrets:
             assert call is not None
             redacted_text = call.replay.redact_message(self)
@@ -119,7 +124,8 @@ class Refusal(Exception):
             error = AmountTooLarge(str(error), file=error.file, line=error.line, values=values)
         error.__cause__ = None if has_secrets else self.raised  # its frames show their arguments
         if call is not None:
-            error.call, call.raised = call, steps
+            error.call = call
+            call.raised = steps
             error.__traceback__ = build_traceback(
                 steps if steps and not has_secrets else call.steps()
             )

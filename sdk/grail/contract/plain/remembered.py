@@ -23,10 +23,8 @@ class Remembered:
             (name, container, copy.copy(container)) for name, container in named_containers
         ]
         small_entries = [entry for entry in self._all if len(entry[1]) <= MAX_COMPARED]
-        self._live, self._saved = (
-            [entry[1] for entry in small_entries],
-            [entry[2] for entry in small_entries],
-        )
+        self._live = [entry[1] for entry in small_entries]
+        self._saved = [entry[2] for entry in small_entries]
         self._large = [container for _, container, _ in self._all if len(container) > MAX_COMPARED]
         self._lengths = [*map(len, self._large)]
 

@@ -80,7 +80,8 @@ class Stored(dict[Numbers, Numbers]):
         if log is None:
             self._undo = None
         elif len(log) > len(self) + UNDO_LOG_SLACK:  # a copy now takes less memory than the log
-            log.entries, self._undo = Stored(self), None
+            log.entries = Stored(self)
+            self._undo = None
         else:
             log.has_removals = log.has_removals or not all(writes.values())
             log.extend([(key, self.get(key)) for key in writes])
@@ -94,7 +95,8 @@ class Snapshot(Mapping[Numbers, Numbers]):
 
     def __init__(self, stored: Stored, writes: Content | None = None) -> None:
         self._log = stored.open_undo_log()
-        self._seen, self._size = len(self._log), len(stored)
+        self._seen = len(self._log)
+        self._size = len(stored)
         self._differing: dict[Numbers, Numbers | None] = {**(writes or {})}
         self._added = [key for key, row in self._differing.items() if row and key not in stored]
         self._gone = sum(not row and key in stored for key, row in self._differing.items())

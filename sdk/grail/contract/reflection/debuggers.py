@@ -13,7 +13,8 @@ def use_trace_function(function: Any) -> Iterator[None]:
     """Run a block with this trace function, as `sys.settrace` takes it."""
     # debugpy replaces `sys.settrace` by a function that warns, and keeps the original here.
     holder = getattr(sys.modules.get("pydevd_tracing"), "TracingFunctionHolder", None)
-    settrace, previous = getattr(holder, "_original_tracing", None) or sys.settrace, sys.gettrace()
+    settrace = getattr(holder, "_original_tracing", None) or sys.settrace
+    previous = sys.gettrace()
     settrace(function)
     try:
         yield

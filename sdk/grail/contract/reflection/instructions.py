@@ -148,7 +148,8 @@ def is_at_raise(step: TracebackType) -> bool:
 def _iter_attribute_paths(instructions: Sequence[dis.Instruction]) -> Iterator[AttributePath]:
     path: AttributePath = ("",)
     for instruction in instructions:
-        name, operand = instruction.opname, instruction.argval
+        name = instruction.opname
+        operand = instruction.argval
         if name in _ATTRIBUTE_LOADS:
             path += (operand,)
         elif (name, operand) != ("COPY", 1):  # `self.n += 1` copies `self`

@@ -65,7 +65,8 @@ class Carried:
         known: Mapping[CodeKey, Text] | None = None,
         order: Order | None = None,
     ) -> None:
-        self._functions, self.known = functions, known or {}
+        self._functions = functions
+        self.known = known or {}
         self._app: type | None = None
         self.order = _recover_order(self.known) if order is None else order
         """The order of the attributes before the class was pickled. Empty for the original."""

@@ -44,7 +44,9 @@ def _instrument_instruction(instruction: Any, hook: Callable[[Any], Any]) -> Ite
     if not isinstance(instruction, Instr):  # a label, or the bounds of a `try`
         yield instruction
         return
-    name, argument, position = instruction.name, instruction.arg, instruction.location
+    name = instruction.name
+    argument = instruction.arg
+    position = instruction.location
     swap = Instr("SWAP", 2, location=position)
     apply = swap, Instr("BINARY_OP", BinaryOp.MATRIX_MULTIPLY, location=position)
 

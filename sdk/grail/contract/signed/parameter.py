@@ -126,7 +126,10 @@ class _Traced(Signed[Any]):
         self, message: object, shape: MessageShape, call: TracingCall, inputs: Sequence[Field]
     ) -> None:
         super().__init__(message)
-        self._shape, self._call, self._inputs, self._is_checked = shape, call, inputs, False
+        self._shape = shape
+        self._call = call
+        self._inputs = inputs
+        self._is_checked = False
 
     def require_signed(self, key: Any) -> None:
         require_fork("a signature's check")  # else a check on one side would count for both

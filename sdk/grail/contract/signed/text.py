@@ -101,11 +101,10 @@ def _decode_and_verify(payload: str) -> ParsedMessage:
     type_name, *cells, trailer = (urlsafe_b64decode(part + "==") for part in payload.split("."))
     if (shape := parse_message_shape(type_name.decode())) is None:
         raise ValueError
-    numbers, scope = (
-        _decode_fields(shape, cells),
-        (int.from_bytes(trailer[:32]), int.from_bytes(trailer[32:64])),
-    )
-    public, signature = babyjub.Point.unpack(trailer[64:96]), babyjub.Signature.unpack(trailer[96:])
+    numbers = _decode_fields(shape, cells)
+    scope = (int.from_bytes(trailer[:32]), int.from_bytes(trailer[32:64]))
+    public = babyjub.Point.unpack(trailer[64:96])
+    signature = babyjub.Signature.unpack(trailer[96:])
     babyjub.verify(public, shape.digest(scope, numbers), signature)
     inputs = (*numbers, public.x, public.y, signature.r8.x, signature.r8.y, signature.s)
     owners = (cell for t, cell in zip(shape.types.values(), cells, strict=True) if t is OWNER)

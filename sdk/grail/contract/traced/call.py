@@ -237,7 +237,8 @@ class TracedCall(Call):
         self.taken: Counter[int] = Counter()
         self.counts: dict[str, TokenRef] = {}
         """Maps the name of an amount to its token, so that errors can show the unit."""
-        self.minted, self.burned = as_number(0), as_number(0)
+        self.minted = as_number(0)
+        self.burned = as_number(0)
         self.lengths: dict[str, int] = {}
         """The length of each list parameter on this execution path."""
         self.answer: object = None
@@ -262,10 +263,8 @@ class TracedCall(Call):
     def activate(self) -> Iterator[None]:
         """Run a block as this app's code."""
         wide_token = has_wide.set(self._layout.has_wide)  # first, since it raises for a wrong type
-        branch_token, running_token = (
-            branch_decider.set(self._decide_branch),
-            current_traced_call.set(self),
-        )
+        branch_token = branch_decider.set(self._decide_branch)
+        running_token = current_traced_call.set(self)
         signs_token = signs.current_log.set(self.signs)
         any_tokens_token = current_any_tokens.set(self.tokens if self._layout.any_token else None)
         apps_token = current_open_apps.set(self.others)
@@ -290,7 +289,8 @@ class TracedCall(Call):
 
     def run(self, name: str) -> None:
         """Run the method with this name. Raises `RefusedHere`, and `InvalidInput` for a misuse."""
-        self.plan, self.method_name = self._get_merge_plan(name), name
+        self.plan = self._get_merge_plan(name)
+        self.method_name = name
         with self.activate():
             mutation_check = ExternalContainers(self._layout).forbid_changes(
                 place(self._get_method(name))
@@ -448,7 +448,8 @@ class TracedCall(Call):
 
     def _require(self, condition: bool, message: str) -> None:
         text = format(message) if isinstance(message, Id) else message  # a branch has chosen it
-        test, message = as_condition(condition), clean_message(text)
+        test = as_condition(condition)
+        message = clean_message(text)
         if test.answer is not None:  # `and` or `or` has already branched on this condition
             if not test.answer:
                 raise RefusedHere(message, *location.app_line())
@@ -571,7 +572,8 @@ class TracedCall(Call):
         """Return a coin's fields after the run. The main UTXO's last fields are hidden ones."""
         if coin is not self.pool:
             return elements_of(coin)
-        journal, own_ids = self._layout.journal, map(self.own, self._layout.identity or ())
+        journal = self._layout.journal
+        own_ids = map(self.own, self._layout.identity or ())
         return [*elements_of(coin), *own_ids, *(self.recorder.fields(journal) if journal else ())]
 
     def fact(self, number: Name, *args: int | AppRef) -> Field:
@@ -595,7 +597,8 @@ class TracedCall(Call):
 
     def _take(self, coin_class: type[Held]) -> Held:
         """Take a guarded coin from the inputs. It becomes an output again, unless it is closed."""
-        coin, kind = coin_class.__new__(coin_class), self._layout.number(coin_class)
+        coin = coin_class.__new__(coin_class)
+        kind = self._layout.number(coin_class)
         coin_index = self.taken[kind]
         self.taken[kind] += 1
         for i, (name, type_) in enumerate(fields_of(coin_class).items()):
@@ -658,7 +661,8 @@ class TracedCall(Call):
                 "the action takes escrows in two parameters",
                 "take all escrows in one parameter, such as orders: list[Order]",
             )
-        refs, terms = self._layout.tokens, fields_of(escrow_class)
+        refs = self._layout.tokens
+        terms = fields_of(escrow_class)
         width = 3 + 2 * len(refs) + len(terms)
         is_exact = self.places.exact and count > 1
         if count > 1:
@@ -675,7 +679,8 @@ class TracedCall(Call):
         coin_label = f"the {escrow_class.__name__.lower()}"
         for i in range(count):
             present, sats, _paid, *rest = elements[i * width : (i + 1) * width]
-            coin, units = escrow_class.__new__(escrow_class), rest[: 2 * len(refs) : 2]
+            coin = escrow_class.__new__(escrow_class)
+            units = rest[: 2 * len(refs) : 2]
             if not is_exact:
                 presence = Bool.checked(present).field
                 vars(coin)["@carrier"] = Number(UInt(presence * CARRIER, CARRIER))

@@ -43,17 +43,16 @@ class Changes:
     """Records the main UTXO and the coins before an action, and compares them afterwards."""
 
     def __init__(self, main_utxo: Held, coins: Sequence[Held]) -> None:
-        self.pool, self.coins = main_utxo, coins
+        self.pool = main_utxo
+        self.coins = coins
         self._units = {ref: _list_terms(units) for ref, units in units_of(main_utxo).items()}
         initial_values = {
             (id(coin), name): get_raw_attribute(coin, name)
             for coin in (main_utxo, *coins)
             for name in (*fields_of(type(coin)), *several_of(type(coin)))
         }
-        self._first, self._terms = (
-            initial_values,
-            {key: _list_terms(value) for key, value in initial_values.items()},
-        )
+        self._first = initial_values
+        self._terms = {key: _list_terms(value) for key, value in initial_values.items()}
 
     def get_initial_list(self, coin: Held, name: str) -> Cells:
         """Return the list to which a field referred at first, with the items that it has now."""

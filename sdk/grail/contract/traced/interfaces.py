@@ -129,7 +129,8 @@ class OpenApps(OtherApps):
         call: TracedCall,
     ) -> None:
         super().__init__(compiled, call)
-        self._children, self._pending = children, list[Invoking]()
+        self._children = children
+        self._pending = list[Invoking]()
         self.invoked: list[_InterfaceCall] = []
         self.created: dict[type[Pooled], ChildDeployment] = {}
         self._offered: tuple[ActionSignature, Sequence[Field]] | None = None
@@ -165,13 +166,12 @@ class OpenApps(OtherApps):
         """Call an action of an app value within bounds, and return its result."""
         if not any(action is candidate for candidate in self._pending):
             other_apps.reject_non_action()
-        pending, call = cast(Invoking, action), self._call
+        pending = cast(Invoking, action)
+        call = self._call
         self._pending.remove(pending)
-        signature, call_text, bounds = (
-            pending.signature,
-            pending.written,
-            rules.read_bounds(pay, get),
-        )
+        signature = pending.signature
+        call_text = pending.written
+        bounds = rules.read_bounds(pay, get)
         types = signature.parameters.values()
         argument_wires = self._allocate_wires(
             dict(zip(pending.given, zip(types, pending.given.values())))
@@ -227,14 +227,13 @@ class OpenApps(OtherApps):
 
     def deploy(self, child: object, kwargs: Mapping[str, object]) -> AppId:
         """Run the `start` of a new app, pay what it asks for, and return the app."""
-        app, call = rules.resolve_child_class(child, self._children), self._call
+        app = rules.resolve_child_class(child, self._children)
+        call = self._call
         if app in self.created:
             misused(*rules.explain_duplicate_child(app.__name__))
         fields, arguments = rules.bind_deploy_arguments(app, child, kwargs)
-        compiled_child, argument_wires = (
-            self._children[app],
-            self._allocate_wires(fields | arguments),
-        )
+        compiled_child = self._children[app]
+        argument_wires = self._allocate_wires(fields | arguments)
         data = Child(
             (), len(self.created), len(self._circuit.constraints), _to_named_terms(argument_wires)
         )
@@ -242,7 +241,8 @@ class OpenApps(OtherApps):
         def read_private_input(name: str) -> Field:
             return call._facts.private_field(data.prefix + name)
 
-        token, owner = read_private_input("token").named(app.__name__), read_private_input("owner")
+        token = read_private_input("token").named(app.__name__)
+        owner = read_private_input("owner")
         wires = {identity.TOKEN: token, identity.ADDRESS: owner, **argument_wires}
         with record_callee_span(call, self._circuit, f"{app.__name__}.start"):
             wires[Name.FRESH.name] = self._circuit.materialise(Field.constant(1))
@@ -342,10 +342,8 @@ class OpenApps(OtherApps):
                 (*pair, message) for pair in _iter_invoke_equations(interface_call, elements)
             )
         for child in self.created.values():
-            fact, message = (
-                self._build_request_fact(child),
-                f"another {child.of.description.name} is deployed",
-            )
+            fact = self._build_request_fact(child)
+            message = f"another {child.of.description.name} is deployed"
             token, owner, *rest = facts.parts(fact, 2 + cast(int, fact.args[1]))
             yield token, child.token, message
             yield owner, child.owner, message

@@ -110,7 +110,9 @@ class _Called:
     def __init__(
         self, outer: Facts, field_index: int, callee: Description, arguments: dict[str, Field]
     ) -> None:
-        self._outer, self._at, self._given = outer, field_index, arguments
+        self._outer = outer
+        self._at = field_index
+        self._given = arguments
         self._action: Action | None = None
         self._facts: dict[Fact, Sequence[Field]] = {}
         # A trial does not know the callee's execution path yet, and declares no facts.
@@ -144,7 +146,9 @@ class _Read:
     """The facts of an app that is only read: those of its main UTXO."""
 
     def __init__(self, outer: Facts, field_index: int, elements: Mapping[Fact, Field]) -> None:
-        self._outer, self._at, self._elements = outer, field_index, elements
+        self._outer = outer
+        self._at = field_index
+        self._elements = elements
 
     def fact(self, fact: Fact, /) -> Field:
         if fact not in self._elements:
@@ -169,9 +173,12 @@ class _Inner(TracedCall):
         self, outer: TracedCall, layout: Layout, facts: Facts, lengths: Mapping[str, int]
     ) -> None:
         super().__init__(layout, facts, trial=outer._trial)
-        self._outer, self.lengths = outer, dict(lengths)
+        self._outer = outer
+        self.lengths = dict(lengths)
         self.merged = outer.merged
-        self.left_out, self.spans, self.proves = outer.left_out, outer.spans, outer.proves
+        self.left_out = outer.left_out
+        self.spans = outer.spans
+        self.proves = outer.proves
 
     def _read_arguments(self, method: Callable[..., object]) -> dict[str, object]:
         coin_count = len(self.ever)
@@ -197,7 +204,8 @@ class _Inner(TracedCall):
         return bool(condition.answer)
 
     def _read_list_argument(self, name: str, list_type: ListType) -> list[object]:
-        length, read_input = self.lengths[name], self._facts.private_field
+        length = self.lengths[name]
+        read_input = self._facts.private_field
         self.went += [*[False] * list_type.lengths.index(length), True]
         return list_type.build_list(
             list_type.list_input_names(name, length), partial(read_argument, private=read_input)
@@ -220,7 +228,9 @@ class _ThirdApp:
     """An app field of another app. Only its token is known."""
 
     def __init__(self, field: str, app: type[Pooled], other: OtherApp) -> None:
-        self._field, self._app, self._token = field, app, _strip_token_ref(other._token)
+        self._field = field
+        self._app = app
+        self._token = _strip_token_ref(other._token)
 
     def __getattr__(self, name: str) -> Token:
         if not reads.refers_to_own_token(self._field, self._app, name):
@@ -346,7 +356,8 @@ class _AppField:
             require_fork("the first read of another app")
             if self.call._deploys:
                 rules.reject_read_in_start()
-            bundle, caller_facts = self.other.description.compiled.bundle, self.call._facts
+            bundle = self.other.description.compiled.bundle
+            caller_facts = self.call._facts
             facts = pool_facts(bundle.kinds[0])
             link = Fact(Name.READ, (self.at, bundle.class_id, len(facts)))
             fact_values = dict(zip(facts, caller_facts.parts(link, len(facts)), strict=True))
@@ -485,7 +496,8 @@ class _AppField:
                     FIELD_CLASSES[hint].assigned(_strip_token_ref(value)), is_argument=True
                 )
             )
-        instance, original_fields = object.__new__(app), vars(run.pool)
+        instance = object.__new__(app)
+        original_fields = vars(run.pool)
         vars(instance).update(
             {member: original_fields[member] for member in (*fields_of(app), "_units")}
         )
@@ -530,7 +542,8 @@ class _AppField:
         if self.called is not None:
             rules.reject_second_call(self.name)
         self.pending.remove(pending)
-        name, description = pending.name, self.other.description
+        name = pending.name
+        description = self.other.description
         values, lengths = self._convert_arguments(pending)
         # Each argument gets a wire of its own. With a constant, the method could skip a branch,
         # and would then not go the way of any of the callee's circuits.
@@ -611,7 +624,8 @@ def record_callee_span(
 ) -> AbstractContextManager[object]:
     """Record the constraint range of another app's code. Its comparisons may stay unused."""
     one = Field.constant(1)
-    first_constraint, comparison_count = len(circuit.constraints), len(circuit.comparisons)
+    first_constraint = len(circuit.constraints)
+    comparison_count = len(circuit.comparisons)
     with circuit.statement(label):
         circuit.enforce(one, one, one)
 
@@ -659,7 +673,8 @@ class OtherApp:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
-        app_field, app = self._of, self._of.other.layout.app
+        app_field = self._of
+        app = self._of.other.layout.app
         if reads.refers_to_own_token(app_field.name, app, name, mints=app_field.other.mints):
             return app_field.token
         if name == "state" and not reads.has_member(app, name):
@@ -693,7 +708,8 @@ class OtherApps:
     """All app fields of one run. It puts an `OtherApp` into each of them in the main UTXO."""
 
     def __init__(self, compiled: Mapping[str, CompiledClass], call: TracedCall) -> None:
-        main_fields, self._call = vars(call.pool), call
+        main_fields = vars(call.pool)
+        self._call = call
         classes = compiled.items()
         self._fields = {
             name: _AppField(call, name, main_fields[name], other) for name, other in classes
@@ -782,14 +798,16 @@ class OtherApps:
         First, each minter whose token's supply may have changed is called.
         """
         for name, initial_supply in self._supplies.items():
-            supply, minter = vars(self._call.pool)[make_supply_field_name(name)], self._fields[name]
+            supply = vars(self._call.pool)[make_supply_field_name(name)]
+            minter = self._fields[name]
             if supply.element.terms != initial_supply.terms:
                 minter.execute_action(minter.action("set_supply", supply))
         for app_field in self._fields.values():
             for pending in app_field.pending:
                 rules.reject_uncalled_action(pending)
             for coin, kind, coin_index in app_field.coins if app_field.called else ():
-                run, names = cast(Any, app_field.called)[1], [*get_stored_types(coin._held)]
+                run = cast(Any, app_field.called)[1]
+                names = [*get_stored_types(coin._held)]
                 for name, claimed_value in coin._seen.items():
                     actual_value = run.fact(Name.STATE, IN, kind, coin_index, names.index(name))
                     claimed_value.assert_equal(

@@ -65,7 +65,8 @@ def describe_execution_path(
         )
         for coin in call.answered
     )
-    claims, compiler_line = [], location.app_line()
+    claims = []
+    compiler_line = location.app_line()
     for first_constraint, statement in circuit.stated():
         sides = tuple(
             (role, operand.name, _to_terms(operand)) for role, operand in statement.operands

@@ -15,7 +15,9 @@ class RefusedHere(Exception):
 
     def __init__(self, message: str, file: str, line: int) -> None:
         super().__init__(message)
-        self.message, self.file, self.line = message, file, line
+        self.message = message
+        self.file = file
+        self.line = line
 
 
 def convert_to_traced_rejection(error: Exception) -> RefusedHere | None:

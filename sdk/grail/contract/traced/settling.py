@@ -31,7 +31,8 @@ def settle_nested_call(call: TracedCall, run: TracedCall, token: Token, name: st
         dynamic_flows.append((token.field, compute_sender_amount(run, OWN)))
     else:
         amounts[token.ref] = compute_sender_amount(run, OWN)
-    circuit, unknown_token_message = existing_circuit(token.field), rules.UNNAMED_TOKEN.format(name)
+    circuit = existing_circuit(token.field)
+    unknown_token_message = rules.UNNAMED_TOKEN.format(name)
     caller_tokens = _get_holdable_tokens(call)
     for ref in run._layout.tokens:
         if _is_zero(amount := compute_sender_amount(run, ref)):
@@ -76,11 +77,9 @@ def credit_main_utxo(
     name: str,
 ) -> None:
     """Add signed `amounts` of a main UTXO's own tokens, and `dynamic_flows` of any token."""
-    caller_tokens, unmatched_flows, unknown_token_message = (
-        _get_holdable_tokens(call),
-        list[TokenFlow](),
-        rules.UNNAMED_TOKEN.format(name),
-    )
+    caller_tokens = _get_holdable_tokens(call)
+    unmatched_flows = list[TokenFlow]()
+    unknown_token_message = rules.UNNAMED_TOKEN.format(name)
     for token_id, amount in dynamic_flows:
         if not _is_zero(amount):
             with circuit.statement(unknown_token_message):
@@ -93,7 +92,8 @@ def credit_main_utxo(
     # What the sender has paid in may go to the callee, so returning the rest is no mistake.
     moved_refs = {key for key, amount in amounts.items() if not _is_zero(amount)}
     call.moves[:] = [m for m in call.moves if not (unmatched_flows or m.account[1] in moved_refs)]
-    units, message = units_of(call.pool), rules.INSUFFICIENT_BALANCE.format(name)
+    units = units_of(call.pool)
+    message = rules.INSUFFICIENT_BALANCE.format(name)
     for key, amount in amounts.items():
         if not _is_zero(amount):
             minimum = CARRIER if key is SATS else 0
@@ -117,7 +117,8 @@ def credit_main_utxo(
 
 def compute_sender_amount(run: TracedCall, ref: Any) -> Field:
     """Return how much of a token a callee gives its sender. Negative if the sender pays."""
-    carrier, total = CARRIER if ref is SATS else 0, run.gained.get(ref, ZERO)
+    carrier = CARRIER if ref is SATS else 0
+    total = run.gained.get(ref, ZERO)
     for kind, count in run.taken.items():
         for j in range(count):
             name, refs = (Name.SATS, ()) if ref is SATS else (Name.UNITS, (ref,))

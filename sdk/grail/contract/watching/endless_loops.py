@@ -68,7 +68,8 @@ def find_unbounded_loops(functions: Iterable[FunctionType]) -> Loops:
     """Return the loops that may not end, in these functions and those nested in them."""
     loops: dict[tuple[str, str], list[UnboundedLoop]] = {}
     for function in functions:
-        code, tree = function.__code__, source.parse_function(function)
+        code = function.__code__
+        tree = source.parse_function(function)
         for name, node in _list_loops(tree, code.co_name) if tree else ():
             if isinstance(node, ast.While) or _is_unbounded_iterable(node.iter, function):
                 last_line = node.body[-1].end_lineno or node.lineno
@@ -117,7 +118,8 @@ def _evaluate_if_pure(node: ast.expr, namespace: dict[str, Any]) -> Any:
 
 def _tick_until_timeout(file: str, line: int) -> Iterator[None]:
     """Yield once for each round of a loop, and raise `LoopTooLong` past the budget."""
-    start, seconds = _clock(), settings.read_env_number("GRAIL_LOOP_SECONDS", LOOP_SECONDS)
+    start = _clock()
+    seconds = settings.read_env_number("GRAIL_LOOP_SECONDS", LOOP_SECONDS)
     while _clock() - start < seconds:
         yield from _ITERATION_BATCH
     raise LoopTooLong(
@@ -153,7 +155,8 @@ class _Counter(printing.Guard):
 @lru_cache(256)
 def _recompile_with_timeouts(code: CodeType, _file: str, text: str) -> CodeType:
     """Add loop timeouts. `_file` is in the cache key, as equal code may differ in its file."""
-    guard, original = printing.find_print_guard(code), printing.get_original_code(code)
+    guard = printing.find_print_guard(code)
+    original = printing.get_original_code(code)
     effects = guard.effects if guard else printing.Effects(frozenset(), frozenset())
 
     def insert_ticks(tree: ast.FunctionDef) -> None:

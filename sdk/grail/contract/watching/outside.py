@@ -46,7 +46,8 @@ class ExternalContainers:
     def __init__(self, layout: Layout) -> None:
         if layout not in _containers_by_layout:
             _containers_by_layout[layout] = _find_containers(layout)
-        self._code, self._containers = layout.code, _containers_by_layout[layout]
+        self._code = layout.code
+        self._containers = _containers_by_layout[layout]
         self._snapshots = [
             (container, _list_items(container)) for container in self._containers.values()
         ]
@@ -90,7 +91,8 @@ class ExternalContainers:
 
     def find_mutating_line(self, run: Callable[[], None]) -> str:
         """Repeat a run that raises `ChangedOutside`, line by line. Returns its line."""
-        last_line, has_changed = ("", 0), False
+        last_line = ("", 0)
+        has_changed = False
 
         def trace_line(frame: FrameType, event: str, _: object) -> Any:
             nonlocal last_line, has_changed

@@ -160,7 +160,8 @@ class _SortedIterationMixin:
     """Iterates a set in the order that the running check has chosen, or else ascending."""
 
     def __iter__(self) -> Iterator[Any]:
-        items, is_descending = [*_iter_in_native_order(self)], _is_descending.get(None)
+        items = [*_iter_in_native_order(self)]
+        is_descending = _is_descending.get(None)
         if len(items) > 1 and any(map(_has_unstable_hash, items)):
             items.sort(key=repr, reverse=bool(is_descending and is_descending(location.app_line())))
         return iter(items)
@@ -184,7 +185,8 @@ class _Frozen(_SortedIterationMixin, frozenset[Any]):
 class _Hooks:
     """The hooks that a function with sorted sets calls by name. Its prints stay guarded."""
 
-    show, allowed = staticmethod(printing.Guard.show), staticmethod(printing.Guard.allowed)
+    show = staticmethod(printing.Guard.show)
+    allowed = staticmethod(printing.Guard.allowed)
 
     @staticmethod
     def in_order(value: Any) -> Any:

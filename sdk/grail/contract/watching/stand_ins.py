@@ -83,7 +83,8 @@ class Shifted:
     """A proxy for a module, class or function, which adds an offset to its clocks."""
 
     def __init__(self, target: Any, shift: timedelta) -> None:
-        self._target, self._shift = target, shift
+        self._target = target
+        self._shift = shift
 
     def __getattr__(self, name: str) -> Any:
         """Return an attribute, which may lead to a clock."""
@@ -112,7 +113,8 @@ def uses_global_random(function: object) -> bool:
 
 def is_nondeterministic(function: object) -> bool:
     """Return whether a function reads a clock or randomness. A seeded generator does not."""
-    owner, name = getattr(function, "__self__", None), getattr(function, "__name__", "")
+    owner = getattr(function, "__self__", None)
+    name = getattr(function, "__name__", "")
     if isinstance(owner, random.Random):
         return uses_global_random(function) or isinstance(owner, random.SystemRandom)
     if isinstance(owner, type) and issubclass(owner, date):

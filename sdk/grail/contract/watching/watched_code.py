@@ -59,7 +59,8 @@ _PURE_NODES = (
     *(ast.Name, ast.Attribute, ast.Subscript, ast.Constant, ast.expr_context),
     *(ast.Tuple, ast.List, ast.Set, ast.BinOp, ast.BitOr),  # the last two for `int | float`
 )
-_UNKNOWN, _ANY_PLACEHOLDER = object(), object()
+_UNKNOWN = object()
+_ANY_PLACEHOLDER = object()
 
 _IDENTITY_HINT = "compare with `==`, or test a condition as it is: `not flag`"
 _TYPE_CHECK_HINT = "leave the test out: the app's annotations have fixed the type"
@@ -187,7 +188,8 @@ def _retrace_with_python_types(
     """Trace with mocked type checks. If the rules differ, sample calls may have to decide."""
     if not findings:
         return []
-    rules, mocks = trace_methods(), stand_ins.TypeCheckMocks()
+    rules = trace_methods()
+    mocks = stand_ins.TypeCheckMocks()
     with stand_ins.patch_globals(
         (
             finding.module_globals,
@@ -306,7 +308,9 @@ def _collect_findings(run: Callable[[], object]) -> list[SuspectNode]:
 
 def _is_only_displayed(suspect: ast.AST, function: ast.AST, scope: FrameScope) -> bool:
     """Return whether a node's result reaches only prints and logs, also through locals."""
-    nodes, tainted_nodes, harmless_nodes = [*ast.walk(function)], {suspect}, set[ast.AST]()
+    nodes = [*ast.walk(function)]
+    tainted_nodes = {suspect}
+    harmless_nodes = set[ast.AST]()
     for node in nodes * 2:  # twice, for a loop; an answer that takes longer counts as used
         match node:
             case ast.Expr(ast.Call(callee_node)) if _is_display_function(
@@ -610,7 +614,8 @@ def _is_enum_member(node: ast.expr, scope: FrameScope) -> bool:
 
 def _is_unsafe_identity_test(a: ast.expr, b: ast.expr, scope: FrameScope) -> bool:
     """Return whether `a is b` compares a placeholder with what could be its value."""
-    x, y = _evaluate_without_calls(a, scope), _evaluate_without_calls(b, scope)
+    x = _evaluate_without_calls(a, scope)
+    y = _evaluate_without_calls(b, scope)
     if x is None or y is None:
         return False
     if is_tracked(x) or is_tracked(y) or isinstance(x, Choice) or isinstance(y, Choice):
@@ -678,7 +683,8 @@ def _get_user_code(callee: object) -> CodeType | None:
     function = callee.__func__ if isinstance(callee, MethodType) else callee
     if not isinstance(function, FunctionType):
         return None
-    code, module = function.__code__, function.__globals__.get("__name__") or ""
+    code = function.__code__
+    module = function.__globals__.get("__name__") or ""
     return None if source.is_foreign(module, code.co_filename) else code
 
 

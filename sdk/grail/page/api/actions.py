@@ -169,7 +169,8 @@ async def _parse_action_request(
     call: ApiCall, body: Trial
 ) -> tuple[AsyncDeployedApp, str, dict[str, object]]:
     """The app, the action's name and its arguments. Raises `InvalidInput`."""
-    app, name = await open_requested_app(call), call.path_params["action"]
+    app = await open_requested_app(call)
+    name = call.path_params["action"]
     methods = app.description.methods
     action_names = [action for action in methods if methods[action].is_action and action != DEPLOY]
     if name not in action_names:
@@ -184,7 +185,8 @@ async def preview(call: ApiCall, body: Trial) -> Preview:
     """What an action would do now. Nothing is sent."""
     wallet = open_local_wallet(call.session, body.wallet)
     app, name, arguments = await _parse_action_request(call, body)
-    before, warnings = await app.state(), list[str]()
+    before = await app.state()
+    warnings = list[str]()
     with redirect_warnings(lambda warning: warnings.append(str(warning))), explain_rejections(app):
         outcome = await app.preview(wallet, name, (), arguments, body.fee_rate)
     warnings += [outcome.warning] if outcome.warning else []
@@ -192,7 +194,8 @@ async def preview(call: ApiCall, body: Trial) -> Preview:
     outcome = replace(
         outcome, gets={t: n for (owner, t), n in outcome.quoted.own.items() if not owner}
     )
-    saved_previews, preview_id = _SAVED_PREVIEWS.setdefault(call.session, {}), secrets.token_hex(8)
+    saved_previews = _SAVED_PREVIEWS.setdefault(call.session, {})
+    preview_id = secrets.token_hex(8)
     call_key = wallet.script, app.contract, name, arguments
     slippage = SLIPPAGE if body.slippage is None else body.slippage
     limits = _compute_slippage_limits(outcome.gets, outcome.arguments.private.values(), slippage)
@@ -259,7 +262,8 @@ async def use(call: ApiCall, body: Use) -> Receipt:
     """Carry out an action of an app."""
     wallet = open_local_wallet(call.session, body.wallet)
     app, name, arguments = await _parse_action_request(call, body)
-    saved_preview, warnings = _SavedPreview(), list[str]()
+    saved_preview = _SavedPreview()
+    warnings = list[str]()
     if body.preview is not None:
         saved_preview = _SAVED_PREVIEWS.get(call.session, {}).get(body.preview, saved_preview)
         is_repeat = saved_preview.call is None and has_paid(call.session, wallet.script, call.once)
@@ -296,7 +300,8 @@ async def use(call: ApiCall, body: Use) -> Receipt:
 
 async def place(call: ApiCall, body: Escrow) -> Receipt:
     """Leave an escrow for an app, such as an order. An action of the app settles it later."""
-    wallet, app = open_local_wallet(call.session, body.wallet), await open_requested_app(call)
+    wallet = open_local_wallet(call.session, body.wallet)
+    app = await open_requested_app(call)
     escrow = app.description.escrow
     field_names = [name for name, _ in escrow.fields[1:]] if escrow else []
     if escrow and body.fields.keys() != {*field_names}:
@@ -304,7 +309,8 @@ async def place(call: ApiCall, body: Escrow) -> Receipt:
     numbers: dict[str, Any] = {name: parse_decimal(body.fields[name], name) for name in field_names}
     holding: dict[Any, int] = {body.token: parse_decimal(body.amount, "amount")}
     holding |= {SATS: sats} if (sats := parse_decimal(body.sats, "sats")) else {}
-    numbers, warnings = make_place_kwargs(app, numbers, body.fee_rate), list[str]()
+    numbers = make_place_kwargs(app, numbers, body.fee_rate)
+    warnings = list[str]()
     with redirect_warnings(lambda warning: warnings.append(str(warning))):
         receipt = await wallet.place(app, holding, once=call.once, **numbers)
     return await to_api_receipt(wallet, receipt, warnings)
@@ -312,7 +318,8 @@ async def place(call: ApiCall, body: Escrow) -> Receipt:
 
 async def take_back(call: ApiCall, body: OfEscrow) -> Receipt:
     """Take back an escrow that no action has settled, from the height `take_back_at` on."""
-    wallet, app = open_local_wallet(call.session, body.wallet), await open_requested_app(call)
+    wallet = open_local_wallet(call.session, body.wallet)
+    app = await open_requested_app(call)
     escrow_outpoint = outpoint(body.escrow)
     for position in await app.positions():
         if position.handle == escrow_outpoint:
@@ -328,10 +335,8 @@ async def take_back(call: ApiCall, body: OfEscrow) -> Receipt:
 async def steal(call: ApiCall, body: Thief) -> Theft:
     """Try to steal what an app or zkBTC's vault holds, to see which check refuses it."""
     session = call.session
-    wallet, contract = (
-        open_local_wallet(session, body.wallet),
-        resolve_contract(session, call.path_params["app"]),
-    )
+    wallet = open_local_wallet(session, body.wallet)
+    contract = resolve_contract(session, call.path_params["app"])
     theft = await attempt.steal(session, wallet.account, contract, body.how)
     failed_index = gates.find_gate_index(theft.rule)
     reached_gates = gates.GATES if failed_index is None else gates.GATES[: failed_index + 1]

@@ -226,7 +226,8 @@ def diff_states(before: CoinView | None, after: CoinView) -> list[Changed]:
 
 def to_api_app(app: AsyncDeployedApp) -> App:
     """An app's description as the API reports it."""
-    description, session = app.description, app.session
+    description = app.description
+    session = app.session
     methods = [
         method for name, method in description.methods.items() if name not in (DEPLOY, STATE)
     ]
@@ -253,7 +254,8 @@ async def fetch_recent_steps(
 
 async def list_apps(call: ApiCall) -> list[Listed]:
     """All apps, pools and tokens of the network."""
-    session, pools = call.session, await fetch_exchange_tokens(call.session)
+    session = call.session
+    pools = await fetch_exchange_tokens(call.session)
     listings = (
         Listed(
             format_app_name(session, contract),
@@ -274,7 +276,8 @@ async def get_app(call: ApiCall) -> App:
 async def get_state(call: ApiCall) -> State:
     """An app's present state, including unconfirmed actions."""
     app = await open_requested_app(call)
-    state, coins = await app.state(), await app.positions()
+    state = await app.state()
+    coins = await app.positions()
     maps = {name: len(value) for name, value in state.fields.items() if words.is_map(value)}
     waiting = to_json_value(await app.waiting())
     return State(
@@ -293,7 +296,8 @@ def iter_map_entries(view: Any) -> Iterator[tuple[Any, Any]]:
 
 async def get_map(call: ApiCall, query: Part) -> Entries:
     """The entries of one of an app's maps or sets."""
-    app, name = await open_requested_app(call), call.path_params["map"]
+    app = await open_requested_app(call)
+    name = call.path_params["map"]
     maps = {key: view for key, view in (await app.state()).fields.items() if words.is_map(view)}
     if name not in maps:
         hint = f"it has: {', '.join(maps) or 'none'}"
@@ -358,7 +362,8 @@ async def get_history(call: ApiCall, query: Newest) -> list[Step]:
 
 async def ask(call: ApiCall, body: Question) -> Answer:
     """Ask an app a question. Nothing is sent or changed."""
-    app, name = await open_requested_app(call), call.path_params["question"]
+    app = await open_requested_app(call)
+    name = call.path_params["question"]
     view_names = [method.name for method in to_api_app(app).questions]
     if name not in view_names:
         hint = f"it has: {', '.join(view_names) or 'none'}"

@@ -48,7 +48,8 @@ class Parameter(Struct):
 
 def describe_parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
     """The parameters of a method, in order."""
-    unit_names, descriptions = infer_parameter_units(app, method), []
+    unit_names = infer_parameter_units(app, method)
+    descriptions = []
     for name, type_ in method.types.items():
         parameter = Parameter(
             name, type_.kind, method.parameters[name], list=False, unit=unit_names.get(name, "")

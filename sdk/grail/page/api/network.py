@@ -65,7 +65,8 @@ class Operator(Struct):
 async def get_network(call: ApiCall) -> Network:
     """The network's name and its newest block."""
     session = call.session
-    quorum, ledger = (await session.refresh()).roster.quorum, session.ledger
+    quorum = (await session.refresh()).roster.quorum
+    ledger = session.ledger
     return Network(call.network.name, ledger.height, len(ledger.waiting), session.network.k, quorum)
 
 
@@ -120,7 +121,8 @@ def get_operator_controls(network: site.Network | None) -> OperatorControls | No
 
 
 def _resolve_local_operator(call: ApiCall) -> tuple[OperatorControls, str]:
-    name, controls = call.path_params["operator"], get_operator_controls(call.network)
+    name = call.path_params["operator"]
+    controls = get_operator_controls(call.network)
     names = [operator.name for operator in call.session.file.operators]
     if name not in names:
         hint = f"there are: {', '.join(names)}"

@@ -35,7 +35,8 @@ def _reword_underflow(app: AsyncDeployedApp, error: GrailError, rejection: Unsat
     error.hint = "try another amount"
     if len(rejection.values) != 2:
         return
-    chain, (available, requested) = app.now(), rejection.values.values()
+    chain = app.now()
+    available, requested = rejection.values.values()
     message = f"the difference is below zero, since the app takes {requested:,} from {available:,}"
     error.args = unsatisfied(message, rejection.file, rejection.line, {}).args
     assert chain.pool is not None

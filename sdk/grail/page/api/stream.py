@@ -55,13 +55,16 @@ class Watch:
 
     async def __call__(self, call: ApiCall) -> list[Struct]:
         """The events since the last call."""
-        session, ledger = call.session, call.session.ledger
+        session = call.session
+        ledger = call.session.ledger
         await session.refresh()
         heights = range(max(ledger.first, ledger.height + 1 - WATCHED_BLOCKS), ledger.height + 1)
-        blocks, events = {height: ledger.block(height)[0] for height in heights}, list[Struct]()
+        blocks = {height: ledger.block(height)[0] for height in heights}
+        events = list[Struct]()
         # Read the ledger before the first await, since other calls may refresh it meanwhile.
         txids = {height: ledger.block(height)[1][1:] for height in heights}
-        mempool, oldest = ledger.waiting, min(self._blocks, default=heights.stop)
+        mempool = ledger.waiting
+        oldest = min(self._blocks, default=heights.stop)
         for height in (
             height
             for height in heights
@@ -89,10 +92,12 @@ async def _read_app_events(session: Session, contract: Contract, tx: Tx) -> list
 
 async def _describe_transaction(session: Session, txid: Txid, height: int | None) -> Transaction:
     ledger = session.ledger
-    tx, verdict = ledger.ever_seen(txid), ledger.verdict(txid)
+    tx = ledger.ever_seen(txid)
+    verdict = ledger.verdict(txid)
     if tx is None:  # the network went back in time
         return Transaction(str(txid), height, "", [])
-    flow, actions = flow_of(tx, ledger, session.labels), []
+    flow = flow_of(tx, ledger, session.labels)
+    actions = []
     # Anybody can publish a spell that names an action. Only a valid one has carried it out.
     valid_spell = spell.readable(tx) if verdict and (verdict.checked or verdict.signed) else None
     for proof in valid_spell.proofs if valid_spell else ():

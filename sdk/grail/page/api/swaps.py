@@ -76,9 +76,11 @@ class Quote(Struct):
 
 async def quote(call: ApiCall, query: Wish) -> Quote:
     """What a swap would get now, on the best route of up to three pools. Nothing is sent."""
-    session, labels = call.session, call.session.labels
+    session = call.session
+    labels = call.session.labels
     await session.refresh()
-    give, get = labels.token(query.give), labels.token(query.get)
+    give = labels.token(query.give)
+    get = labels.token(query.get)
     units = parse_decimal(query.amount, "amount")
     if query.pool:
         app = await find_exchange(session, resolve_contract(session, query.pool))
@@ -102,10 +104,8 @@ async def quote(call: ApiCall, query: Wish) -> Quote:
 
 async def swap(call: ApiCall, body: Swap) -> Receipt:
     """Swap one token for another, in one transaction."""
-    wallet, units = (
-        open_local_wallet(call.session, body.wallet),
-        parse_decimal(body.amount, "amount"),
-    )
+    wallet = open_local_wallet(call.session, body.wallet)
+    units = parse_decimal(body.amount, "amount")
     min_out = None if body.least is None else parse_decimal(body.least, "least")
     route = [resolve_contract(call.session, pool) for pool in body.pools]
     warnings = list[str]()

@@ -31,7 +31,8 @@ def infer_parameter_units(app: AsyncDeployedApp, method: Method) -> dict[str, st
     The description knows it if the method pays the number itself. For a bound such as "at most
     this amount", or for shares to burn, trial runs show which token moves by that number.
     """
-    chain, unit_names = app.now(), dict[str, str]()
+    chain = app.now()
+    unit_names = dict[str, str]()
     for name, ref in method.counts.items():
         if ref == SATS:
             unit_names[name] = SATS
@@ -44,7 +45,8 @@ def infer_parameter_units(app: AsyncDeployedApp, method: Method) -> dict[str, st
         and all(type_ is U64 for type_ in method.types.values())
     ):
         assert chain.pool is not None
-        cache, key = _INFERRED_UNITS.setdefault(app.session, {}), (app.contract, method.name)
+        cache = _INFERRED_UNITS.setdefault(app.session, {})
+        key = (app.contract, method.name)
         cached_outpoint, trial_units = cache.get(key, (None, {}))
         if cached_outpoint != chain.pool.outpoint:
             trial_units = {

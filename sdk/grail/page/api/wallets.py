@@ -120,7 +120,8 @@ class PegOut(Paying):
 
 async def to_api_wallet(wallet: AsyncWallet) -> Wallet:
     """A wallet as the API reports it."""
-    holdings, final_depth = await wallet.balance(), wallet.session.network.k
+    holdings = await wallet.balance()
+    final_depth = wallet.session.network.k
     tokens = [
         Holding(holdings.labels[app], str(app), str(n))
         for app, n in holdings.balance.tokens.items()
@@ -173,10 +174,8 @@ def faucet(call: ApiCall, body: FromFaucet) -> Receipt:
 
 async def pay(call: ApiCall, body: Payment) -> Receipt:
     """Pay sats or tokens."""
-    wallet, units = (
-        open_local_wallet(call.session, body.wallet),
-        parse_decimal(body.amount, "amount"),
-    )
+    wallet = open_local_wallet(call.session, body.wallet)
+    units = parse_decimal(body.amount, "amount")
     if body.token is None:
         sdk_receipt = await wallet.pay(units, body.to, fee_rate=body.fee_rate, once=call.once)
     else:

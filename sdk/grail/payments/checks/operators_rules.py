@@ -42,14 +42,17 @@ async def check_operator_support(session: SendContext, assembled: Assembled) -> 
         required_facts := _list_required_facts(newest_act.app.bundle)
     ) <= _supported_facts.get(session, set()):
         return
-    scope, up_to_date, outdated = session.scope(), set[int](), set[int]()
+    scope = session.scope()
+    up_to_date = set[int]()
+    outdated = set[int]()
 
     def on_reply(operator: int, reply: Reply | GrailError, _: float) -> bool:
         if isinstance(reply, Reply):
             (up_to_date if reply.refusal is None else outdated).add(operator)
         return len(up_to_date) >= scope.quorum or len(outdated) > scope.n - scope.quorum
 
-    frame, hosts = Frame(STATUS, sorted(map(int, required_facts))), session.ranked(scope.keys)
+    frame = Frame(STATUS, sorted(map(int, required_facts)))
+    hosts = session.ranked(scope.keys)
     await ask_all(hosts, range(scope.n), frame, on_reply, seconds=session.limits.answer)
     if len(up_to_date) >= scope.quorum:
         _supported_facts[session] = required_facts
@@ -59,7 +62,8 @@ async def check_operator_support(session: SendContext, assembled: Assembled) -> 
         )
         app_behavior = "works with other apps"
         if THIRD_VERSION in required_facts:
-            app_behavior, feature = "publishes many words in a call", "large journals"
+            app_behavior = "publishes many words in a call"
+            feature = "large journals"
         raise InvalidInput(
             f"{newest_act.app.name} {app_behavior}, but too many of this network's operators "
             f"run a release that has no {feature}: nothing was paid",

@@ -77,7 +77,8 @@ def _track_if_unconfirmed(session: SendContext, app: AppFiles) -> None:
 
 async def reupload_confirmed_apps(session: SendContext) -> None:
     """Recheck the user's deploys once they confirm. Until then, hosts may evict their files."""
-    known_apps, ledger = session.known_apps, session.ledger
+    known_apps = session.known_apps
+    ledger = session.ledger
     due_apps = [app for app, height in known_apps.unconfirmed.items() if height != ledger.height]
     known_apps.unconfirmed |= dict.fromkeys(due_apps, ledger.height)
     for app in due_apps:
@@ -100,7 +101,8 @@ async def check_safe_to_pay_in(session: SendContext, assembled: Assembled) -> No
 
 async def ensure_apps_stored(session: SendContext, contracts: Iterable[Contract]) -> None:
     """Upload these apps' missing files. Raises `Unavailable` if too few hosts store them."""
-    known_apps, contracts = session.known_apps, [*contracts]
+    known_apps = session.known_apps
+    contracts = [*contracts]
     if not known_apps.own_copies.isdisjoint(contracts):
         return
     if not (
@@ -137,7 +139,9 @@ async def collect_app_files(
 
     Without `all_children`, a child's children are left out: no call of these apps needs them.
     """
-    known_apps, ledger, apps = session.known_apps, session.ledger, dict[bytes, AppFiles]()
+    known_apps = session.known_apps
+    ledger = session.ledger
+    apps = dict[bytes, AppFiles]()
     for contract in contracts:
         for member in family.iter_family_members(ledger, contract, known_apps.opened.get):
             if (
@@ -172,7 +176,8 @@ def is_deposit_only(assembled: Assembled) -> bool:
     scripts = {assembled.context.guard(act.contract).script_pubkey for act in assembled.acts}
     inputs = ((-1, spend.coin.output, spend.coin.charms) for spend in assembled.spends)
     outputs = ((1, *pair) for pair in zip(assembled.tx.outputs, assembled.spell.outs, strict=False))
-    gains, own_tokens = Counter[App | None](), {act.contract.token for act in assembled.acts}
+    gains = Counter[App | None]()
+    own_tokens = {act.contract.token for act in assembled.acts}
     for sign, output, charms in (*inputs, *outputs):
         if output.script in scripts:
             gains[None] += sign * (output.sats - CARRIER)

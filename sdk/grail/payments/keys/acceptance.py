@@ -77,7 +77,8 @@ def check_transaction_keys(session: SendContext, assembled: Assembled) -> None:
         check_app_keys(session, act.app)
     if assembled.acts and assembled.spell is not None:
         _check_contract_keys(session, assembled.spell.contracts)
-    ledger, scripts = session.ledger, {output.script for output in assembled.tx.outputs}
+    ledger = session.ledger
+    scripts = {output.script for output in assembled.tx.outputs}
     rejected_vks = {vk for vk, bundle in ledger.bundles.items() if _find_violated_rule(bundle)}
     paid_contracts = (
         contract

@@ -20,8 +20,10 @@ class SimulatedFeed:
     """See `Feed`. A call's id is the number of its row in the app's log."""
 
     def __init__(self, simulation: Running, app: Deployed) -> None:
-        self._simulation, self._app = simulation, app
-        self.id, self.name = str(app.contract), simulation.world.app_name(app)
+        self._simulation = simulation
+        self._app = app
+        self.id = str(app.contract)
+        self.name = simulation.world.app_name(app)
 
     @property
     def _state(self) -> AppState:
@@ -52,7 +54,8 @@ class InSimulation:
     """See `Backend`. A simulated call is never unfinished or displaced."""
 
     def __init__(self, wallet: Owned) -> None:
-        self._wallet, self._simulation = wallet, wallet.simulation
+        self._wallet = wallet
+        self._simulation = wallet.simulation
         self.owner: object = wallet.simulation
         self.hooks = wallet.simulation.hooks
         self.progress = ProgressFile("the simulation", self._read_progress, self._write_progress)

@@ -78,8 +78,10 @@ class MarketViews:
     ) -> Route:
         """The best path of up to three exchanges, as `Connection.route` finds it."""
         check_ignored_options(options, "route")
-        world, labels = self.world, self.world.labels
-        ends, size = (labels.token(give), labels.token(take)), read_size(amount, buy, ROUTE_EXAMPLE)
+        world = self.world
+        labels = self.world.labels
+        ends = (labels.token(give), labels.token(take))
+        size = read_size(amount, buy, ROUTE_EXAMPLE)
         if among is None:
             return find_best_route([*exchanges.iter_markets(world)], labels, ends, size)
         states = [
@@ -91,11 +93,10 @@ class MarketViews:
     def loans(self, bank: Any, *prices: int) -> LoansView:
         """The loans of a lending app, and the price at which each loan is liquidated."""
         app = self.app(self.world.labels.contract(bank))
-        state, future_prices = (
-            self.world.apps[app.contract.identity],
-            [whole(n, "units") for n in prices],
-        )
-        fields, rows = app.state.fields, LoggedRows(self.world, state)
+        state = self.world.apps[app.contract.identity]
+        future_prices = [whole(n, "units") for n in prices]
+        fields = app.state.fields
+        rows = LoggedRows(self.world, state)
         if not is_bank({*fields, *state.app.outline.methods}):
             raise make_not_a_bank_error(app.name)
         history = map(rows.__getitem__, range(len(rows)))

@@ -75,8 +75,10 @@ class PoolCalls(Owned):
         """Open a pool with reserves of two tokens, as `Wallet.create_pool` does."""
         check_ignored_options(options, "create_pool")
         world = self.simulation.world
-        first, second = world.labels.token(asset_a), world.labels.token(asset_b)
-        a, b = whole(a, unit(first.name)), whole(b, unit(second.name))
+        first = world.labels.token(asset_a)
+        second = world.labels.token(asset_b)
+        a = whole(a, unit(first.name))
+        b = whole(b, unit(second.name))
         fee = whole(fee, "hundredths of a percent")
 
         def pay() -> SimulatedOpened:
@@ -182,7 +184,8 @@ class PoolCalls(Owned):
             pool, RemoveLiquidityRequest.from_arguments(shares, least), deadline, once
         )
 
-    add, remove = add_liquidity, remove_liquidity
+    add = add_liquidity
+    remove = remove_liquidity
 
     def _change_liquidity(
         self,
@@ -191,7 +194,8 @@ class PoolCalls(Owned):
         deadline: int | None,
         once: str | None,
     ) -> SimulatedReceipt:
-        world, deadline = self.simulation.world, limit(deadline, "blocks")
+        world = self.simulation.world
+        deadline = limit(deadline, "blocks")
         state = get_exchange_state(world, world.labels.contract(pool))
 
         def pay() -> SimulatedReceipt:

@@ -70,10 +70,8 @@ def _compile_zkbtc() -> CompiledApp:
 
 @lru_cache(maxsize=16)
 def _make_toy_network(network_id: bytes) -> tuple[Network, Record]:
-    network, key = (
-        Network(REGTEST, OutPoint(Txid(network_id), 0)),
-        _make_toy_account("").internal_key,
-    )
+    network = Network(REGTEST, OutPoint(Txid(network_id), 0))
+    key = _make_toy_account("").internal_key
     first_epoch = Epoch(Roster.of(0, [key], 1, key), 0)
     return network, Record(zkbtc_contract(network, _compile_zkbtc()), (first_epoch,))
 
@@ -111,7 +109,8 @@ class SimulatedDeposit(PendingDeposit):
 
 def _view_deposit(world: World, record: Deposited) -> SimulatedDeposit:
     """Return a deposit as it is now."""
-    account, coin = _make_toy_account(world.directory.owners[record.owner]), record.coin
+    account = _make_toy_account(world.directory.owners[record.owner])
+    coin = record.coin
     terms = {"max_fee": record.max_fee, "delay": record.delay}
     deposit = Deposit.of(_make_draft_context(world), account.script, account.internal_key, **terms)
     coin = coin if (coin.height or 0) <= world.height else replace(coin, height=None)
@@ -144,7 +143,8 @@ class ZkbtcCalls(Owned):
 
     def _attach_live_status(self, pending: SimulatedDeposit) -> SimulatedDeposit:
         """Let a deposit show its present state."""
-        outpoint, final_depth = pending.coin.outpoint, pending.deposit.context.network.k
+        outpoint = pending.coin.outpoint
+        final_depth = pending.deposit.context.network.k
 
         def get_deposit_status() -> TxStatus:
             world = self.simulation.world
@@ -173,8 +173,11 @@ class ZkbtcCalls(Owned):
     ) -> PendingDeposit:
         """Pay sats to a deposit of this wallet, as `Wallet.deposit` does."""
         _resolve_fee_rate(fee_rate), limit(fee_limit)
-        sats, max_fee, delay = whole(sats), whole(max_fee), whole(delay, "blocks")
-        world, account = self.simulation.world, _make_toy_account(self.name)
+        sats = whole(sats)
+        max_fee = whole(max_fee)
+        delay = whole(delay, "blocks")
+        world = self.simulation.world
+        account = _make_toy_account(self.name)
         context = _make_draft_context(world)
         deposit = Deposit.of(
             context, account.script, account.internal_key, max_fee=max_fee, delay=delay
@@ -215,7 +218,8 @@ class ZkbtcCalls(Owned):
         self, pending: PendingDeposit, *, fee_rate: int | None = None, once: str | None = None
     ) -> SimulatedPayment:
         """Turn a deposit into zkBTC, as `Wallet.peg_in` does. The deposit pays the chain's fee."""
-        world, rate = self.simulation.world, _resolve_fee_rate(fee_rate)
+        world = self.simulation.world
+        rate = _resolve_fee_rate(fee_rate)
         PendingDeposit.check(pending)
 
         def pay() -> SimulatedPayment:
@@ -246,28 +250,22 @@ class ZkbtcCalls(Owned):
         once: str | None = None,
     ) -> SimulatedPayment:
         """Take back a deposit after its delay, as `Wallet.recover` does, less the chain's fee."""
-        world, rate, fee_limit = (
-            self.simulation.world,
-            _resolve_fee_rate(fee_rate),
-            limit(fee_limit),
-        )
+        world = self.simulation.world
+        rate = _resolve_fee_rate(fee_rate)
+        fee_limit = limit(fee_limit)
         PendingDeposit.check(pending)
 
         def pay() -> SimulatedPayment:
-            current, account = (
-                _view_deposit(world, record := _get_unspent_deposit(world, pending)),
-                _make_toy_account(self.name),
-            )
+            current = _view_deposit(world, record := _get_unspent_deposit(world, pending))
+            account = _make_toy_account(self.name)
             funding = Purse((), account.script, rate)
             assembled = draft_take_back(
                 current.deposit.context, current.escrow, funding, cast(Any, account)
             )
             check_worth("taking back a deposit", current.sats, assembled.fee, fee_limit)
             FeeLimit(fee_limit, current.sats).check(assembled.fee, assembled.vsize)
-            sats, step = (
-                current.sats - assembled.fee,
-                (RECOVERY, current.coin.outpoint, rate, fee_limit),
-            )
+            sats = current.sats - assembled.fee
+            step = (RECOVERY, current.coin.outpoint, rate, fee_limit)
             self._commit_zkbtc_step(
                 step, [(self.number, SATS_NUMBER, sats)], [self._make_spend_effect(record, "")]
             )
@@ -285,17 +283,18 @@ class ZkbtcCalls(Owned):
         once: str | None = None,
     ) -> SimulatedPayment:
         """Burn zkBTC for as many sats, less the chain's fee, as `Wallet.peg_out` does."""
-        world, rate, fee_limit = (
-            self.simulation.world,
-            _resolve_fee_rate(fee_rate),
-            limit(fee_limit),
-        )
-        units, owner = whole(units), self.number if to is None else world.owner(to)
+        world = self.simulation.world
+        rate = _resolve_fee_rate(fee_rate)
+        fee_limit = limit(fee_limit)
+        units = whole(units)
+        owner = self.number if to is None else world.owner(to)
 
         def pay() -> SimulatedPayment:
-            burn_flow, context = (self.number, ZKBTC.fe, -units), _make_draft_context(world)
+            burn_flow = (self.number, ZKBTC.fe, -units)
+            context = _make_draft_context(world)
             compute_balances(world, [burn_flow], lambda: "peg-out")
-            own_script, name = _make_toy_account(self.name).script, world.directory.owners[owner]
+            own_script = _make_toy_account(self.name).script
+            name = world.directory.owners[owner]
             charms = {context.zkbtc.token: world.balances[self.number].get(ZKBTC.fe, 0)}
             funding = Purse(
                 [replace(_make_coin(CARRIER, own_script, 0), charms=charms)], own_script, rate
@@ -307,17 +306,16 @@ class ZkbtcCalls(Owned):
             check_worth("a peg-out", units, assembled.fee, fee_limit)
             FeeLimit(fee_limit, units).check(assembled.fee, assembled.vsize)
             vault_inputs = [spend.coin for spend in assembled.spends if spend.guarded]
-            spent, change_sats = (
-                {c.outpoint for c in vault_inputs},
-                sum(c.sats for c in vault_inputs) - units,
-            )
+            spent = {c.outpoint for c in vault_inputs}
+            change_sats = sum(c.sats for c in vault_inputs) - units
             change_coins = (
                 [_make_coin(change_sats, vault_inputs[0].output.script, context.height)]
                 if change_sats
                 else []
             )
             vault = (*(coin for coin in world.vault if coin.outpoint not in spent), *change_coins)
-            sats, step = units - assembled.fee, ("peg-out", units, owner, rate, fee_limit)
+            sats = units - assembled.fee
+            step = ("peg-out", units, owner, rate, fee_limit)
             effects: list[Effect] = [(setattr, (world, "vault", vault))]
             self._commit_zkbtc_step(step, [burn_flow, (owner, SATS_NUMBER, sats)], effects)
             return SimulatedPayment("peg-out", f"{name} gets {amount(sats)}")

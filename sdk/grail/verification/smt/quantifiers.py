@@ -15,7 +15,8 @@ from functools import lru_cache
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 
-MAX_KEYS, MAX_PRODUCTS = 24, 64
+MAX_KEYS = 24
+MAX_PRODUCTS = 64
 
 
 def find_pinned_key(test: Term, keys: Terms) -> Terms | None:
@@ -69,7 +70,8 @@ def _measure_nesting(loop: Term) -> int:
 def loop_facts(query: Sequence[Term]) -> list[Term]:
     """Return facts about the loops in a query, from the outer loops to the inner ones."""
     facts: list[Term] = []
-    assumed, has_alls = {*query}, any(each.op == "all" for each in t.walk(query))
+    assumed = {*query}
+    has_alls = any(each.op == "all" for each in t.walk(query))
 
     def with_op(op: str) -> list[Term]:
         terms = (each for each in t.walk([*query, *facts]) if each.op == op)

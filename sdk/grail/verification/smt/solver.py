@@ -68,7 +68,8 @@ def _format_number(value: float) -> str:
 
 
 def _with_function_facts(facts: Sequence[Term]) -> list[Term]:
-    known, new = dict.fromkeys(facts), facts
+    known = dict.fromkeys(facts)
+    new = facts
     while new:
         reads = (e for e in t.walk(new, t.is_no_loop) if e.op == "apply" and e.data.facts)
         new = [fact for e in reads if (fact := e.data.facts(e, *e.args)) not in known]
@@ -82,7 +83,8 @@ def _format_query(
     """Yield a query. It has none of the author's names, so they cannot change its meaning."""
     functions: dict[object, str] = {}
     for term in t.walk(facts, t.is_no_loop):
-        op, sort = term.op, "Bool" if term.op in t.CONDITIONS else "Int"
+        op = term.op
+        sort = "Bool" if term.op in t.CONDITIONS else "Int"
         assert not term.free
         if op in {"int", "bool"}:
             names[term] = _format_number(term.data) if op == "int" else str(term.data).lower()
@@ -91,7 +93,8 @@ def _format_query(
         args = [names[each] for each in term.args] if t.is_no_loop(term) else []
         if op in {"//", "%"} and term.args[1].op == "int" and term.args[1].data > 0:
             op = "div" if op == "//" else "mod"
-        is_unknown, head = not args or op in {"apply", "//", "root"}, op
+        is_unknown = not args or op in {"apply", "//", "root"}
+        head = op
         if args and is_unknown:
             if (key := (term.data or op, len(args))) not in functions:
                 functions[key] = f"f{len(functions)}"
@@ -102,7 +105,8 @@ def _format_query(
         else:
             yield f"(declare-const {name} {sort})"
         if op == "//":
-            (a, b), product = args, f"(* {name} {args[1]})"
+            a, b = args
+            product = f"(* {name} {args[1]})"
             yield f"(assert (=> (> {b} 0) (and (<= {product} {a}) (< {a} (+ {product} {b})))))"
             yield f"(assert (=> (< {b} 0) (and (>= {product} {a}) (> {a} (+ {product} {b})))))"
             yield f"(assert (=> (and (>= {a} 0) (>= {b} 0)) (>= {name} 0)))"
@@ -123,7 +127,8 @@ def solve(
     """Try once to satisfy all facts. The example of a loose query may be out of range."""
     if (conjunction := t.and_(*facts)) is t.FALSE:
         return SolverAnswer(is_impossible=True)
-    facts, names = t.conjuncts(conjunction), dict[Term, str]()
+    facts = t.conjuncts(conjunction)
+    names = dict[Term, str]()
     lines = [
         *_format_query(_with_function_facts([*facts, *loop_facts(facts)]), names, is_loose=is_loose)
     ]

@@ -30,7 +30,9 @@ class Term:
     __slots__ = ("__weakref__", "args", "data", "depth", "free", "high", "low", "op", "rank")
 
     def __init__(self, op: str, args: Terms, data: Any, low: float, high: float) -> None:
-        self.op, self.args, self.data = op, args, data
+        self.op = op
+        self.args = args
+        self.data = data
         self.low = -INFINITY if low < -_HUGE else min(low, _HUGE)
         self.high = INFINITY if high > _HUGE else max(high, -_HUGE)
         self.free: frozenset[Term] = frozenset().union(*(each.free for each in args))
@@ -89,8 +91,10 @@ def bound(sort: str, name: object) -> Term:
     return _intern_term("bound", (), (sort, name))
 
 
-TRUE, FALSE = _intern_term("bool", data=True), _intern_term("bool", data=False)
-ZERO, ONE = integer(0), integer(1)
+TRUE = _intern_term("bool", data=True)
+FALSE = _intern_term("bool", data=False)
+ZERO = integer(0)
+ONE = integer(1)
 
 # ---- integers
 
@@ -106,7 +110,8 @@ def _build_product(scale: int, factors: Terms) -> Term:
     args = factors if scale == 1 else (integer(scale), *factors)
     if len(args) == 1:
         return args[0]
-    low, high = args[0].low, args[0].high
+    low = args[0].low
+    high = args[0].high
     for factor in args[1:]:
         ends = [a * b if a and b else 0 for a in (low, high) for b in (factor.low, factor.high)]
         low = -INFINITY if min(ends) < -_HUGE else min(*ends, _HUGE)
@@ -307,7 +312,8 @@ def total(keys: Terms, guard: Term, body: Term, op: str = "sum") -> Term:
 
 def walk(terms: Iterable[Term], enters: Callable[[Term], object] = bool) -> Iterator[Term]:
     """Yield each subterm once, after its operands. Operands count only if `enters(term)`."""
-    seen, stack = set[Term](), [(each, False) for each in terms][::-1]
+    seen = set[Term]()
+    stack = [(each, False) for each in terms][::-1]
     while stack:
         term, is_ready = stack.pop()
         if is_ready:

@@ -20,7 +20,8 @@ from grail.zk.location import refuse
 from grail.zk.program import Op
 from grail.zk.r1cs import inverse
 
-A, D = reference.A, reference.D
+A = reference.A
+D = reference.D
 _WINDOW_BITS = 3
 """Number of bits in one table look-up. A look-up and the addition of its result need ten
 constraints."""
@@ -62,7 +63,8 @@ class Point(Provable):
 
     def __add__(self, other: Point) -> Point:
         """Return the sum of any two points. This needs six constraints."""
-        cross, other_cross = self.x * other.y, self.y * other.x
+        cross = self.x * other.y
+        other_cross = self.y * other.x
         product = (self.y - A * self.x) * (other.x + other.y)
         tau = D * (cross * other_cross)
         return Point(
@@ -75,7 +77,9 @@ class Point(Provable):
 
         On the curve, 1 + d * x^2 * y^2 equals a * x^2 + y^2, which saves a product.
         """
-        xy, ax2, y2 = self.x * self.y, A * (self.x * self.x), self.y * self.y
+        xy = self.x * self.y
+        ax2 = A * (self.x * self.x)
+        y2 = self.y * self.y
         return Point(_divide_fields(2 * xy, ax2 + y2), _divide_fields(y2 - ax2, 2 - ax2 - y2))
 
     def times(self, bits: Sequence[Bool]) -> Point:

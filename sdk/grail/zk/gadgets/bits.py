@@ -118,7 +118,8 @@ def is_zero(value: Field) -> Bool:
 
 def equal(left: Field | int, right: Field | int) -> Bool:
     """Return whether two field elements are equal modulo r. This needs two constraints."""
-    a, b = as_field(left), as_field(right)
+    a = as_field(left)
+    b = as_field(right)
     answer = is_zero(a - b)
     if a.name and b.name:
         answer.field.name = f"({a.name} is {b.name})"
@@ -127,13 +128,15 @@ def equal(left: Field | int, right: Field | int) -> Bool:
 
 def select(condition: Bool, if_true: Field | int, if_false: Field | int) -> Field:
     """Return `if_true` if the condition holds, else `if_false`. This needs one constraint."""
-    a, b = as_field(if_true), as_field(if_false)
+    a = as_field(if_true)
+    b = as_field(if_false)
     return b + as_bool(condition).field * (a - b)
 
 
 def select_as_wire(condition: Bool, if_true: Field, if_false: Field) -> Field:
     """Like `select`, but return one wire, so chained selections build no long sum."""
-    selector, difference = condition.field, if_true - if_false
+    selector = condition.field
+    difference = if_true - if_false
     if selector.is_constant or not difference.terms:
         return if_true if selector.terms else if_false
     if difference.is_constant and len(if_false.terms) < 3:
@@ -159,10 +162,12 @@ class Bits:
     __slots__ = ("_value", "_wires")
 
     def __init__(self, value: Field, wires: range) -> None:
-        self._value, self._wires = value, wires
+        self._value = value
+        self._wires = wires
 
     def __getitem__(self, at: int) -> Bool:
-        wire, value = self._wires[at], self._value
+        wire = self._wires[at]
+        value = self._value
         if value.is_constant:
             return Bool.constant(bool(value.value >> wire & 1))
         return Bool(Field({wire: 1}, value.circuit, secret=value.secret))
@@ -172,7 +177,8 @@ class Bits:
 
     def number(self, start: int = 0, stop: int | None = None) -> Field:
         """Return the integer in the bits from `start` up to `stop`, as `from_bits` does."""
-        wires, value = self._wires[start:stop], self._value
+        wires = self._wires[start:stop]
+        value = self._value
         if value.is_constant or not wires:
             return from_bits(tuple(self)[start:stop])
         return Field(
@@ -214,8 +220,10 @@ def decompose_whole(value: Field) -> Bits:
         with value.circuit.guarded(None):  # every value has these bits, and callers keep them
             return decompose_whole(value)
     bits = _constrain_bits(value, 254, "the value is not its 254 bits")
-    bottom, top = (MODULUS - 1) & ((1 << 127) - 1), (MODULUS - 1) >> 127
-    low, high = bits.number(0, 127), bits.number(127)
+    bottom = (MODULUS - 1) & ((1 << 127) - 1)
+    top = (MODULUS - 1) >> 127
+    low = bits.number(0, 127)
+    high = bits.number(127)
     if value.is_constant:
         return bits
     circuit = existing_circuit(value)

@@ -20,7 +20,8 @@ def apply_bitwise(symbol: str, a: UInt | SInt, b: UInt | SInt) -> UInt | SInt:
     unsigned_bounds = [operand.bound for operand in (a, b) if isinstance(operand, UInt)]
     if len(unsigned_bounds) == 1:  # as in arithmetic, the other must fit a signed number too
         a, b = (SInt.of(operand) if isinstance(operand, UInt) else operand for operand in (a, b))
-    (a_bits, a_negative), (b_bits, b_negative) = _to_twos_complement(a), _to_twos_complement(b)
+    a_bits, a_negative = _to_twos_complement(a)
+    b_bits, b_negative = _to_twos_complement(b)
     width = max(len(a_bits), len(b_bits))
     a_bits += [a_negative] * (width - len(a_bits))
     b_bits += [b_negative] * (width - len(b_bits))

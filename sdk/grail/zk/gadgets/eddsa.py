@@ -31,7 +31,8 @@ def assert_signed(key: Point, message: Field | int, r8: Point, s: Field | int) -
 
     Raises: Unsatisfied when all values are constants and the signature is invalid.
     """
-    message_field, scalar = as_field(message), as_field(s)
+    message_field = as_field(message)
+    scalar = as_field(s)
     circuit = circuit_of(key.x, key.y, message_field, r8.x, r8.y, scalar)
     if circuit is None:
         _constrain_signature(key, message_field, r8, scalar)

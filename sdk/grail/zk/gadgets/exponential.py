@@ -49,7 +49,8 @@ class OutOfRange(Exception):
     """A constant argument is outside a function's domain."""
 
     def __init__(self, message: str, values: dict[str, int]) -> None:
-        self.message, self.values = message, values
+        self.message = message
+        self.values = values
 
 
 def exp(x: Value, *, round_up: bool) -> Value:
@@ -65,7 +66,8 @@ def ln(x: Value, *, round_up: bool) -> Value:
     """Return the natural logarithm. The margin is 2^-40 of the last decimal, the error 2^-47."""
     _require_in_range(x, 1, MAX_VALUE, "fixed_ln: x must be from 1 to 2^128 - 1", x=x)
     point = POINT + 64
-    log, margin = _log2(x) * _compute_constants().ln_2, (1 - _is_zero(x - ONE)) * (1 << point - 40)
+    log = _log2(x) * _compute_constants().ln_2
+    margin = (1 - _is_zero(x - ONE)) * (1 << point - 40)
     return _shift_right_signed(
         log + margin + ((1 << point) - 1) if round_up else log - margin, 244, point
     )
@@ -73,7 +75,8 @@ def ln(x: Value, *, round_up: bool) -> Value:
 
 def power(base: Value, exponent: Value, *, round_up: bool) -> Value:
     """Return base^exponent. The exponent multiplies the logarithm's error, to at most 2^35 u."""
-    max_exponent, operands = 10**9 * ONE, {"base": base, "exponent": exponent}
+    max_exponent = 10**9 * ONE
+    operands = {"base": base, "exponent": exponent}
     _require_in_range(
         base, 0, MAX_VALUE, "fixed_pow: the base must be from 0 to 2^128 - 1", **operands
     )
@@ -147,14 +150,17 @@ def _log2_of_integer(x: Value) -> Value:
     """Return the logarithm of an integer from 1 to `MAX_VALUE`, to within 13 u."""
     constants = _compute_constants()
     zeros, factor = _count_leading_zeros(x)
-    log, bits, shift = (127 - zeros) * _UNIT, _split_into_bits(x * factor, 128), 127 - POINT
+    log = (127 - zeros) * _UNIT
+    bits = _split_into_bits(x * factor, 128)
+    shift = 127 - POINT
     for offset, reciprocals, logs in zip(
         _LOOKUP_OFFSETS, constants.reciprocals, constants.logs, strict=True
     ):
         # The mantissa stays at least 1, and the bits that the lookup has read become 0.
         log += _look_up_entry(logs, bits, shift + offset)
         mantissa = _extract_bits(bits, shift) * _look_up_entry(reciprocals, bits, shift + offset)
-        bits, shift = _split_into_bits(mantissa, POINT + _RECIPROCAL_BITS + 1), _RECIPROCAL_BITS
+        bits = _split_into_bits(mantissa, POINT + _RECIPROCAL_BITS + 1)
+        shift = _RECIPROCAL_BITS
     return log + _evaluate_series(
         _extract_bits(bits, shift, shift + _LOOKUP_OFFSETS[-1]), constants.log_series, -1
     )
@@ -274,8 +280,11 @@ def _count_leading_zeros(x: Value) -> tuple[Value, Value]:
     if isinstance(x, int):
         return 128 - x.bit_length(), 1 << 128 - x.bit_length()
     bits = decompose(x, 128)
-    zeros, factor, all_zero = Field.constant(0), Field.constant(1), Field.constant(1)
+    zeros = Field.constant(0)
+    factor = Field.constant(1)
+    all_zero = Field.constant(1)
     for n in range(127):
         all_zero *= 1 - bits[127 - n].field
-        zeros, factor = zeros + all_zero, factor + all_zero * (1 << n)
+        zeros = zeros + all_zero
+        factor = factor + all_zero * (1 << n)
     return zeros, factor

@@ -65,7 +65,8 @@ class UInt(Provable):
     def field(self) -> Field:
         """The value as a field element. The first read proves the value's range."""
         if self._awaits:
-            bits, self._awaits = self._awaits, 0
+            bits = self._awaits
+            self._awaits = 0
             circuit = circuit_of(self._raw)
             if circuit is None:
                 _assert_fits_bits(
@@ -228,7 +229,8 @@ def less(left: UInt | int, right: UInt | int) -> Bool:
     Let n be the number of bits of the wider number. Then left - right + 2^n is between 1 and
     2^(n+1) - 1. Its bit n is 1 exactly if left >= right.
     """
-    a, b = as_uint(left), as_uint(right)
+    a = as_uint(left)
+    b = as_uint(right)
     difference = a.field - b.field
     # The difference is constant if both sides are constants, or if their variables cancel out.
     # A negative difference wraps around to just below r.
@@ -247,7 +249,8 @@ def less(left: UInt | int, right: UInt | int) -> Bool:
 
 def select_uint(condition: Bool, if_true: UInt | int, if_false: UInt | int) -> UInt:
     """As `bits.select`, but for integers. The result gets the larger of the two bounds."""
-    a, b = as_uint(if_true), as_uint(if_false)
+    a = as_uint(if_true)
+    b = as_uint(if_false)
     selection = b.field + as_bool(condition).field * (a.field - b.field)
     return UInt(selection, max(a.bound, b.bound))
 
@@ -262,7 +265,8 @@ def divide(left: UInt | int, right: UInt | int) -> tuple[UInt, UInt]:
     Raises: InvalidInput when the bounds are too wide for one field element; Unsatisfied when both
     values are constants and the divisor is 0.
     """
-    a, b = as_uint(left), as_uint(right)
+    a = as_uint(left)
+    b = as_uint(right)
     message = "the divisor is zero, or the quotient is not the whole one"
     if b.field.is_constant and not b.field.value:
         refuse("the divisor is zero", {"divisor": 0})
@@ -316,5 +320,6 @@ def _check_bound(bound: int, operation: str) -> int:
 
 def name_of(left: Field, sign: str, right: Field) -> str:
     """Return the name of an operation's result, or an empty string for a long name."""
-    a, b = left.name, right.name
+    a = left.name
+    b = right.name
     return f"({a} {sign} {b})" if a and b and len(a + b) < 50 else ""

@@ -64,7 +64,8 @@ def poseidon(inputs: Sequence[Field | int]) -> Field:
 
 def _create_gadget_circuit(offsets: Sequence[int]) -> tuple[Circuit, list[Field]]:
     """Return a gadget's circuit and its inputs, which are the wires at these offsets."""
-    circuit, inputs = Circuit(), []
+    circuit = Circuit()
+    inputs = []
     for offset in range(offsets[-1] + 1):
         if offset in offsets:
             inputs.append(circuit.private(str(offset)))
@@ -97,7 +98,8 @@ def _build_later_rounds(t: int) -> Gadget:
     rounds are the same for every hash of this width.
     """
     full, partial, _, mds = reference.constants(t)
-    half, functions = full // 2, native.poseidon_functions(t)
+    half = full // 2
+    functions = native.poseidon_functions(t)
     circuit, powers = _create_gadget_circuit(
         range(0, 3 * t, 3)
     )  # each fifth power takes three wires

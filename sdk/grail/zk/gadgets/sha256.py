@@ -43,7 +43,8 @@ def sha256(message: Sequence[Field | bytes]) -> tuple[Field, Field]:
         digest = int.from_bytes(hashlib.sha256(b"".join(filter(None, shape))).digest())
         high, low = map(Field.constant, divmod(digest, 1 << 128))
         return high, low
-    gadget, secret = _build_gadget(shape), any(part.secret for part in variable_parts)
+    gadget = _build_gadget(shape)
+    secret = any(part.secret for part in variable_parts)
     with circuit.statement(WRONG_HASH_MESSAGE):
         for part in variable_parts:  # the gadget reads the last wires
             circuit.multiply(part, Field.constant(1) if circuit.guard is None else circuit.guard)
@@ -115,7 +116,8 @@ class _Rounds:
     """Adds the compression function to a circuit. Operations on constants need no constraint."""
 
     def __init__(self, circuit: Circuit) -> None:
-        self._circuit, self._emit = circuit, circuit.operations.emit
+        self._circuit = circuit
+        self._emit = circuit.operations.emit
         self._two = circuit.operations.constant(2)
 
     def _compute_register(self, terms: Terms) -> int:
@@ -132,7 +134,8 @@ class _Rounds:
         """Return the bits of a value below 2^count, lowest first."""
         if _is_constant(value):
             return [_CONSTANT_BITS[value.get(ONE, 0) >> position & 1] for position in range(count)]
-        quotient, bits = self._compute_register(value), []
+        quotient = self._compute_register(value)
+        bits = []
         for _ in range(count):
             bits.append(bit := self._divide_by_two(Op.IMOD, quotient))
             self._enforce_product(bit, _sum_scaled_terms((1, bit), constant=-1), {})
@@ -194,16 +197,15 @@ class _Rounds:
 
     def compress_block(self, state: Sequence[_Word], w: list[_Word]) -> list[_Word]:
         """Return the state after a block of 16 words."""
-        sigma, add = self._xor_rotations, self._add_words
+        sigma = self._xor_rotations
+        add = self._add_words
         for t in range(16, 64):
             s0 = sigma(w[t - 15], 7, 18, 3, shifts=True)
             w.append(add(w[t - 16], s0, w[t - 7], sigma(w[t - 2], 17, 19, 10, shifts=True)))
         a, b, c, d, e, f, g, h = state
         for prime, word in zip(_PRIMES, w, strict=True):
-            choice, majority = (
-                [*map(self._select_bit, e, f, g)],
-                [*map(self._compute_majority, a, b, c)],
-            )
+            choice = [*map(self._select_bit, e, f, g)]
+            majority = [*map(self._compute_majority, a, b, c)]
             t1_terms = (
                 h,
                 sigma(e, 6, 11, 25),
@@ -211,6 +213,12 @@ class _Rounds:
                 _int_to_word(_compute_round_constant(prime)),
                 word,
             )
-            h, g, f, e = g, f, e, add(d, *t1_terms)
-            d, c, b, a = c, b, a, add(*t1_terms, sigma(a, 2, 13, 22), majority)
+            h = g
+            g = f
+            f = e
+            e = add(d, *t1_terms)
+            d = c
+            c = b
+            b = a
+            a = add(*t1_terms, sigma(a, 2, 13, 22), majority)
         return [*map(add, state, (a, b, c, d, e, f, g, h))]

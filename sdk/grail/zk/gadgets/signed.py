@@ -22,7 +22,10 @@ class SInt(Provable):
 
     def __init__(self, field: Field, low: int, high: int, awaits: UInt | None = None) -> None:
         """The bounds are proven already, or they follow from the range of `awaits`."""
-        self.unchecked, self.low, self.high, self._awaits = field, low, high, awaits
+        self.unchecked = field
+        self.low = low
+        self.high = high
+        self._awaits = awaits
         self._parts: tuple[Bool, UInt] | None = None
 
     @classmethod
@@ -115,7 +118,9 @@ def select_sint(condition: Bool, if_true: SInt, if_false: SInt) -> SInt:
 
 def mul_div(a: SInt, b: SInt, c: SInt) -> tuple[SInt, SInt]:
     """Return Python's `divmod(a * b, c)`: rounded down, with a remainder of the divisor's sign."""
-    (a_negative, x), (b_negative, y), (c_negative, divisor) = a.parts(), b.parts(), c.parts()
+    a_negative, x = a.parts()
+    b_negative, y = b.parts()
+    c_negative, divisor = c.parts()
     magnitude, abs_remainder = wide.mul_div(x, y, divisor)
     is_negative = a_negative ^ b_negative ^ c_negative
     if is_negative.field.is_constant and not is_negative.field.value:

@@ -82,7 +82,9 @@ def divide(a: UInt, c: UInt) -> tuple[UInt, UInt]:
 
 def mul_div(a: UInt, b: UInt, c: UInt) -> tuple[UInt, UInt]:
     """Return `divmod(a * b, c)`. The product may have up to 504 bits. Refuses a divisor of 0."""
-    x, y, divisor = a.field, b.field, c.field
+    x = a.field
+    y = b.field
+    divisor = c.field
     divisor.assert_nonzero(DIVISION_BY_ZERO)
     if all(operand.is_constant for operand in (x, y, divisor)):
         quotient, remainder_value = divmod(x.value * y.value, divisor.value)
@@ -161,9 +163,12 @@ def _hint_remainder(circuit: Circuit, a: UInt, b: UInt, c: UInt) -> Field:
     The witness program has only field elements, so it goes through b bit by bit. No value exceeds
     3 * c, which is below r.
     """
-    program, (a, b) = circuit.operations, sorted((a, b), key=lambda operand: -operand.bits)
+    program = circuit.operations
+    a, b = sorted((a, b), key=lambda operand: -operand.bits)
     reduced_a = circuit.compute(Op.IMOD, a.field, c.field)
-    emit, divisor, factor = program.emit, circuit.register(c.field), circuit.register(b.field)
+    emit = program.emit
+    divisor = circuit.register(c.field)
+    factor = circuit.register(b.field)
     remainder = program.constant(0)
     for position in reversed(range(b.bits)):
         addend = emit(Op.MUL, reduced_a, emit(Op.BIT, factor, program.number(position)))
