@@ -143,11 +143,11 @@ async def collect_signatures(
                     has_searched_hosts = True
                     continue
                 error = add_operator_names(session, exc, scope)
-                session.request_log.append(log_entry(why=str(error)))
+                session.request_log.append(log_entry(failure=str(error)))
                 raise error from exc
             pause = LAG_PAUSE if rule in BEHIND else TAKEOVER_PAUSE
         except Refused as exc:
-            session.request_log.append(log_entry(why=str(exc)))
+            session.request_log.append(log_entry(failure=str(exc)))
             if exc.rule == "OutpointTaken":
                 await _fetch_conflicting_tx(session, scope, report, exc.got)
             raise
