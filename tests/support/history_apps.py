@@ -4,9 +4,19 @@ Each function returns new classes, as a new process imports them.
 """
 
 # ruff: noqa: ARG002 -- every action takes `tx`
+import pickle
 from enum import IntEnum, IntFlag
 
-from grail import U64, PooledApp, action
+import cloudpickle
+
+from grail import U64, Guarded, PooledApp, action
+
+
+def copy_to_worker(app):
+    """Return the copy of a class that a joblib or Dask worker gets."""
+    job = cloudpickle.dumps(app)
+    cloudpickle.cloudpickle._DYNAMIC_CLASS_TRACKER_BY_ID.clear()  # as in another process
+    return pickle.loads(job)
 
 
 def define_fees():
@@ -46,6 +56,29 @@ def define_club():
             self.rights = rights
 
     return Club
+
+
+def define_game():
+    """Neither its coin classes nor its actions are in alphabetical order."""
+
+    class Game(PooledApp):
+        class Offer(Guarded):
+            price: U64
+
+        class Bet(Guarded):
+            stake: U64
+
+        @action
+        def offer(self, tx, price: U64):
+            tx.open(self.Offer(price=price))
+
+        @action
+        def accept(self, tx, offer: Offer, stake: U64):
+            print("the price is", offer.price)
+            tx.open(self.Bet(stake=offer.price + stake))
+            tx.close(offer)
+
+    return Game
 
 
 def define_printer():

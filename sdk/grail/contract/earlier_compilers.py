@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 from enum import IntFlag
-from itertools import combinations
+from itertools import combinations, product
 
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import Pooled, collect_app_code, get_app_fields
 from grail.contract.interfaces.signatures import find_child_classes
 from grail.contract.language.edition import Correction, Edition, Variant, list_distinct_editions
 from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.source_text import list_definitions
 from grail.errors import InvalidInput
 
 _MAX_FLAG_CLASSES = 3
@@ -24,12 +25,15 @@ def list_compilers(app: type[Pooled]) -> Iterator[Variant]:
     enums = dict.fromkeys(enum for code in codes for enum in code.enums)
     flags = [enum for enum in enums if issubclass(enum, IntFlag)]
     may_test_enums = any(map(_may_test_enum, codes))
+    is_reordered = any(map(_is_reordered, {app, *(code.app for code in codes)}))
+    orders = [True, False] if is_reordered else [False]
     for edition in list_distinct_editions():
         subsets = _list_subsets(flags) if edition is Edition.SIXTH else []
-        for forked_flags in [(), *subsets]:
-            yield Variant(edition, forked_flags=forked_flags)
+        for uses_pickled_order, forked_flags in product(orders, [(), *subsets]):
+            variant = Variant(edition, forked_flags, uses_pickled_order=uses_pickled_order)
+            yield variant
             if may_test_enums and edition < Correction.CAUGHT_ERRORS.since:
-                yield Variant(edition, forked_flags=forked_flags, drops_enum_tests=True)
+                yield variant._replace(drops_enum_tests=True)
 
 
 def _collect_code(app: type[Pooled]) -> list[AppCode]:
@@ -44,6 +48,11 @@ def _collect_code(app: type[Pooled]) -> list[AppCode]:
             )
             classes += [other for other in others if other not in classes]
     return codes
+
+
+def _is_reordered(app: type) -> bool:
+    """Return whether cloudpickle has sorted the attributes of a class, or of one of its bases."""
+    return any(list(own) != list(vars(base)) for base, own in list_definitions(app))
 
 
 def _may_test_enum(code: AppCode) -> bool:

@@ -40,6 +40,8 @@ class Variant(NamedTuple):
     """The `IntFlag` classes that had been simulated. Release 0.7 did not merge their members."""
     drops_enum_tests: bool = False
     """Whether `number in SomeEnum` was always false, as on Python 3.12.10 and later 3.12."""
+    uses_pickled_order: bool = False
+    """Whether a class that cloudpickle had copied numbered its actions and coins by name."""
 
 
 class Correction(Enum):

@@ -39,6 +39,7 @@ from grail.contract.held import (
 )
 from grail.contract.interfaces.signatures import add_interfaces_to_layout, find_child_classes
 from grail.contract.interfaces.written_bounds import count_bounds
+from grail.contract.language.edition import get_variant, use_edition
 from grail.contract.maps.removing import resolve_maps
 from grail.contract.other_apps.rules import check_app_fields
 from grail.contract.own_tokens import identity
@@ -128,6 +129,7 @@ class PlainApp:
         saved_rules, app = (app, app.app) if isinstance(app, Rules) else (None, app)
         constants = None if saved_rules is None else saved_rules.constants
         check_app_fields(app)
+        self._variant = get_variant()
         self.apps = get_app_fields(app)
         self._name_of = name_of
         sdk_bases = (
@@ -228,7 +230,8 @@ class PlainApp:
     @cached_property
     def others(self) -> Mapping[str, PlainApp]:
         """The classes of the app fields, ready to run. A simulation has deployed ones instead."""
-        return {field: PlainApp(app, self._name_of) for field, app in self.apps.items()}
+        with use_edition(self._variant):  # it decides how their coins are numbered
+            return {field: PlainApp(app, self._name_of) for field, app in self.apps.items()}
 
     def _build_method(self, name: str, *, is_action: bool) -> Method:
         app = self.layout.app
