@@ -32,7 +32,7 @@ def main(names: list[str]) -> None:
                 continue
             began = sum(os.times()[:4])
             report = grail.verify(app, depth=0, progress=False)
-            total += (counts := Counter(report.promises[each].verdict for each in own))
+            total += (counts := Counter(report.invariants[each].verdict for each in own))
             digest.update(text := json.dumps(report.as_dict()).encode())
             seconds, mark = sum(os.times()[:4]) - began, hashlib.sha256(text).hexdigest()[:8]
             print(f"{name}.{app.__name__}: {dict(counts)} {mark} {seconds:.1f} s", flush=True)

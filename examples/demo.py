@@ -106,7 +106,7 @@ def story(net: Connection, operators: Transport, count: int) -> bool:
         made += [token, opened]
         net.mine()
     with step("swap: Bob gives the pool 100,000 sats of zkBTC for TOK") as made:
-        made.append(bob.swap(opened.pool, net.zkbtc, 100_000, least=80_000))
+        made.append(bob.swap(opened.pool, net.zkbtc, 100_000, min_out=80_000))
         net.mine()
     theft = call(attacks.greedy_swap, session, bob.inner.account, opened.pool, net.zkbtc, 10_000)
     held = refused(net, operators, count, theft) and held

@@ -32,7 +32,7 @@ def main(network: str | None = None) -> None:
 
         # A swap for more than the pool gives is refused before any operator is asked.
         try:
-            bob.swap(pool, net.zkbtc, 10_000, least=50_000_000)
+            bob.swap(pool, net.zkbtc, 10_000, min_out=50_000_000)
         except grail.Refused as refusal:
             print("refused:", refusal)
 
@@ -40,7 +40,7 @@ def main(network: str | None = None) -> None:
         # swap is built again on the pool's new state, as long as its owner gets what he asked for.
         with ThreadPoolExecutor(2) as pair:
             first, second = pair.map(
-                lambda wallet: wallet.swap(pool, net.zkbtc, 5_000, least=1), (alice, bob)
+                lambda wallet: wallet.swap(pool, net.zkbtc, 5_000, min_out=1), (alice, bob)
             )
         print("Alice got", first.got, "and Bob", second.got)
         print("overtaken quotes:", [*first.overtaken, *second.overtaken])

@@ -231,7 +231,7 @@ class RangePool(grail.PooledApp):
     def providers_pay_within_their_limits(self, step: Step) -> bool:
         """`add` takes at most `max0` and `max1`."""
         paid0, paid1 = (-step.gets(step.sender, t) for t in (self.token0, self.token1))
-        return step.action != "add" or (paid0 <= step.given.max0 and paid1 <= step.given.max1)
+        return step.action != "add" or (paid0 <= step.args.max0 and paid1 <= step.args.max1)
 
     @grail.invariant
     def ticks_are_in_order(self, _: Step) -> bool:

@@ -95,7 +95,7 @@ class Council(grail.PooledApp):
             is_known = [p.kind in {"fee", "pay", "resign"} for p in step.opened(self.Proposal)]
             return is_known == [True] and step.sender in self.members
         if step.action == "second":
-            old = step.given.proposal
+            old = step.args.proposal
             [new] = [each for each in step.coins(self.Proposal) if each.serial == old.serial]
             is_another = step.sender in set(self.members) - {old.proposer}
             return is_another and (old.ready_at, new.ready_at) == (0, step.height + self.delay)
@@ -107,7 +107,7 @@ class Council(grail.PooledApp):
         """The fee, the keeper and the shares change as was decided, once, after the timelock."""
         if step.action != "execute":
             return True
-        asked, pair, was = step.given.proposal, self.pair, step.before.pair
+        asked, pair, was = step.args.proposal, self.pair, step.before.pair
         paid = asked.number if asked.kind == "pay" else 0
         is_on = asked.number > 0 if asked.kind == "fee" else was.fee_on and asked.kind == "pay"
         return bool(

@@ -58,8 +58,8 @@ class EnglishAuction(grail.PooledApp):
         """Only the seller begins the auction, with the lot. Its end is near, and never moves."""
         if step.action != "begin":
             return True
-        is_set = (step.before.ends_at, self.ends_at) == (0, step.height + step.given.blocks)
-        return is_set and step.given.blocks <= YEAR and step.gets(self.seller, self.lot) == -1
+        is_set = (step.before.ends_at, self.ends_at) == (0, step.height + step.args.blocks)
+        return is_set and step.args.blocks <= YEAR and step.gets(self.seller, self.lot) == -1
 
     @invariant
     def only_the_leader_has_paid(self, step: Step) -> bool:

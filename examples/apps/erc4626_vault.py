@@ -97,7 +97,7 @@ class Vault(grail.PooledApp):
             return True
         shares = self.shares - step.before.shares
         assets = step.before.holds(self.asset) - self.holds(self.asset)
-        return bool(shares != 0 and max(step.flows(step.given.receiver)) == max(shares, assets))
+        return bool(shares != 0 and max(step.flows(step.args.receiver)) == max(shares, assets))
 
     @invariant
     def a_yield_takes_time(self, step: Step) -> bool:

@@ -133,12 +133,12 @@ class Governor(grail.PooledApp):
     @grail.invariant
     def only_holders_act(self, step: Step) -> bool:
         """A stake holds what was staked. Only its owner uses it, and gets it all back."""
-        given, got = step.given, step.gets(step.sender, self.token)
+        args, got = step.args, step.gets(step.sender, self.token)
         if step.action == "stake":
-            return bool(got == -given.amount)
-        if step.action == "unstake" and got != given.stake.holds(self.token):
+            return bool(got == -args.amount)
+        if step.action == "unstake" and got != args.stake.holds(self.token):
             return False
-        return not hasattr(given, "stake") or given.stake.owner == step.sender
+        return not hasattr(args, "stake") or args.stake.owner == step.sender
 
     @grail.invariant
     def proposals_are_in_order(self, step: Step) -> bool:
@@ -149,7 +149,7 @@ class Governor(grail.PooledApp):
         proposed = new.value if new.subject in {"quorum", "threshold"} else 0
         terms = new.quorum, new.ends_at - step.height, new.ready_at - new.ends_at
         return (
-            step.given.stake.holds(self.token) >= self.threshold
+            step.args.stake.holds(self.token) >= self.threshold
             and new.subject in {"pay", *PARAMETERS}
             and terms == (max(self.quorum, proposed), self.period, self.delay)
         )
@@ -172,8 +172,8 @@ class Governor(grail.PooledApp):
         """A vote locks its stake, and a proposal wins only with a majority and a quorum."""
         if step.action != "vote":
             return True
-        [stake] = [s for s in step.coins(self.Stake) if s.serial == step.given.stake.serial]
-        [new] = [p for p in step.coins(self.Proposal) if p.serial == step.given.proposal.serial]
+        [stake] = [s for s in step.coins(self.Stake) if s.serial == step.args.stake.serial]
+        [new] = [p for p in step.coins(self.Proposal) if p.serial == step.args.proposal.serial]
         has_quorum = sum(new.votes) - new.votes[AGAINST] >= new.quorum
         has_won = has_quorum and new.votes[FOR] > new.votes[AGAINST]
         return stake.locked_until > new.ends_at and self.has_won(new) == has_won
@@ -183,7 +183,7 @@ class Governor(grail.PooledApp):
         """A proposal takes effect once, as it was written, if it has won and its time has come."""
         if step.action != "execute":
             return True
-        won = step.given.proposal
+        won = step.args.proposal
         wanted = [won.value if won.subject == p else getattr(step.before, p) for p in PARAMETERS]
         return (
             self.has_won(won)

@@ -71,10 +71,10 @@ class HookedPool(grail.PooledApp):
         """Whatever the hook says, the product never falls, and a trader pays at most `MOST_FEE`."""
         if step.action != "sell":
             return True
-        sold = step.given.token
+        sold = step.args.token
         other = self.token1 if sold == self.token0 else self.token0
         x, y = step.before.holds(sold), step.before.holds(other)
-        rest = step.given.amount * (ALL - MOST_FEE) // ALL
+        rest = step.args.amount * (ALL - MOST_FEE) // ALL
         is_fair = y - self.holds(other) >= rest * y // (x + rest)
         return bool(is_fair and self.holds(sold) * self.holds(other) >= x * y)
 
@@ -83,7 +83,7 @@ class HookedPool(grail.PooledApp):
         """Shares are paid with their part of both tokens, rounded down."""
         total = step.before.shares + self.locked_shares
         return step.action != "remove" or all(
-            step.gets(step.sender, token) == step.given.shares * step.before.holds(token) // total
+            step.gets(step.sender, token) == step.args.shares * step.before.holds(token) // total
             for token in (self.token0, self.token1)
         )
 

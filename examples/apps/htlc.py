@@ -60,10 +60,10 @@ class Htlc(grail.PooledApp):
     def owners_keep_their_coins(self, step: Step) -> bool:
         """A lock goes to its receiver for the preimage, or back to its sender from the deadline."""
         if step.action == "claim":
-            lock, found = step.given.lock, hashlib.sha256(bytes(step.given.preimage)).digest()
+            lock, found = step.args.lock, hashlib.sha256(bytes(step.args.preimage)).digest()
             return bool(step.sender == lock.receiver and found == lock.digest)
         if step.action == "refund":
-            lock = step.given.lock
+            lock = step.args.lock
             return bool(step.sender == lock.sender and self.height >= lock.until)
         return True
 
@@ -72,8 +72,8 @@ class Htlc(grail.PooledApp):
         """A new lock has the stated sats. A claim or a refund ends its lock."""
         locks = {each.serial: each.holds(SATS) for each in step.coins(self.Lock)}
         if step.action in ("claim", "refund"):
-            return step.given.lock.serial not in locks
-        return step.action != "lock" or locks.get(self.opened) == step.given.sats
+            return step.args.lock.serial not in locks
+        return step.action != "lock" or locks.get(self.opened) == step.args.sats
 
     @invariant
     def a_claim_publishes_the_preimage(self, step: Step) -> bool:
@@ -81,7 +81,7 @@ class Htlc(grail.PooledApp):
         if step.action != "claim":
             return True
         published = [grail.sha256(event.preimage) for event in step.events("Claimed")]
-        return published == [step.given.lock.digest]
+        return published == [step.args.lock.digest]
 
     @invariant
     def the_deadline_is_near(self, step: Step) -> bool:

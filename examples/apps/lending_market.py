@@ -203,10 +203,10 @@ class Market(grail.PooledApp):
     def users_get_what_they_ask_for(self, step: Step) -> bool:
         """`join` opens an account, a liquidator gets collateral, and others get their amount."""
         if step.action == "liquidate":
-            i = self.reserves.index(step.given.collateral)
+            i = self.reserves.index(step.args.collateral)
             return bool(self.supplied[i] < step.before.supplied[i])
         if step.action in {"withdraw", "borrow"}:
-            return bool(step.gets(step.sender, step.given.token) == step.given.amount)
+            return bool(step.gets(step.sender, step.args.token) == step.args.amount)
         return step.action != "join" or len(step.opened(self.Account)) == 1
 
     @grail.invariant
@@ -228,12 +228,12 @@ class Market(grail.PooledApp):
         """Only the owner takes from a covered account; others liquidate only an unhealthy one."""
         if step.action not in {"withdraw", "borrow", "liquidate"}:
             return True
-        given, was = step.given, step.given.account
-        prices = [10**8, given.price1.value, given.price2.value]
+        args, was = step.args, step.args.account
+        prices = [10**8, args.price1.value, args.price2.value]
         if step.action != "liquidate":
             [now] = [each for each in step.coins(self.Account) if each.serial == was.serial]
             return step.sender == now.owner and _room(self, now, prices, BORROW) >= 0
-        i = self.reserves.index(given.token)
+        i = self.reserves.index(args.token)
         paid = [-step.gets(step.sender, token) for token in self.reserves]
         gain = -sum(amount * price for amount, price in zip(paid, prices, strict=True))
         repaid = step.before.borrowed[i] - self.borrowed[i]
@@ -248,7 +248,7 @@ class Market(grail.PooledApp):
         """Each price is stored, is no older than the one before it, and is near that one."""
         if step.action not in {"withdraw", "borrow", "liquidate"}:
             return True
-        for i, price in enumerate((step.given.price1, step.given.price2)):
+        for i, price in enumerate((step.args.price1, step.args.price2)):
             signed_at = max(0, self.height - price.age)
             blocks = signed_at - step.before.priced_at[i]
             low, high = sorted((step.before.last_price[i] or price.value, price.value))

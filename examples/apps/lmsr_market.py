@@ -115,7 +115,7 @@ class Market(grail.PooledApp):
     def owners_keep_the_pool(self, step: Step) -> bool:
         """Only the judge decides, and once. After that, owners only redeem their tickets."""
         if step.action == "redeem":
-            return bool(step.before.is_decided and step.sender == step.given.ticket.owner)
+            return bool(step.before.is_decided and step.sender == step.args.ticket.owner)
         if step.action == "decide" and step.sender != self.judge:
             return False
         was_closed = step.before.is_decided or step.before.is_void
@@ -126,7 +126,7 @@ class Market(grail.PooledApp):
         """After the deadline of an undecided market, an owner gets a ticket's price back, once."""
         if step.action != "refund":
             return True
-        ticket = step.given.ticket
+        ticket = step.args.ticket
         return bool(
             step.sender == ticket.owner
             and step.height >= self.deadline

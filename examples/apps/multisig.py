@@ -89,10 +89,10 @@ class Multisig(grail.PooledApp):
             is_his = new.confirmed == [owner == step.sender for owner in self.owners]
             return is_his and any(new.confirmed) and new.kind in {"pay", "seat", "require"}
         if step.action == "confirm":
-            old = step.given.proposal
+            old = step.args.proposal
             [new] = [each for each in step.coins(self.Proposal) if each.serial == old.serial]
             seats = zip(self.owners, old.confirmed, strict=True)
-            return new.confirmed == [step.given.yes if o == step.sender else c for o, c in seats]
+            return new.confirmed == [step.args.yes if o == step.sender else c for o, c in seats]
         return step.action != "execute" or step.sender in step.before.owners
 
     @invariant
@@ -100,7 +100,7 @@ class Multisig(grail.PooledApp):
         """The sats, the owners and the threshold change as enough owners have confirmed, once."""
         if step.action != "execute":
             return True
-        old, asked = step.before, step.given.proposal
+        old, asked = step.before, step.args.proposal
         paid = asked.number if asked.kind == "pay" else 0
         seated = {asked.number: asked.who} if asked.kind == "seat" else {}
         return (

@@ -126,12 +126,12 @@ class Book(grail.PooledApp):
         """A taker fills the best orders within his limit, the oldest first."""
         if step.action != "take":
             return True
-        given, was = step.given, _left(step.before, step.coins(self.Order))
-        sign, wanted, cost = -1 if given.selling else 1, given.lots, 0
+        args, was = step.args, _left(step.before, step.coins(self.Order))
+        sign, wanted, cost = -1 if args.selling else 1, args.lots, 0
         offers = sorted(
             (sign * order.price, order.serial, left)
             for order, left in was
-            if left and order.is_bid == given.selling and sign * order.price <= sign * given.limit
+            if left and order.is_bid == args.selling and sign * order.price <= sign * args.limit
         )
         expected = {order.serial: left for order, left in was}
         for price, serial, left in offers[:FILLS]:

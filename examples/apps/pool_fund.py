@@ -75,7 +75,7 @@ class Fund(grail.PooledApp):
             return True
         token = self.gold if step.action == "buy" else self.pair.token
         got = self.holds(token) - step.before.holds(token)
-        is_kept = got == -step.given.shares if step.action == "divest" else got >= step.given.least
+        is_kept = got == -step.args.shares if step.action == "divest" else got >= step.args.least
         return bool(step.sender == self.manager and is_kept)
 
 

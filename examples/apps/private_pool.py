@@ -47,7 +47,7 @@ class PrivatePool(grail.PooledApp):
     @invariant
     def only_deposits_leave(self, step: Step) -> bool:
         """Only a note that was deposited is paid."""
-        return step.action != "withdraw" or grail.hash(step.given.note) in step.before.notes
+        return step.action != "withdraw" or grail.hash(step.args.note) in step.before.notes
 
 
 def main(net: grail.Connection) -> PrivatePool:

@@ -80,9 +80,9 @@ class PrivateVote(grail.PooledApp):
         if step.action != "vote":
             return True
         return (
-            grail.hash(step.given.note) in self.notes
+            grail.hash(step.args.note) in self.notes
             and self.opens_at <= step.height < self.closes_at
-            and self.yes == step.before.yes + step.given.yes
+            and self.yes == step.before.yes + step.args.yes
         )
 
     @invariant

@@ -107,7 +107,7 @@ class StableSwap(grail.PooledApp):
             return max(got) > 0 and exact_depth(x, y) <= exact_depth(*map(old.holds, tokens)) + 1
         if step.action == "remove":
             total = old.shares + self.locked_shares
-            part = [step.given.shares * old.holds(t) // total for t in tokens]
+            part = [step.args.shares * old.holds(t) // total for t in tokens]
             return part == [step.gets(step.sender, token) for token in tokens]
         return step.action != "add" or self.shares > old.shares
 

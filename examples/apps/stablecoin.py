@@ -115,30 +115,30 @@ class Stable(grail.PooledApp):
     def loans_are_covered(self, step: Step) -> bool:
         """A call moves what was asked. More risk needs cover, and a new debt is not tiny."""
         if step.action == "top_up":
-            return bool(step.gets(step.sender, self.btc) == -step.given.sats)
+            return bool(step.gets(step.sender, self.btc) == -step.args.sats)
         if step.action != "adjust":
             return True
-        given = step.given
-        [now] = [each for each in step.coins(self.Loan) if each.serial == given.loan.serial]
-        worth = now.holds(self.btc) * given.price.value
+        args = step.args
+        [now] = [each for each in step.coins(self.Loan) if each.serial == args.loan.serial]
+        worth = now.holds(self.btc) * args.price.value
         return bool(
-            now.debt == given.loan.debt + given.debt
-            and step.gets(step.sender, self.btc) == -given.collateral
-            and (given.debt <= 0 <= given.collateral or worth * 100 >= now.debt * OPEN * 10**8)
-            and (given.debt == 0 or not 0 < now.debt < self.least)
+            now.debt == args.loan.debt + args.debt
+            and step.gets(step.sender, self.btc) == -args.collateral
+            and (args.debt <= 0 <= args.collateral or worth * 100 >= now.debt * OPEN * 10**8)
+            and (args.debt == 0 or not 0 < now.debt < self.least)
         )
 
     @invariant
     def owners_keep_their_coins(self, step: Step) -> bool:
         """Others only liquidate an unsafe loan, for the bonus, and leave no tiny rest."""
         if step.action != "liquidate":
-            return step.action in {"", "open"} or step.sender == step.given.loan.owner
-        loan, price = step.given.loan, step.given.price.value
+            return step.action in {"", "open"} or step.sender == step.args.loan.owner
+        loan, price = step.args.loan, step.args.price.value
         repaid, worth = step.before.shares - self.shares, loan.holds(self.btc) * price // 10**8
         return bool(
             worth * 100 < loan.debt * SAFE
             and not 0 < min(loan.debt, worth * 100 // BONUS) - repaid < self.least
-            and repaid <= step.given.most
+            and repaid <= step.args.most
             and step.gets(step.sender, self.btc) == repaid * BONUS * 10**6 // price
         )
 
@@ -147,7 +147,7 @@ class Stable(grail.PooledApp):
         """No price is older than one that was used before."""
         if step.action not in {"adjust", "liquidate"}:
             return True
-        signed_at = max(0, self.height - step.given.price.age)
+        signed_at = max(0, self.height - step.args.price.age)
         return bool(self.priced == signed_at >= step.before.priced)
 
     @invariant
@@ -155,7 +155,7 @@ class Stable(grail.PooledApp):
         """Each price is near the one before it."""
         if step.action not in {"adjust", "liquidate"}:
             return True
-        was, price = step.before, step.given.price.value
+        was, price = step.before, step.args.price.value
         low, high = sorted((was.last_price or price, price))
         factor = FAR + (self.priced - was.priced) // HOUR
         return bool(self.last_price == price and high <= low * factor)

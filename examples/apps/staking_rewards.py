@@ -98,7 +98,7 @@ class Staking(grail.PooledApp):
     def rewards_take_a_week(self, step: Step) -> bool:
         """Only the sponsor starts a week, with his amount. It passes while something is staked."""
         if step.action == "fund":
-            unused = step.given.amount + step.gets(self.sponsor, self.reward)
+            unused = step.args.amount + step.gets(self.sponsor, self.reward)
             return step.sender == self.sponsor and self.blocks_left == WEEK and 0 <= unused < WEEK
         return bool(
             self.blocks_left == max(0, step.before.blocks_left - step.blocks * (self.total > 0))

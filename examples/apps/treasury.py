@@ -146,7 +146,7 @@ class Treasury(AccessControl, Pausable, PooledApp):
         """Only an executor pays: as scheduled, in time, and outside a pause."""
         if step.action != "execute":
             return bool(self.holds(self.usd) >= step.before.holds(self.usd))
-        payment = step.given.payment
+        payment = step.args.payment
         ready = step.before.ready[grail.hash(*payment)]
         return bool(
             0 < ready <= self.height < ready + self.GRACE

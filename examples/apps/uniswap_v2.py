@@ -113,7 +113,7 @@ class Pair(grail.PooledApp):
         (got_x, x), (got_y, y) = sorted(sides)
         product, net = 1_000 * (x + got_x) * (y + got_y), 1_000 * x + 3 * got_x
         better = net * (y - 1) if step.action == "sell" else (net - 997) * y
-        exact = abs(step.gets(step.sender, step.given.token)) == step.given.amount
+        exact = abs(step.gets(step.sender, step.args.token)) == step.args.amount
         return bool(exact and better < product <= net * y)
 
     @invariant
@@ -129,7 +129,7 @@ class Pair(grail.PooledApp):
     def nobody_adds_more_than_offered(self, step: Step) -> bool:
         """`add` takes at most its two amounts."""
         paid0, paid1 = (-step.gets(step.sender, t) for t in (self.token0, self.token1))
-        return step.action != "add" or (paid0 <= step.given.amount0 and paid1 <= step.given.amount1)
+        return step.action != "add" or (paid0 <= step.args.amount0 and paid1 <= step.args.amount1)
 
     @invariant
     def providers_get_their_minimum(self, step: Step) -> bool:
@@ -137,7 +137,7 @@ class Pair(grail.PooledApp):
         if step.action != "add":
             return True
         minted = self.shares - step.before.shares - step.before.fee_shares()
-        return bool(minted >= step.given.min_shares)
+        return bool(minted >= step.args.min_shares)
 
     @invariant
     def the_keeper_gets_a_sixth(self, _: Step) -> bool:

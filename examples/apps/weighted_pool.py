@@ -82,14 +82,14 @@ class WeightedPool(grail.PooledApp):
         """A sale of at most half a reserve brings what the formula says. Shares cost their part."""
         old, weights = step.before, {self.token0: self.weight, self.token1: 100 - self.weight}
         if step.action == "sell":
-            sold, amount = step.given.token, step.given.amount
+            sold, amount = step.args.token, step.args.amount
             [bought] = [token for token in weights if token != sold]
             log = math.log1p(amount * (1 - FEE / 1_000) / old.holds(sold))
             due = -math.expm1(-log * weights[sold] / weights[bought]) * old.holds(bought)
             is_paid = step.gets(step.sender, bought) >= due - 1 - old.holds(bought) / 10**14
             return bool(is_paid and 2 * amount <= old.holds(sold))
         if step.action in ("add", "remove"):
-            given = step.given.shares * (1 if step.action == "remove" else -1)
+            given = step.args.shares * (1 if step.action == "remove" else -1)
             parts = [given * old.holds(t) // (old.shares + self.locked_shares) for t in weights]
             got = [step.gets(step.sender, token) for token in weights]
             return got == parts and self.shares == old.shares - given
@@ -99,7 +99,7 @@ class WeightedPool(grail.PooledApp):
     def providers_pay_within_their_limits(self, step: Step) -> bool:
         """`add` takes at most `max0` and `max1`."""
         paid0, paid1 = (-step.gets(step.sender, t) for t in (self.token0, self.token1))
-        return step.action != "add" or (paid0 <= step.given.max0 and paid1 <= step.given.max1)
+        return step.action != "add" or (paid0 <= step.args.max0 and paid1 <= step.args.max1)
 
 
 def main(net: grail.Connection) -> WeightedPool:

@@ -1,4 +1,4 @@
-"""`grail fate` and `grail lost`: show what became of published transactions."""
+"""`grail tx-status` and `grail lost`: show what became of published transactions."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ TxidArgument = Annotated[
 verbs = typer.Typer()
 
 
-@verbs.command(epilog=format_epilog("fate TXID --json", READ_EXITS))
-def fate(txid: TxidArgument, *, network: Network = None, as_json: Json = False) -> None:
+@verbs.command(epilog=format_epilog("tx-status TXID --json", READ_EXITS))
+def tx_status(txid: TxidArgument, *, network: Network = None, as_json: Json = False) -> None:
     """Show the state of a transaction that this machine sent.
 
     Besides confirmed and waiting, there are four states. Dropped: the node no longer has it, and it
@@ -30,13 +30,19 @@ def fate(txid: TxidArgument, *, network: Network = None, as_json: Json = False) 
     """
     with open_network(network) as net:
         try:
-            status = net.fate(txid)
+            status = net.tx_status(txid)
         except InvalidInput as exc:
             exc.hint = (
                 exc.hint or "give the whole txid of a transaction that was sent from this machine"
             )
             raise
     print_result(status, as_json=as_json)
+
+
+@verbs.command(epilog=format_epilog("fate TXID --json", READ_EXITS))
+def fate(txid: TxidArgument, *, network: Network = None, as_json: Json = False) -> None:
+    """An alias of grail tx-status."""
+    tx_status(txid, network=network, as_json=as_json)
 
 
 @verbs.command(epilog=format_epilog("lost --json", READ_EXITS))

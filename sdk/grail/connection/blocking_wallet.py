@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from grail.calls.aliases import explain_wallet_attribute
 from grail.calls.open_payments import acknowledged_on_return
 from grail.calls.sync_calls import SyncWrapper, blocking
 from grail.client import app_calls
@@ -47,16 +48,24 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         """The scriptPubKey of the wallet's address."""
         return self.inner.script
 
-    def words(self) -> str:
+    def mnemonic(self) -> str:
         """The twelve-word mnemonic from which `net.restore` restores this wallet.
 
         Anybody who has the words can spend the wallet's coins. Raises `InvalidInput` if the wallet
         has no words, as is the case for wallets from early versions of Grail Pro.
 
         Example:
+            mnemonic = alice.mnemonic()
+        """
+        return self.inner.account.mnemonic()
+
+    def words(self) -> str:
+        """An alias of `mnemonic`.
+
+        Example:
             words = alice.words()
         """
-        return self.inner.account.words()
+        return self.mnemonic()
 
     @property
     def network_id(self) -> bytes:
@@ -104,6 +113,12 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         with contextlib.suppress(GrailError):
             rows += self.balance()._rows()  # noqa: SLF001 -- both are `Renderable`
         return rows
+
+    if not TYPE_CHECKING:  # type checkers must still report unknown attributes
+
+        def __getattr__(self, name: str) -> object:
+            with explain_wallet_attribute(name):
+                return object.__getattribute__(self, name)
 
     def __dir__(self) -> list[str]:
         return [name for name in super().__dir__() if name not in HIDDEN]

@@ -48,8 +48,13 @@ class Receipt(Renderable, Immutable):
     retry_of: tuple[Txid, ...] = field(default=(), compare=False, kw_only=True)
 
     @property
-    def told(self) -> str:
+    def summary(self) -> str:
         """A one-line summary of who paid and who got what. Empty if nothing changed hands."""
+        return self.told
+
+    @property
+    def told(self) -> str:
+        """The same as `summary`."""
         return self.flow.happened if self.flow else ""
 
     def as_dict(self) -> dict[str, Any]:

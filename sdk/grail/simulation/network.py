@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Self
 
+from grail.calls.aliases import resolve_alias
 from grail.calls.block_hooks import BlockHooks
 from grail.calls.shared_help import inherit_help_from
 from grail.connection.connection import Connection, check_history
@@ -256,11 +257,19 @@ class Simulation(MarketViews, Renderable):
             self.hooks.after_block()
         return self.height
 
-    def wait(self, receipt: Any, confirmations: int = 1, seconds: float | None = None) -> int:  # noqa: ARG002
+    def wait(
+        self,
+        receipt: Any,
+        confirmations: int = 1,
+        seconds: float | None = None,
+        *,
+        timeout: float | None = None,
+    ) -> int:
         """The confirmations of a receipt.
 
         This does not wait. It raises `Unavailable` at once if there are too few confirmations.
         """
+        resolve_alias("timeout", timeout, "seconds", seconds)  # rejects both, as a chain does
         block, _ = getattr(receipt, "_sent_at", (0, 0))
         if not block:
             raise InvalidInput(

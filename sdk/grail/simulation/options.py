@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from grail.calls.aliases import find_keyword_hint
 from grail.display.user_input import limit
 from grail.errors import WrongArguments
 
@@ -28,6 +29,7 @@ def split_options(
 def check_ignored_options(options: Mapping[str, object], call: str) -> None:
     """Raise `InvalidInput` for an option or a value that a real network would reject too."""
     if unknown := options.keys() - IGNORED_OPTIONS:
-        raise WrongArguments(f"{call}: {min(unknown)} is unknown", hint=f"see help(alice.{call})")
+        hint = find_keyword_hint(call, options) or f"see help(alice.{call})"
+        raise WrongArguments(f"{call}: {min(unknown)} is unknown", hint=hint)
     limit(options.get("fee_rate"), "sat/vB")
     limit(options.get("fee_limit"))

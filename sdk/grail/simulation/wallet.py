@@ -11,6 +11,7 @@ from hashlib import sha256
 from typing import Any, TypeVar
 
 from grail.bitcoin.script import dust_limit
+from grail.calls.aliases import explain_wallet_attribute
 from grail.calls.shared_help import inherit_help_from
 from grail.calls.sync_calls import check_arguments
 from grail.calls.tracebacks import shorten_traceback
@@ -159,7 +160,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         return world
 
     def __getattr__(self, name: str) -> Any:
-        raise_missing_attribute(self, name, Wallet, "wallet")
+        with explain_wallet_attribute(name):
+            raise_missing_attribute(self, name, Wallet, "wallet")
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, SimulatedWallet):

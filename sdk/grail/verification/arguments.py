@@ -57,7 +57,7 @@ def _decode_argument(type_: Any, row: Terms) -> Any:
 
 
 def _allow_mutation(argument: object) -> Any:
-    """A method may change its argument. All invariants share one `step.given`."""
+    """A method may change its argument. All invariants share one `step.args`."""
     return argument if current().in_invariant else mark_owned(argument)
 
 

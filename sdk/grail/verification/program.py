@@ -26,9 +26,9 @@ _FUNDS = 10**7
 
 @dataclass(frozen=True, repr=False)
 class Story:
-    """Calls from the deploy on, after which an invariant is false. `str(story)` is their program.
+    """A counterexample: the calls that break an invariant. `str()` returns them as a program.
 
-    app = report.promises["debts_are_covered"].story.replay(grail.simulate())
+    app = report.invariants["debts_are_covered"].counterexample.replay(grail.simulate())
     """
 
     lines: tuple[str, ...]
@@ -58,6 +58,10 @@ class Story:
 
     def _repr_html_(self) -> Html:
         return tag("pre", repr(self))
+
+
+Counterexample = Story
+"""The standard name of `Story`. Pickles store the class under its earlier name."""
 
 
 class _ProgramWriter:

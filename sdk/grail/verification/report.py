@@ -9,7 +9,7 @@ from textwrap import indent
 from typing import Any
 
 from grail.display import Cell, Html, Renderable, tag
-from grail.verification.program import Story
+from grail.verification.program import Counterexample, Story
 
 PROVED = "proved"
 BROKEN = "broken"
@@ -31,10 +31,15 @@ class Verdict(Renderable):
     actions: Mapping[str, str]
     """For each action: "proved", or why not. The name "" stands for the passing of blocks."""
     story: Story | None = None
-    """If it is broken, the calls that break it."""
+    """The same as `counterexample`. Pickles store it under this name."""
     state: Mapping[str, int] = field(default_factory=dict)
     """If it is not decided, values for which the first failing step fails, if there are any."""
     note: str = ""
+
+    @property
+    def counterexample(self) -> Counterexample | None:
+        """If the invariant is broken, the calls that break it."""
+        return self.story
 
     def __bool__(self) -> bool:
         return self.verdict == PROVED
@@ -83,13 +88,18 @@ class Verdicts(Renderable):
 
     app: str
     promises: Mapping[str, Verdict]
-    """The verdicts by the names of the invariants."""
+    """The same as `invariants`. Pickles store them under this name."""
     unused: tuple[str, ...] = ()
     """The actions of which no call was found to succeed. A proof says nothing about them."""
     samples: int = 0
     """The number of steps on which the model has agreed with plain Python."""
     warnings: tuple[str, ...] = ()
     """The warnings about invariants that check less than they seem to, or never run."""
+
+    @property
+    def invariants(self) -> Mapping[str, Verdict]:
+        """The verdicts by the names of the invariants."""
+        return self.promises
 
     @property
     def proved(self) -> bool:

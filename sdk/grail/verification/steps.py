@@ -102,7 +102,7 @@ class SymbolicStep(StateOnly):
                 return SymbolicId(make_sender_variable(), Owner) if self.action else None
             case "height" | "blocks":
                 return Num(self.block if name == "height" else self.blocks, NumberKind.PLAIN)
-            case "given":
+            case "args" | "given":
                 tx = self._call
                 parts = {n: (tx.parameters[n], tx.rows[n]) for n in tx.rows} if tx else {}
                 return StepArguments(parts, lambda pair: pair[0].value(pair[1], self))

@@ -101,7 +101,7 @@ class Namespace(Modelled):
 
 
 class StepArguments(Namespace):
-    """`step.given`, which has no other attributes than its `parts`."""
+    """`step.args`, which has no other attributes than its `parts`."""
 
     def attribute(self, name: str) -> Any:  # noqa: D102
         if name not in self.parts:

@@ -105,7 +105,9 @@ SWAP = 'receipt = alice.swap("POOL", "TOK", 5_000); net.mine()'
 
 BEFORE = {
     **dict.fromkeys(["note", "sign", "app", "verify_app"], SHOP),
-    **dict.fromkeys(["reorg", "spell", "raw", "shares", "proof", "fate", "wait"], SWAP),
+    **dict.fromkeys(
+        ["reorg", "spell", "raw", "shares", "proof", "tx_status", "fate", "wait"], SWAP
+    ),
     **dict.fromkeys(["check", "replay"], "sim = grail.simulate(); sim.wallet('a').issue(5)"),
     "raise_fee": "receipt = alice.pay(5_000, bob)",
     "recover": "net.travel(300)",

@@ -10,6 +10,7 @@ from typing import Any
 from grail.apps.pool.fairness import warn_of_locked
 from grail.apps.pool.quotes import not_a_pool
 from grail.apps.pool.rules import DEFAULT_FEE, LOCKED, Pool
+from grail.calls.aliases import resolve_alias
 from grail.client.exchanges.liquidity import AddLiquidityRequest, RemoveLiquidityRequest
 from grail.client.exchanges.paths import build_hops
 from grail.client.pool_calls import read_swap_order
@@ -99,18 +100,24 @@ class PoolCalls(Owned):
         amount: int | None = None,
         *,
         get: Any = None,
-        least: int | None = None,
+        min_out: int | None = None,
         buy: int | None = None,
-        most: int | None = None,
+        max_in: int | None = None,
         deadline: int | None = None,
         once: str | None = None,
+        least: int | None = None,
+        most: int | None = None,
         **options: object,
     ) -> SimulatedSwap:
         """Swap at an exchange, or along a path of exchanges, as `Wallet.swap` does."""
+        min_out = resolve_alias("min_out", min_out, "least", least)
+        max_in = resolve_alias("max_in", max_in, "most", most)
         if options:
             check_ignored_options(options, "swap")
         world = self.simulation.world
-        order = read_swap_order(world.labels, pool, give, amount, buy, least, most, deadline, get)
+        order = read_swap_order(
+            world.labels, pool, give, amount, buy, min_out, max_in, deadline, get
+        )
         states = [get_exchange_state(world, contract) for contract in order.pools]
 
         def pay() -> SimulatedSwap:
@@ -157,15 +164,17 @@ class PoolCalls(Owned):
         a: int,
         b: int,
         *,
-        least: int | None = None,
+        min_out: int | None = None,
         deadline: int | None = None,
         once: str | None = None,
+        least: int | None = None,
         **options: object,
     ) -> SimulatedReceipt:
         """Pay at most `a` and `b` units into a pool for shares, as `Wallet.add_liquidity` does."""
+        min_out = resolve_alias("min_out", min_out, "least", least)
         check_ignored_options(options, "add_liquidity")
         return self._change_liquidity(
-            pool, AddLiquidityRequest.from_arguments(a, b, least), deadline, once
+            pool, AddLiquidityRequest.from_arguments(a, b, min_out), deadline, once
         )
 
     def remove_liquidity(
@@ -173,15 +182,17 @@ class PoolCalls(Owned):
         pool: Any,
         shares: int,
         *,
-        least: tuple[int, int] | None = None,
+        min_out: tuple[int, int] | None = None,
         deadline: int | None = None,
         once: str | None = None,
+        least: tuple[int, int] | None = None,
         **options: object,
     ) -> SimulatedReceipt:
         """Burn shares of a pool for both reserves, as `Wallet.remove_liquidity` does."""
+        min_out = resolve_alias("min_out", min_out, "least", least)
         check_ignored_options(options, "remove_liquidity")
         return self._change_liquidity(
-            pool, RemoveLiquidityRequest.from_arguments(shares, least), deadline, once
+            pool, RemoveLiquidityRequest.from_arguments(shares, min_out), deadline, once
         )
 
     add = add_liquidity
