@@ -67,8 +67,10 @@ class DevnetConnection(Connection):
 
     def _list_open_connections(self) -> list[DevnetConnection]:
         return [
-            connection for connection in _OPEN_CONNECTIONS if connection._folder == self._folder
-        ]  # noqa: SLF001
+            connection
+            for connection in _OPEN_CONNECTIONS
+            if connection._folder == self._folder  # noqa: SLF001
+        ]
 
     def snapshot(self) -> DevnetSnapshot:
         """Save the state of the devnet: chain, mempool, operators and wallets."""

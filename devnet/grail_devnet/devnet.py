@@ -739,8 +739,11 @@ class Devnet(Renderable):
             self.check_revertible()
             if owner := self.running_here(path):
                 reverting.revert_to_state(
-                    owner.file, saved, owner._stop_for_revert, owner._start_after_revert
-                )  # noqa: SLF001
+                    owner.file,
+                    saved,
+                    owner._stop_for_revert,  # noqa: SLF001
+                    owner._start_after_revert,  # noqa: SLF001
+                )
             else:
                 reverting.revert_daemon(self.file, saved)
             if owner is not self:

@@ -106,8 +106,8 @@ async def reset_enclave_store(
 ) -> Path | None:
     """Move the enclave's store aside, so that it draws a new key. Returns where the files are now.
 
-    `keeps_charter` says that the operator keeps his charter. Raises `InvalidInput` if the enclave's key has
-    a seat, may be about to get one, or has not handed over yet.
+    `keeps_charter` says that the operator keeps his charter. Raises `InvalidInput` if the enclave's
+    key has a seat, may be about to get one, or has not handed over yet.
     """
     if folder.read_charter() is None:
         return None

@@ -130,7 +130,8 @@ async def create_charter(
         node_chain = await check_node_requirements(node, calls=("scantxoutset",))
         if inputs.keys is None and node_chain.chain != REGTEST:
             raise InvalidInput(
-                f"got no keys, and operators on {node_chain.chain.name} refuse those of the public seed",
+                f"got no keys, and operators on {node_chain.chain.name} refuse those of the public "
+                "seed",
                 hint="hold a ceremony with `grail keys`, and name its folder with --keys",
             )
         coin = await wallet.select_deploy_coin(

@@ -134,7 +134,8 @@ def init(
         print_note(f"{card.name}'s folder is {folder.path}\ncard {card.fingerprint}")
         if account is not None:
             print_note(
-                f"If you will make the charter or a proposal: {wallet.format_funding_hint(account)}."
+                "If you will make the charter or a proposal: "
+                f"{wallet.format_funding_hint(account)}."
             )
 
 
@@ -406,7 +407,10 @@ def withdraw(
     payment = _run_coroutine(
         wallet.withdraw_all(_open_operator_folder(home), to, abandon=abandon, fee_rate=fee_rate)
     )
-    text = f"paid {payment.sats:,} sats in transaction {payment.txid}, for a fee of {payment.fee:,} sats"
+    text = (
+        f"paid {payment.sats:,} sats in transaction {payment.txid}, "
+        f"for a fee of {payment.fee:,} sats"
+    )
     emit(
         {"txid": str(payment.txid), "sats": payment.sats, "fee": payment.fee},
         as_json=as_json,

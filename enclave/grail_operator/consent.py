@@ -77,7 +77,8 @@ def check_builds(
                 f"the build of {owners} is not accepted" if owners else "a new build is proposed",
                 got=format_build_id(build),
                 expected=", ".join(sorted(map(format_build_id, trusted_builds))),
-                hint=f"if you have checked what it runs, add: --accept-build {format_build_id(build)}",
+                hint="if you have checked what it runs, add: "
+                f"--accept-build {format_build_id(build)}",
             )
 
 

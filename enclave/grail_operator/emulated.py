@@ -53,7 +53,8 @@ def make_image(folder: OperatorFolder) -> Image:
     socket_path_length = len(os.fsencode(state.module_socket(NODE_NAME))) + 1
     if socket_path_length > MAX_SOCKET_PATH:
         raise InvalidInput(
-            f"{folder.path}: the path is {socket_path_length - MAX_SOCKET_PATH} bytes too long for a socket",
+            f"{folder.path}: the path is {socket_path_length - MAX_SOCKET_PATH} bytes too long for "
+            "a socket",
             hint="give a shorter path with --home",
         )
     private_folder(state.path)

@@ -387,7 +387,7 @@ class NoticeExchange:
                     await asyncio.sleep(FILES_PAUSE)
 
 
-async def _wait_for_event(event: asyncio.Event, timeout: float) -> None:
+async def _wait_for_event(event: asyncio.Event, timeout: float) -> None:  # noqa: ASYNC109
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(timeout):
             await event.wait()

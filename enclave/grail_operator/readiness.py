@@ -36,8 +36,8 @@ class Probe:
 class Readiness:
     """The probes of the members' hosts, by their enclaves' keys.
 
-    The operator's own host is asked on its own machine. `public_url_error` says why its public URL does not
-    answer, if no other host has reached it lately either.
+    The operator's own host is asked on its own machine. `public_url_error` says why its public URL
+    does not answer, if no other host has reached it lately either.
     """
 
     probes: Mapping[XOnlyKey, Probe]

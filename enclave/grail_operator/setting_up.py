@@ -174,8 +174,8 @@ def _check_card_change(
     )
     if not is_same and Board(folder.require_charter(), old_card, Known.load(folder)).is_founding:
         raise InvalidInput(
-            f"the charter has {old_card.name}'s card, so his URL and certificate cannot change before "
-            "the deploy",
+            f"the charter has {old_card.name}'s card, "
+            "so his URL and certificate cannot change before the deploy",
             hint="finish the founding, and change them then. Or make a new card in another folder "
             "(--home), and a new charter with it",
         )

@@ -204,7 +204,10 @@ def _diagnose_own_host(facts: StatusFacts) -> Stage | None:
         hint = "if this lasts, connect the node to the other operators' nodes (-addnode)"
         return Stage("behind", f"{readiness.describe_problem(key)} the other members", hint)
     if readiness.public_url_error:
-        text = f"{facts.board.card.url} does not answer, and no member has called: {readiness.public_url_error}"
+        text = (
+            f"{facts.board.card.url} does not answer, and no member has called: "
+            f"{readiness.public_url_error}"
+        )
         hint = "check the name, the router and the firewall. For another URL: grail operator init"
         return Stage("unreachable", text, hint)
     return None
@@ -233,7 +236,10 @@ def _determine_nonmember_stage(facts: StatusFacts) -> Stage:
     )
     if late_keys and enclave.key in board.state.former:
         names = sorted(notice.card.name for notice in board.notices if notice.enclave in late_keys)
-        text = f"the enclave has left the roster, but {handover.HANDOVER_PENDING_MESSAGE}: {', '.join(names)}"
+        text = (
+            f"the enclave has left the roster, but {handover.HANDOVER_PENDING_MESSAGE}: "
+            f"{', '.join(names)}"
+        )
         return Stage("leaving", text, "keep it running")
     text = "the enclave has left the roster, and the members need nothing more from it"
     return Stage("left", text, "you can stop it", waits=False)

@@ -76,7 +76,8 @@ class HttpClient:
         - `server_name`: the server's name in error messages, such as "node URL"
         - `seconds`: the timeout for the whole answer
         - `max_bytes`: the maximum size of the answer's body
-        - `tls`: `get_pinned_ssl_context(...)` or `get_unverified_ssl_context()`, in place of the public certificate authorities
+        - `tls`: `get_pinned_ssl_context(...)` or `get_unverified_ssl_context()`, in place of the
+          public certificate authorities
 
         Raises `Unavailable` or `TooLarge`, or `DecodeError` for a compressed body, which could
         expand without limit.
@@ -92,8 +93,8 @@ class HttpClient:
         except _OtherCertificateError as exc:
             raise Unavailable(
                 f"{server_name}: wrong certificate: {exc}",
-                hint=f"another server answers at this address, or the {server_name.partition(' ')[0]} has "
-                "a new certificate: ask its operator",
+                hint="another server answers at this address, "
+                f"or the {server_name.partition(' ')[0]} has a new certificate: ask its operator",
             ) from exc
         except (TimeoutError, httpx.TimeoutException) as exc:
             raise Unavailable(f"{server_name}: no answer in time") from exc

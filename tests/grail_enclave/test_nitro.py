@@ -1,6 +1,6 @@
 """What an enclave on Nitro does from its start on, over unix sockets in place of vsock."""
 
-from __future__ import annotations
+from __future__ import annotations  # noqa: I001
 
 import logging
 import signal
@@ -24,7 +24,7 @@ from grail.protocol.requests.frames import STATUS, Frame, Status
 from grail_devnet.aws.nsm_module import EmulatedModule
 from grail_devnet.network.enclave_socket import SocketTransport
 from grail_devnet.nsm.__main__ import open_unix_listener
-from grail_devnet.nsm.__main__ import serve_module as serve_module
+from grail_devnet.nsm.__main__ import serve_module
 from grail_enclave.nitro import explained, show_life
 
 

@@ -406,8 +406,9 @@ class ProcessBackend:
     ) -> subprocess.Popen[bytes]:
         """Start a process that the kernel kills when this process ends.
 
-        `lifeline_fd` is a file descriptor for standard input. With `lifeline_fd`, the child is not yet set to
-        die with this process: `kill_on_pipe_close()` sets that once the confined command runs.
+        `lifeline_fd` is a file descriptor for standard input. With `lifeline_fd`, the child is not
+        yet set to die with this process: `kill_on_pipe_close()` sets that once the confined command
+        runs.
         """
         setpriv = shutil.which("setpriv")
         if setpriv is None:

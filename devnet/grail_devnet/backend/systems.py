@@ -17,5 +17,6 @@ def require_linux() -> None:
     linux_environments = "WSL or Docker" if system == "Windows" else "Docker"
     raise Unavailable(
         f"a devnet needs Linux, and this is {'macOS' if system == 'Darwin' else system}",
-        hint=f"use {alternatives} here; a devnet runs in {linux_environments}: see docs/containers.md",
+        hint=f"use {alternatives} here; a devnet runs in {linux_environments}: "
+        "see docs/containers.md",
     )

@@ -95,9 +95,9 @@ class ContainerSpec:
 
     - `image`: `enclave` or `network`.
     - `command`: the complete command line.
-    - `healthcheck`: a command that tests whether the container is ready. It runs every few seconds, so it
-      avoids Python's slow start. It is empty for an enclave, whose container has no program for a
-      check.
+    - `healthcheck`: a command that tests whether the container is ready. It runs every few seconds,
+      so it avoids Python's slow start. It is empty for an enclave, whose container has no program
+      for a check.
     - `port`: other containers call this container at this port of 127.0.0.1, through a relay.
     - `has_volume`: whether the container's files outlive the container.
     """
@@ -140,8 +140,8 @@ class ExportPlan:
 def prepare_export(folder: StateFolder, out_dir: Path) -> ExportPlan:
     """Copy a stopped network's files into a new folder. Returns the description of its containers.
 
-    Raises `InvalidInput` if `out_dir` exists or an operator has several enclaves, and `Unavailable` if
-    the network is not stopped.
+    Raises `InvalidInput` if `out_dir` exists or an operator has several enclaves, and `Unavailable`
+    if the network is not stopped.
     """
     if not folder.stopped.exists():
         raise Unavailable(

@@ -43,7 +43,7 @@ UNCHECKED = 1
 """The flag of PEP 552 for bytecode that Python never compares with its source."""
 
 CACHE_VERSION = b"without docstrings\0"
-"""Part of the cache's keys. Change it with `_compile_to_pyc`, so that older bytecode is not used."""
+"""Part of the cache's keys. Change it with `_compile_to_pyc`, to invalidate older bytecode."""
 
 
 def main(*, cached: bool = False) -> None:
@@ -110,7 +110,8 @@ def _compile_in_parallel(folder: Path, names: list[str], cache: Cache | None) ->
 def _compile_batch(folder: Path, names: list[str], cache: Cache | None, cache_key: str) -> None:
     """Compile modules, or take their bytecode from the cache.
 
-    `cache_key` names the cache entry to read. The entry is then rewritten to hold only these modules.
+    `cache_key` names the cache entry to read. The entry is then rewritten to hold only these
+    modules.
     """
     cache_entry = None if cache is None else cache.load(cache_key)
     old_bytecode: dict[bytes, bytes] = {} if cache_entry is None else marshal.loads(cache_entry)  # noqa: S302

@@ -35,9 +35,9 @@ class BuildSandbox:
     ) -> None:
         """Run a command in the sandbox.
 
-        `readable` and `writable` map folders of this machine to their paths in the sandbox. `on_output`
-        is called with each line of the command's output. Raises `Unavailable` with the last lines
-        of output if the command fails.
+        `readable` and `writable` map folders of this machine to their paths in the sandbox.
+        `on_output` is called with each line of the command's output. Raises `Unavailable` with the
+        last lines of output if the command fails.
         """
         bwrap = shutil.which("bwrap")
         if bwrap is None:

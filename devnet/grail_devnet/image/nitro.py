@@ -57,8 +57,8 @@ DEVICE = stat.S_IFCHR
 def build_eif(root: Path, work_dir: Path, progress: Progress) -> bytes:
     """Build the image file from the checkout at `root`, and return its bytes.
 
-    `work_dir` keeps files that the next build can use again. Raises `Unavailable` if this machine lacks
-    something. The error's hint then says what to do.
+    `work_dir` keeps files that the next build can use again. Raises `Unavailable` if this machine
+    lacks something. The error's hint then says what to do.
     """
     tools, linux = prepare_tools_and_kernel(root / "enclave/image", progress)
     with alone(work_dir / "lock", "an image", progress):

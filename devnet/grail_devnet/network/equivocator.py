@@ -2,9 +2,9 @@
 
 An honest enclave tells all peers the same roster (`grail_enclave.group.attested_peers`).
 `Devnet(rogue="operator-04")` makes a second image, in which that module has additional lines
-(`EQUIVOCATION_PATCH`). The network accepts both images from the start, and one operator runs the second image.
-This operator is a regular member, with a valid attestation and its own key. So the others can
-detect its fault only by its two contradictory signatures (threat R5).
+(`EQUIVOCATION_PATCH`). The network accepts both images from the start, and one operator runs the
+second image. This operator is a regular member, with a valid attestation and its own key. So the
+others can detect its fault only by its two contradictory signatures (threat R5).
 """
 
 from __future__ import annotations

@@ -336,8 +336,8 @@ def format_upgrade_advice(file: NetworkFile) -> str:
             name_option = "" if file.name == "default" else f" --name {file.name}"
             return (
                 f"the enclaves of devnet {file.name} run another build than this version's. Run "
-                f"`grail devnet upgrade{name_option}`, which keeps all keys and coins: in a network of "
-                "an earlier version, a request can lock a coin for ever"
+                f"`grail devnet upgrade{name_option}`, which keeps all keys and coins: "
+                "in a network of an earlier version, a request can lock a coin for ever"
             )
     return ""
 

@@ -175,7 +175,8 @@ class RosterChange:
         ):  # a quorum may be all who stored an entry
             raise Unavailable(
                 f"{', '.join(offline_names)} are down, and may be the last to hold users' backups",
-                hint=f"start each, so that its backups are copied: grail devnet restart {offline_names[0]}",
+                hint="start each, so that its backups are copied: "
+                f"grail devnet restart {offline_names[0]}",
             )
         if {o.key for o in backup_holders} & await self._find_pending_leavers():
             await self._finish_keystore_handover(state)
@@ -383,7 +384,8 @@ class RosterChange:
             if elapsed > FOLLOW_SECONDS:
                 late_names = sorted(o.name for o in operators if o.key in missing)
                 raise Unavailable(
-                    f"{len(ready)} of {len(operators)} operators were {description} in {elapsed:.0f} s",
+                    f"{len(ready)} of {len(operators)} operators were {description} in "
+                    f"{elapsed:.0f} s",
                     hint=f"look for the cause in the logs: grail devnet logs {late_names[0]}",
                 )
             await anyio.sleep(POLL_SECONDS)

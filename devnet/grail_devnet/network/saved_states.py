@@ -120,7 +120,10 @@ def restore_and_start(
     if (source / MANIFEST).exists():
         removed(backup)
         return ""
-    return f"state {name} has no manifest to check, so the network that it replaced {_format_backup_notice(backup)}"
+    return (
+        f"state {name} has no manifest to check, "
+        f"so the network that it replaced {_format_backup_notice(backup)}"
+    )
 
 
 def check(name: str) -> Path:

@@ -234,8 +234,8 @@ class StateFolder:
             name_option = "" if self.path.name == "default" else f" --name {self.path.name}"
             raise InvalidInput(
                 f"a stopped devnet lies in {self.path}",
-                hint=f"continue it with `grail devnet start{name_option}`, or delete it and its wallets "
-                f"with `grail devnet down{name_option}`",
+                hint=f"continue it with `grail devnet start{name_option}`, "
+                f"or delete it and its wallets with `grail devnet down{name_option}`",
             )
 
     @property

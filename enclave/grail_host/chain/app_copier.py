@@ -221,7 +221,8 @@ class _MemberDownloader:
             del self.seconds_by_host[host]
         if denials < self.required_denials:
             raise Unavailable(
-                f"{denials} other members of that roster have answered, expected {self.required_denials}"
+                f"{denials} other members of that roster have answered, "
+                f"expected {self.required_denials}"
             )
         return None
 

@@ -216,7 +216,8 @@ class Auditor:
     ) -> dict[Txid, _HistoryEntry] | None:
         """The unchecked history of a transaction, or None if the transaction is unconfirmed.
 
-        Without `follow_change`, it ends at change outputs: no spell lists them, so they have no charms.
+        Without `follow_change`, it ends at change outputs: no spell lists them, so they have no
+        charms.
         """
         history: dict[Txid, _HistoryEntry] = {}
         output_counts: dict[

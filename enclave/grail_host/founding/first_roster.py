@@ -1,7 +1,7 @@
 """One operator's steps to found a network: the key generation, and the first roster.
 
-There is no coordinator. Each operator calls `advance_founding()` with the statements of the other founders,
-stores the result, and only then publishes it. See docs/protocol.md, section 11.
+There is no coordinator. Each operator calls `advance_founding()` with the statements of the other
+founders, stores the result, and only then publishes it. See docs/protocol.md, section 11.
 
 A key generation lives in the memory of the enclaves. If one of them loses its place in it, its
 operator begins an attempt with a higher number, and the others follow. An enclave signs only one
@@ -82,7 +82,8 @@ class _Founders:
         sorted_statements = tuple(sorted(statements, key=lambda statement: statement.seat.key))
         if len(sorted_statements) > configuration.operators:
             raise InvalidInput(
-                f"got statements of {len(sorted_statements)} founders, expected {configuration.operators}"
+                f"got statements of {len(sorted_statements)} founders, "
+                f"expected {configuration.operators}"
             )
         key_counts = Counter(statement.seat.key for statement in sorted_statements)
         if duplicate_owners := list_owners(

@@ -48,7 +48,8 @@ class _DealtParts:
     """The messages with the dealers' parts, from which the new members compute their shares.
 
     The parts are encrypted to the keys in `first_messages`, the first messages of the new members.
-    `valid_dealers` maps each seat of the new roster to the dealers whose messages are valid for that seat.
+    `valid_dealers` maps each seat of the new roster to the dealers whose messages are valid for
+    that seat.
     """
 
     dealers: Members
@@ -62,10 +63,10 @@ async def hand_over_group_key(
 ) -> bool:
     """Hand the key over to the newest roster.
 
-    `rosters` are all rosters on record, oldest first, and `roster_ids` are their ids. A quorum of each
-    roster has to be honest and to answer. Once every member of the newest roster holds a new share,
-    the shares of earlier rosters are deleted. Finished steps are not repeated, so this function may
-    be called at any time.
+    `rosters` are all rosters on record, oldest first, and `roster_ids` are their ids. A quorum of
+    each roster has to be honest and to answer. Once every member of the newest roster holds a new
+    share, the shares of earlier rosters are deleted. Finished steps are not repeated, so this
+    function may be called at any time.
 
     `own_seat` is this host's seat in the newest roster. If a quorum already has the key, the key is
     dealt again only if this host's own enclave has no share. Without this limit, one member that
@@ -216,8 +217,8 @@ def _choose_excluded_members(
 ) -> set[XOnlyKey]:
     """Choose members to leave out, so that no two of the remaining members disagree.
 
-    The members in `already_excluded` are left out first. Then the member with the most disagreements is left
-    out, repeatedly, until no disagreement remains.
+    The members in `already_excluded` are left out first. Then the member with the most
+    disagreements is left out, repeatedly, until no disagreement remains.
     """
     excluded = set(already_excluded)
     while True:

@@ -183,8 +183,8 @@ class EntryCopier:
         """Copy the missing entries that enough members of one of these rosters list.
 
         Returns the members that gave their lists, and the number of entries that are still missing.
-        Without `fetch_all`, at most `MAX_ENTRIES_PER_SYNC` entries are fetched. They are chosen at random, so entries
-        that this enclave refuses keep no others from being copied.
+        Without `fetch_all`, at most `MAX_ENTRIES_PER_SYNC` entries are fetched. They are chosen at
+        random, so entries that this enclave refuses keep no others from being copied.
         """
         own_versions = {
             owner: version async for owner, version in iter_entry_versions(self._enclave.ask)

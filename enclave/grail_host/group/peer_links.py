@@ -33,15 +33,17 @@ TICK_SECONDS = 5.0
 FAST_TICK = 0.25
 """Seconds between two ticks before the first list of members, and while members come or go."""
 STARTUP_TICK = 0.1
-"""Replaces `FAST_TICK` while a new host spreads its first heartbeats, until its first full `TICK_SECONDS`. It
-is not used later, because a member that keeps disconnecting could then overload the host."""
+"""Replaces `FAST_TICK` while a new host spreads its first heartbeats, until its first full
+`TICK_SECONDS`. It is not used later, because a member that keeps disconnecting could then overload
+the host."""
 RETRY_SECONDS = 0.5
 """Seconds until the next attempt after an error. The enclave may start later than its host."""
 PEERS_PER_TICK = 3
 """Number of peers that the enclave contacts at a tick. It is 1 until members are seen alive."""
 PAUSE_FACTOR = 2.0
 """Minimum pause as a multiple of the last tick's duration, so that a busy machine ticks less often.
-No pause is longer than `TICK_SECONDS`. Pauses below `FAST_TICK` occur only at the start, and stay short."""
+No pause is longer than `TICK_SECONDS`. Pauses below `FAST_TICK` occur only at the start, and stay
+short."""
 MAX_FAST_TICK = 0.5
 """Maximum pause in place of `FAST_TICK`, even after a slow tick. Ticks are slow while many enclaves
 start on one machine, and longer pauses would leave that machine idle afterwards."""
@@ -70,7 +72,8 @@ log = logging.getLogger("grail_host")
 class PeerLink:
     """A link between two enclaves.
 
-    - `local_id`, `remote_id`: the link's number in this operator's enclave, and in the other enclave
+    - `local_id`, `remote_id`: the link's number in this operator's enclave, and in the other
+      enclave
     - `outbox`: messages for the other enclave, which can decrypt them only in this order
     - `messages_left`: how many messages may be sent until the next tick
     - `busy`: whether messages are being sent

@@ -33,7 +33,7 @@ ConfirmedDealing = tuple[bytes, dict[int, bytes]]
 Read = TypeVar("Read")
 
 GRACE_SECONDS = 2.0
-"""Once a quorum has answered, after t seconds, wait another t + `GRACE_SECONDS` seconds for the others."""
+"""Once a quorum has answered, after t seconds, wait t + `GRACE_SECONDS` more for the others."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -140,7 +140,8 @@ class MetricsSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             raise InvalidInput(f"metrics.port: got {self.port}, expected a port beside the API's")
         if len(self.token) < MIN_TOKEN_LENGTH or self.token in api_tokens:
             raise InvalidInput(
-                f"metrics.token: expected at least {MIN_TOKEN_LENGTH} characters, and no token of the API",
+                f"metrics.token: expected at least {MIN_TOKEN_LENGTH} characters, "
+                "and no token of the API",
                 hint="make one with `openssl rand -hex 16`",
             )
 

@@ -27,7 +27,7 @@ LOCAL_HOSTNAMES = ("127.0.0.1", "localhost")
 
 SAFE_METHODS = ("GET", "HEAD")
 
-SCOPE_TOKEN_NAME = "grail.known"
+SCOPE_TOKEN_NAME = "grail.known"  # noqa: S105 -- not a secret
 """Key in the ASGI scope. Its value is the name of the caller's token, or "" if there is none."""
 
 SCOPE_ADDRESS = "grail.address"

@@ -1,7 +1,7 @@
 """The host's HTTP API: CBOR requests (frames) for the enclave, and a few JSON requests to the host.
 
-Each path is one `HostEndpoint`. The routes and the OpenAPI description are both made from the list of
-endpoints, so they always agree. Every request gets a response of limited size within a limited
+Each path is one `HostEndpoint`. The routes and the OpenAPI description are both made from the list
+of endpoints, so they always agree. Every request gets a response of limited size within a limited
 time.
 """
 
@@ -62,7 +62,7 @@ SCARCE_FRAMES = frozenset({frames.ATTEST, frames.KEYSTORE_ASK})
 """Public frames that use something scarce: the attestation device, or room for one-time keys."""
 
 SCARCE_FRAME_LIMIT = 60
-"""Maximum number of requests per minute from a stranger's IP address, for each of `SCARCE_FRAMES`."""
+"""Maximum requests per minute from a stranger's IP address, for each of `SCARCE_FRAMES`."""
 
 ENCLAVE_DOWN = "the host's enclave does not answer"
 NODE_DOWN = "the host's Bitcoin node does not answer"

@@ -34,8 +34,9 @@ class EvictableConnection(Protocol):
 class ConnectionLimiter:
     """The open connections by owner: an IP address at first, a token after authentication.
 
-    The connections of a token do not count towards `max_public`. Nor do those from the address at which
-    a token was last shown, so strangers elsewhere cannot interrupt that peer's next handshake.
+    The connections of a token do not count towards `max_public`. Nor do those from the address at
+    which a token was last shown, so strangers elsewhere cannot interrupt that peer's next
+    handshake.
     """
 
     def __init__(self, max_public: int = MAX_PUBLIC, max_per_owner: int = MAX_PER_OWNER) -> None:

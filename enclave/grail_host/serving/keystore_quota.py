@@ -78,7 +78,7 @@ def _consume_quota(
     except Refused as exc:
         raise Refused(
             exc.rule,
-            f"{message_prefix} keystore quota of {size:,} bytes in {QUOTA_DAYS} days; the operator can raise the "
-            "setting `keystore_megabytes`",
+            f"{message_prefix} keystore quota of {size:,} bytes in {QUOTA_DAYS} days; "
+            "the operator can raise the setting `keystore_megabytes`",
             hint=exc.hint,
         ) from exc

@@ -221,7 +221,8 @@ class TurnQueues:
     async def request_turn(self, request: TurnAsked, requester: str = "") -> TurnAnswer:
         """Find the place of a ticket, or give out a new one.
 
-        Waits up to `LONG_POLL_SECONDS` seconds for the turn. Raises `InvalidInput`, or `Refused` QueueFull.
+        Waits up to `LONG_POLL_SECONDS` seconds for the turn. Raises `InvalidInput`, or `Refused`
+        QueueFull.
         """
         queue = self._get_or_create_queue(request.what)
         self._expire_places(queue)
@@ -268,7 +269,8 @@ class TurnQueues:
             raise Refused(
                 "QueueFull",
                 f"{total} tickets wait already, {own_count} of them are yours",
-                expected=f"fewer than {MAX_PLACES}, and {MAX_PLACES_PER_REQUESTER} of one requester",
+                expected=f"fewer than {MAX_PLACES}, and {MAX_PLACES_PER_REQUESTER} of one "
+                "requester",
                 hint="send the transaction without queueing",
             )
 

@@ -196,8 +196,8 @@ class AppStore:
         """Check and store an untrusted description. Only one check runs at a time.
 
         A description of 20 kB can unpack to 128 MB, and its check takes a second. If such checks
-        used all threads, the host could not check votes. Raises the same errors as `put_description`, and
-        `Refused` QueueFull if too many descriptions wait.
+        used all threads, the host could not check votes. Raises the same errors as
+        `put_description`, and `Refused` QueueFull if too many descriptions wait.
         """
         if self._waiting >= MAX_WAITING:
             raise Refused(

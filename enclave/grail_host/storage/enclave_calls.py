@@ -60,8 +60,8 @@ class EnclaveCallServer:
 
     - `path`: the address at which the server listens
     - `store_location`: the store, which is a file or the address of a database
-    - `read_keys`: returns the operator's keys at the key service. The first key protects new records.
-      Older records may need the other keys.
+    - `read_keys`: returns the operator's keys at the key service. The first key protects new
+      records. Older records may need the other keys.
     - `lease`: decides which machine works, if the operator has machines in several data centres
     - `configuration`: the path of the enclave's configuration, for an enclave that cannot read
       files

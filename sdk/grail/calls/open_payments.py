@@ -42,8 +42,8 @@ class CallContext:
     - `acknowledged`: the caller has received the result
     - `failed`: the call has failed
     - `paid_txids`: the txids that the call has published
-    - `in_flight`: the transactions that may complete even if the call is stopped. Each txid maps to the
-      message that the user then gets.
+    - `in_flight`: the transactions that may complete even if the call is stopped. Each txid maps to
+      the message that the user then gets.
     - `can_pay`: whether the call can make payments
     - `cancelled`: the task that awaits the call was cancelled
     - `stop`: cancels the part of the call that runs in the event loop now

@@ -97,8 +97,8 @@ class ActionResult(Published):
         return [
             (f"{callee.app}: {label}", text)
             for callee in self.called
-            for label, text in callee._rows()
-        ]  # noqa: SLF001 -- both are `Renderable`
+            for label, text in callee._rows()  # noqa: SLF001 -- both are `Renderable`
+        ]
 
     def _result_as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON. Empty parts after `gets` are left out."""

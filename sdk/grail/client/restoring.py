@@ -103,8 +103,8 @@ def report_coins_elsewhere(
     more_note = f" and {len(addresses) - MAX_LISTED:,} more" if len(addresses) > MAX_LISTED else ""
     return (
         f"{amount(sum(coin.sats for coin in coins))} of this seed are at addresses that only "
-        f"other wallet programs use: {', '.join(addresses[:MAX_LISTED])}{more_note}. With such a program, "
-        f"pay them to {account.address}"
+        f"other wallet programs use: {', '.join(addresses[:MAX_LISTED])}{more_note}. "
+        f"With such a program, pay them to {account.address}"
     )
 
 

@@ -46,7 +46,10 @@ def check_project_name(name: str) -> None:
     """Raise `InvalidInput` unless a new module can have this name. The hint suggests a name."""
     is_well_formed = re.fullmatch(r"[a-z][a-z0-9_]*", name) and len(name) <= MAX_NAME_LENGTH
     if not is_well_formed:
-        message = f"got {name!r:.60}, expected small letters a to z, digits and _, at most {MAX_NAME_LENGTH}"
+        message = (
+            f"got {name!r:.60}, expected small letters a to z, digits and _, "
+            f"at most {MAX_NAME_LENGTH}"
+        )
     elif keyword.iskeyword(name) or keyword.issoftkeyword(name):
         message = f"{name!r} is a keyword of Python"
     elif _is_importable(name):

@@ -85,7 +85,10 @@ def new(folder: Folder, *, ptau: Ptau, classes: Classes = None, as_json: Json = 
         report = ceremony.create_ceremony(
             folder, ptau, _compile_ceremony_apps(classes), progress=True
         )
-    next_step = f"Each party in turn runs: {_format_keys_command('contribute', folder, classes)} --name NAME"
+    next_step = (
+        f"Each party in turn runs: {_format_keys_command('contribute', folder, classes)} --name "
+        "NAME"
+    )
     emit(report.as_dict(), as_json=as_json, text=f"{report}\n{next_step}")
 
 

@@ -95,7 +95,8 @@ def make_output_error(error: OSError) -> Unavailable:
     txids = ", ".join(paid_txids)
     return Unavailable(
         f"done, txid {txids}; but {message}",
-        hint=f"it is paid. {open_payments.SAFE_TO_REPEAT_HINT}. To see its state, run: grail fate {paid_txids[-1]}",
+        hint=f"it is paid. {open_payments.SAFE_TO_REPEAT_HINT}. To see its state, run: "
+        f"grail fate {paid_txids[-1]}",
     )
 
 

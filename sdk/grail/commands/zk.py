@@ -111,7 +111,8 @@ def prove(
             "seconds": round(seconds, 3),
         },
         as_json=as_json,
-        text=f"proof in {out}, {_format_input_count(len(result.publics))} in {public}, {seconds:.2f} s",
+        text=f"proof in {out}, {_format_input_count(len(result.publics))} in {public}, "
+        f"{seconds:.2f} s",
     )
 
 

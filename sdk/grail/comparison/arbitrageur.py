@@ -26,7 +26,8 @@ ExecuteTrade = Callable[[int, Fill], object]
 class MarginalRate(NamedTuple):
     """The `units` that one unit buys in a tiny trade. The true rate may be `error` times more.
 
-    `probe` is the trade that has shown it. It holds only after `idle_calls` calls that trade nothing.
+    `probe` is the trade that has shown it. It holds only after `idle_calls` calls that trade
+    nothing.
     """
 
     units: float

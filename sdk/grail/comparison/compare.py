@@ -177,9 +177,9 @@ def _generate_price_paths(make_path: Any, runs: int, progress: bool) -> list[Any
     if (distinct_count := len({hash(path.tobytes()) for path in paths})) < runs:
         warn(
             UserWarning(
-                f"{runs - distinct_count:,} of {runs:,} runs have the same prices as an earlier one, so "
-                "the intervals may be too narrow: make the prices from the seed that your "
-                "function gets"
+                f"{runs - distinct_count:,} of {runs:,} runs have the same prices as an earlier "
+                "one, so the intervals may be too narrow: "
+                "make the prices from the seed that your function gets"
             )
         )
     return paths
@@ -311,7 +311,8 @@ def _build_exchange_entries(
         market_price = market_price or price
         if abs(price / market_price - 1) > START_PRICE_TOLERANCE:
             raise InvalidInput(
-                f"{name} starts at the price {price:.6g}, and {next(iter(apps))} at {market_price:.6g}",
+                f"{name} starts at the price {price:.6g}, "
+                f"and {next(iter(apps))} at {market_price:.6g}",
                 hint="choose reserves that give all exchanges the same price: sim.pool(app).price",
             )
         base = pool.names.index(names[0])

@@ -200,7 +200,10 @@ def describe_round_trip_mismatch(fee: StatedFee, venue: Venue, side: int, units:
         0.02 + price_move
     ) + 2 * _estimate_rounding_error(forward):
         return ""
-    return f"states fees of {stated_loss:.3%} for a trade and its reversal, which lose {actual_loss:.3%}"
+    return (
+        f"states fees of {stated_loss:.3%} for a trade and its reversal, "
+        f"which lose {actual_loss:.3%}"
+    )
 
 
 def describe_product_fee_mismatch(fee: StatedFee, venue: Venue) -> str:
@@ -210,7 +213,10 @@ def describe_product_fee_mismatch(fee: StatedFee, venue: Venue) -> str:
         if (fill := market.tried(side, market.reserves[side] >> 3)) is not None:
             stated_share = 1 - _compute_share_after_fee(fee.compute_fee(venue, side, fill), fill)
             if abs(stated_share - share) > share / 100 + 2 * _estimate_rounding_error(fill):
-                return f"states a fee of {stated_share:.3%} for {market.names[side]}, and takes {share:.3%}"
+                return (
+                    f"states a fee of {stated_share:.3%} for {market.names[side]}, "
+                    f"and takes {share:.3%}"
+                )
     return ""
 
 

@@ -230,7 +230,8 @@ class Backtest:
             assert isinstance(self.fee, fees.MeasuredFee)
             columns |= {key: [math.nan] * len(columns[key]) for key in FEE_MEASURES}
             self.warnings["fee"] = (
-                f"has no figures for fees, IL and LVR, because {self.fee.unknown_reason}: {fees.DECLARE_FEE_HINT}"
+                f"has no figures for fees, IL and LVR, because {self.fee.unknown_reason}: "
+                f"{fees.DECLARE_FEE_HINT}"
             )
         elif isinstance(self.fee, fees.MeasuredFee) and self.fee.estimate:
             share, error = self.fee.estimate

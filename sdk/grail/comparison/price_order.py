@@ -211,7 +211,8 @@ def _sort_by_time_cells(
         raise InvalidInput(
             "the dates have several formats"
             if bad_index is None
-            else f"{table.locate_row(rows[bad_index])}: got {as_given(time_cells[bad_index], 40)}, expected a date",
+            else f"{table.locate_row(rows[bad_index])}: got {as_given(time_cells[bad_index], 40)}, "
+            "expected a date",
             hint=f"write all dates as 2024-01-31; or, to do without them, write {_ORDER_HINT}",
         )
     readings = [
@@ -220,13 +221,16 @@ def _sort_by_time_cells(
     order, *other_orders = map(sort_and_deduplicate, readings)
     if any(other != order for other in other_orders):
         raise InvalidInput(
-            f"{table.locate_row(rows[0])}: in {as_given(time_cells[0], 40)}, the day or the month could come "
-            "first",
+            f"{table.locate_row(rows[0])}: in {as_given(time_cells[0], 40)}, "
+            "the day or the month could come first",
             hint=f"write the dates as 2024-01-31, or write {_ORDER_HINT}",
         )
     guess = ""
     if sorted(order) not in (order, order[::-1]) and cells.is_year_assumed(time_cells, readings[0]):
-        guess = f"{as_given(time_cells[0], 40)} is read as {readings[0][0].date()}, and the rows are sorted"
+        guess = (
+            f"{as_given(time_cells[0], 40)} is read as {readings[0][0].date()}, "
+            "and the rows are sorted"
+        )
         guess += "; a year of four digits, or order=, decides"
     times = None if other_orders else [readings[0][n] for n in order]
     return RowOrder([rows[n] for n in order], times, guess)

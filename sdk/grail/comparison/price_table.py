@@ -92,7 +92,8 @@ class PriceTable:
         raise InvalidInput(
             f"{argument}: {len(matches)} columns are called {as_given(selector)}, expected one",
             hint=suggestion
-            or f"give one of {self.format_column_choices(matches or data_columns)}; a position is from 0 to {len(data_columns) - 1}",
+            or f"give one of {self.format_column_choices(matches or data_columns)}; "
+            f"a position is from 0 to {len(data_columns) - 1}",
         )
 
 

@@ -247,7 +247,8 @@ def _parse_price_column(table: PriceTable, index: int) -> tuple[dict[int, float]
     for row, value in zip(rows, cells.parse_numbers([column[n] for n in rows]), strict=True):
         if value is None or value < 0:
             raise InvalidInput(
-                f"{table.locate_row(row)}: got {as_given(column[row], 40)}, expected a price above 0",
+                f"{table.locate_row(row)}: got {as_given(column[row], 40)}, "
+                "expected a price above 0",
                 hint="write all prices in one way, such as 1234.5",
             )
         if value:  # data sites write 0 for the days before the first trade

@@ -183,7 +183,8 @@ async def _download_charter(invite: Invite) -> bytes:
     if urls_without_charter:
         raise FoundingInvalid(
             "CharterUnknown",
-            f"the invite names a charter that {', '.join(sorted(urls_without_charter))} does not have",
+            f"the invite names a charter that {', '.join(sorted(urls_without_charter))} does not "
+            "have",
             expected=invite.charter.hex(),
             hint="ask an operator for the present invite: grail operator status",
         )
@@ -298,7 +299,8 @@ def _choose_network_folder(charter: Charter, name: str | None) -> Path:
     ):
         if name not in (None, existing_folder.name):
             raise InvalidInput(
-                f"you have joined this network as {existing_folder.name}, and your wallets are there",
+                f"you have joined this network as {existing_folder.name}, "
+                "and your wallets are there",
                 hint=f"leave out the name; or rename the folder {existing_folder}",
             )
         return existing_folder

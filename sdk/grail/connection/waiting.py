@@ -21,7 +21,12 @@ POLL_SECONDS, SLOW_POLL_SECONDS = 0.05, 1.0
 
 
 async def wait_for_confirmations(
-    session: Session, txid: Txid, confirmations: int, timeout: float | None, *, show_progress: bool
+    session: Session,
+    txid: Txid,
+    confirmations: int,
+    timeout: float | None,  # noqa: ASYNC109
+    *,
+    show_progress: bool,
 ) -> int:
     """Return the transaction's confirmations once it has enough. See `Connection.wait`."""
     chain = session.network.chain

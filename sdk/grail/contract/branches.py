@@ -287,8 +287,8 @@ def _trace_all_list_lengths(layout: Layout, name: str, *, trial: bool) -> Traced
     combinations = math.prod(len(hint.lengths) for hint in hints if isinstance(hint, ListType))
     if combinations > MAX_ACTIONS:
         raise InvalidInput(
-            f"{place(_get_method(layout, name))}: the lists of {name} have {combinations} combinations of "
-            f"lengths, expected at most {MAX_ACTIONS}",
+            f"{place(_get_method(layout, name))}: the lists of {name} have {combinations} "
+            f"combinations of lengths, expected at most {MAX_ACTIONS}",
             hint="take one list of tuples, or allow fewer lengths with grail.Length",
         )
     if not any(map(_is_escrow_list, hints)):
@@ -433,8 +433,8 @@ def _report_too_many_paths(method: str, last_call: TracedCall) -> None:
     if last_call.plan is not None:
         raise make_too_many_paths_error(message, [last_call])
     warnings.warn(
-        f"{message}, and nearly all refuse. Each further `if` doubles the time to compile it. Check "
-        "each condition with tx.require at once, or count with where(condition, 1, 0)",
+        f"{message}, and nearly all refuse. Each further `if` doubles the time to compile it. "
+        "Check each condition with tx.require at once, or count with where(condition, 1, 0)",
         stacklevel=1,
     )
 

@@ -12,8 +12,8 @@ main coin (its pool). An action takes up to 32 escrows at once. The owner of eac
 whatever the action has left in the escrow. The operators check these payments, whatever the app's
 rules say.
 
-If no action takes the escrow, its owner can withdraw it `grail.draft.escrow.DEFAULT_RECOVERY_DELAY` blocks after it
-was confirmed. The fields of an escrow are numbers, and nobody can change them.
+If no action takes the escrow, its owner can withdraw it `grail.draft.escrow.DEFAULT_RECOVERY_DELAY`
+blocks after it was confirmed. The fields of an escrow are numbers, and nobody can change them.
 """
 
 from __future__ import annotations

@@ -31,7 +31,8 @@ STANDARD_LIBRARY = "<frozen", sysconfig.get_path("stdlib"), str(Path(ast.__file_
 def is_user_module(module: str | None, app_modules: Collection[str | None] = ()) -> bool:
     """Return whether a module is the author's, and not Python's, the SDK's or a library's.
 
-    The modules of an app's classes, which are `app_modules`, are the author's even if they are installed.
+    The modules of an app's classes, which are `app_modules`, are the author's even if they are
+    installed.
     """
     if module in app_modules:
         return True

@@ -4,8 +4,8 @@ The compiler runs a method on symbolic values, which overload Python's operators
 `is`, `isinstance` and `case True` cannot be overloaded. Nor does the compiler notice that a method
 ignores the result of a comparison. A rule in such a form would have no effect.
 
-So only the forms in `SUPPORTED_SYNTAX` are allowed. Any other form raises an error with its line and a
-suggestion.
+So only the forms in `SUPPORTED_SYNTAX` are allowed. Any other form raises an error with its line
+and a suggestion.
 """
 
 from __future__ import annotations

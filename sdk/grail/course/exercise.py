@@ -19,7 +19,7 @@ from grail.errors import GrailError
 PACKAGE_FOLDER = str(Path(__file__).parents[1])
 """The folder of this project's code. In a traceback, code outside it counts as the student's."""
 
-PASS_MARK = "\N{CHECK MARK}"
+PASS_MARK = "\N{CHECK MARK}"  # noqa: S105 -- not a secret
 FAIL_MARK = "\N{BALLOT X}"
 
 

@@ -19,7 +19,10 @@ def _joined(join: Callable[[Sequence[int], int], object]) -> Iterator[Tried]:
             signing = net.shares(alice.peg_in(deposit))
         answer = join(list(signing.shares.values()), ORDER)
         expected = int.from_bytes(signing.signature[32:], "big")
-        mismatch = f"your function returns {_format_scalar(answer)}; the right answer is {_format_scalar(expected)}"
+        mismatch = (
+            f"your function returns {_format_scalar(answer)}; "
+            f"the right answer is {_format_scalar(expected)}"
+        )
         problem = "" if answer == expected else mismatch
         yield Tried(f"the shares of {quorum} operators", problem)
 

@@ -132,5 +132,8 @@ def _draw_band(
     upper_edge = f"M{x1},{y1:.1f} C{middle},{y1:.1f} {middle},{y2:.1f} {x2},{y2:.1f}"
     start_bottom = y1 + thickness
     end_bottom = y2 + thickness
-    lower_edge = f"V{end_bottom:.1f} C{middle},{end_bottom:.1f} {middle},{start_bottom:.1f} {x1},{start_bottom:.1f}Z"
+    lower_edge = (
+        f"V{end_bottom:.1f} C{middle},{end_bottom:.1f} {middle},{start_bottom:.1f} "
+        f"{x1},{start_bottom:.1f}Z"
+    )
     return tag("path", d=upper_edge + lower_edge, class_=css_class)

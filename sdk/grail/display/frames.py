@@ -100,7 +100,8 @@ def plot_columns(table: Any, names: Iterable[str], *, x: str | None = None, **st
     invalid_names = [name for name in [*names, *[x] * (x is not None)] if name not in numeric_names]
     if invalid_names or not names:
         raise InvalidInput(
-            f"got {repr(invalid_names[0]) if invalid_names else 'no column'} to plot, expected a column of numbers",
+            f"got {repr(invalid_names[0]) if invalid_names else 'no column'} to plot, "
+            "expected a column of numbers",
             hint=f"choose from: {', '.join(numeric_names)}"
             if numeric_names
             else "the table has no such column",

@@ -56,8 +56,8 @@ class Transfer:
 def infer_transfers(token: str, net_changes: Mapping[str, int]) -> list[Transfer]:
     """Pair the parties that lost units of a token with those that gained some.
 
-    `net_changes` has each party's change, and its sum is zero. Equal amounts are paired first, and then
-    the largest ones.
+    `net_changes` has each party's change, and its sum is zero. Equal amounts are paired first, and
+    then the largest ones.
     """
     givers = {party: -net for party, net in net_changes.items() if net < 0}
     takers = {party: net for party, net in net_changes.items() if net > 0}
@@ -115,8 +115,8 @@ def draw_transfers(
 ) -> Html:
     """Return the picture: a row for each pair of parties, with an arrow for each transfer.
 
-    An arrow's width is proportional to its amount, and each token has its own scale. `get_url` returns
-    the URL that a party's name links to.
+    An arrow's width is proportional to its amount, and each token has its own scale. `get_url`
+    returns the URL that a party's name links to.
     """
     major = [transfer for transfer in transfers if not transfer.minor]
     visible = [

@@ -60,8 +60,8 @@ class Terms:
     def of(cls, account: Account, *numbers: int, delay: int = DEFAULT_RECOVERY_DELAY) -> Terms:
         """Return the terms for an escrow of this account.
 
-        A number that identifies the owner (see `compute_owner_mark`) is put before `numbers`. Raises
-        `InvalidInput` if the delay is out of range.
+        A number that identifies the owner (see `compute_owner_mark`) is put before `numbers`.
+        Raises `InvalidInput` if the delay is out of range.
         """
         return cls(
             account.script,
@@ -173,7 +173,8 @@ def iter_open_escrows(
     """Yield an app's open escrows that hold only `tokens` and have `term_count` numbers.
 
     An escrow that the operators would not pay out is left out, since it would stop each action that
-    takes it. They pay no guarded address of a contract in the transaction, such as the `other_contracts`.
+    takes it. They pay no guarded address of a contract in the transaction, such as the
+    `other_contracts`.
     """
     tx_contracts = {
         contract,
@@ -230,8 +231,8 @@ def draft_take_back(
     if unlock_height is None or context.height < unlock_height:
         height_text = "" if unlock_height is None else f" from height {unlock_height:,},"
         raise InvalidInput(
-            f"the escrow can be taken back{height_text} {terms.delay:,} blocks after its confirmation; "
-            f"the next block is {context.height:,}",
+            f"the escrow can be taken back{height_text} {terms.delay:,} blocks after its "
+            f"confirmation; the next block is {context.height:,}",
             hint=f"wait until then; the operators may settle it until {SERVICE_MARGIN} blocks "
             "before that",
         )

@@ -172,7 +172,7 @@ def add_read_only_apps(draft: Draft, calls: Iterable[tuple[AppLike, ExecutionPat
 
 
 def iter_received_payments(app: AppLike, fact: Fact) -> Iterator[tuple[Coin, int]]:
-    """Yield the waiting payments that a fact `iter_received_payments` counts, each with its amount."""
+    """Yield the waiting payments that a fact `received` counts, each with its amount."""
     token = app.token(fact.refs[0]) if fact.refs else None
     for coin in app.waiting:
         if not fact.refs and not coin.charms:

@@ -32,7 +32,7 @@ from grail.web.site import section
 MAX_OPEN_FORMS = 3
 """If an app has at most this many forms of a kind, they are all open. Otherwise the first is."""
 
-TOKEN_LIST_ID = "tokens"
+TOKEN_LIST_ID = "tokens"  # noqa: S105 -- not a secret
 """The id of the list of tokens that a field suggests."""
 
 DEFAULT_FILLER_SATS = 1_500

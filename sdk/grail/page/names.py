@@ -57,8 +57,8 @@ def find_view_path(session: Session, name: str) -> str:
 def resolve_search(session: Session, text: str) -> str:
     """The path of the view for a search that the user typed; "" if there is none.
 
-    The text can be anything that `find_view_path()` accepts, a block height, or the beginning of a block
-    hash or txid.
+    The text can be anything that `find_view_path()` accepts, a block height, or the beginning of a
+    block hash or txid.
     """
     text = pasted(text)
     ledger = session.ledger

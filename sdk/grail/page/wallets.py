@@ -115,7 +115,8 @@ def _render_wallet_forms(
             ),
             id="deposits",
         ),
-        description=f"Turns sats into zkBTC: deposit them, wait for {final_depth} blocks, then peg in.",
+        description=f"Turns sats into zkBTC: deposit them, wait for {final_depth} blocks, "
+        "then peg in.",
     )
     units_field = render_amount_field("sats", "Amount", "sats of zkBTC")
     form_html = render_form("peg-out", "peg-out", "Peg out", wallet_field, units_field)

@@ -109,7 +109,7 @@ def select_funding(
 
 
 def list_at_risk(session: WalletState, *, cancel: bool = False) -> list[frozenset[OutPoint]]:
-    """Return the inputs of each payment that may still confirm, though `select_funding` offers its coins."""
+    """Return the inputs of each payment that may confirm, though `select_funding` offers them."""
     outbox = session.outbox
     inputs = [sent.spends for sent in outbox.list_dropped(session.ledger)]
     if cancel:

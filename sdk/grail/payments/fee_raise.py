@@ -123,8 +123,8 @@ def newest_use(session: Session, account: Account, app: Contract) -> Txid:
     own_txids = unconfirmed & {coin.outpoint.txid for coin in ledger.coins(account.script)}
     if not own_txids:
         raise InvalidInput(
-            f"{len(unconfirmed)} uses of {format_name(app.token)} wait for a block, and none of them has an "
-            f"output to wallet {account.name!r}",
+            f"{len(unconfirmed)} uses of {format_name(app.token)} wait for a block, "
+            f"and none of them has an output to wallet {account.name!r}",
             hint="use the app yourself: your call also pays for the earlier uses, as far as "
             "fee_limit= allows"
             if unconfirmed
@@ -202,8 +202,8 @@ class _FeeBump:
         dropped_parents = session.outbox.dropped_parents(session.ledger, record.tx)
         if dropped_parents:
             raise InvalidInput(
-                f"the fee of {txid} cannot be raised: its parent {dropped_parents[0].txid} was dropped by "
-                "the node too",
+                f"the fee of {txid} cannot be raised: "
+                f"its parent {dropped_parents[0].txid} was dropped by the node too",
                 hint="raise the fee of the parent first",
             )
         own_outputs = [
@@ -277,8 +277,8 @@ class _FeeBump:
         current_rate = await self._fetch_effective_fee_rate()
         if current_rate >= self.rate:
             raise InvalidInput(
-                f"{self.tx.txid} already pays {current_rate:.1f} sat/vB with its unconfirmed parents and "
-                f"children, and you asked for {self.rate}",
+                f"{self.tx.txid} already pays {current_rate:.1f} sat/vB with its unconfirmed "
+                f"parents and children, and you asked for {self.rate}",
                 hint="ask for a higher rate",
             )
         # Add only confirmed coins, because another unconfirmed parent would need a fee of its own.
@@ -296,8 +296,8 @@ class _FeeBump:
                 )
         raise InsufficientFunds(
             f"the wallet's {len(spare_coins)} confirmed coins without tokens and its output of "
-            f"{amount(parent_output.sats)} do not pay {self.rate} sat/vB for {self.entry.ancestor_vsize} "
-            "vB and for the child transaction",
+            f"{amount(parent_output.sats)} do not pay {self.rate} sat/vB for "
+            f"{self.entry.ancestor_vsize} vB and for the child transaction",
             hint="add sats to the wallet, or ask for a lower rate",
         )
 

@@ -162,7 +162,10 @@ class Flow:
         outputs = [part for part in self.made if part.whose not in {VAULT, NOBODY}]
         if set(self.owners) - {QUORUM} or len(inputs) != 1 or len(outputs) != 1:
             return ""
-        return f"{inputs[0].whose} of {inputs[0].held} became, after the fee, {_format_amounts(_sum_amounts(outputs))}"
+        return (
+            f"{inputs[0].whose} of {inputs[0].held} became, after the fee, "
+            f"{_format_amounts(_sum_amounts(outputs))}"
+        )
 
     def gets(self, who: str, fee: int) -> dict[str, int]:
         """Return what a user gained, by token, not counting the fee. Payments are negative.

@@ -136,8 +136,9 @@ def notify_of_dropped_conflicts(session: SendContext, script: bytes, assembled: 
     for dropped in session.outbox.find_dropped_conflicts(session.ledger, own_inputs):
         if session.outbox.pending.get(dropped.txid) is None:
             _log_warning(
-                f"the node has dropped an earlier {dropped.what}, {dropped.txid}, and does not take it "
-                "again. The present call spends its coins, so only one of the two can confirm. "
+                f"the node has dropped an earlier {dropped.what}, {dropped.txid}, and does not "
+                "take it again. The present call spends its coins, "
+                "so only one of the two can confirm. "
                 'Repeat the earlier call if net.fate(receipt) then says "lost"',
                 progress.print_status_line,
             )
@@ -146,8 +147,8 @@ def notify_of_dropped_conflicts(session: SendContext, script: bytes, assembled: 
 def notify_call_resumed(call_name: str, receipt: Receipt) -> None:
     """Tell a user that this call finished an interrupted one, and is not a second payment."""
     _log_warning(
-        f"an equal {call_name} was cut short before. This call has finished it, and nothing is paid "
-        f"twice: {receipt.txid}. Make the call again if you want a second {call_name}",
+        f"an equal {call_name} was cut short before. This call has finished it, and nothing is "
+        f"paid twice: {receipt.txid}. Make the call again if you want a second {call_name}",
         notebook.note,
     )
 
@@ -156,9 +157,9 @@ def notify_call_repeated(call_name: str, receipt: Receipt) -> None:
     """Tell a user that this call took the place of an equal one, and is not a second payment."""
     earlier_txids = ", ".join(map(str, receipt.retry_of))
     _log_warning(
-        f"an equal {call_name} did not take place: {earlier_txids}. This call, {receipt.txid}, counts as its "
-        f"retry, so only one of them pays. Make the call again if you want a second {call_name}. To "
-        "keep equal calls apart, give each its own key: once=KEY or --once KEY",
+        f"an equal {call_name} did not take place: {earlier_txids}. This call, {receipt.txid}, "
+        "counts as its retry, so only one of them pays. Make the call again if you want a second "
+        f"{call_name}. To keep equal calls apart, give each its own key: once=KEY or --once KEY",
         notebook.note,
     )
 
@@ -195,11 +196,14 @@ def make_must_wait_error(earlier_status: TxStatus) -> Unavailable:
     cause = "the node does not know its coins now"
     blocks = 1
     if earlier_status.by is not None:
-        cause = f"its rival {earlier_status.by} is {earlier_status.rival_depth} of {earlier_status.needed} blocks deep"
+        cause = (
+            f"its rival {earlier_status.by} is {earlier_status.rival_depth} of "
+            f"{earlier_status.needed} blocks deep"
+        )
         blocks = max(1, earlier_status.needed - earlier_status.rival_depth)
     return Unavailable(
-        f"an earlier call for the same payment may still complete: {earlier_status.txid} ({cause}). The "
-        "wallet has no coin by which only one of the two could confirm",
+        f"an earlier call for the same payment may still complete: {earlier_status.txid} "
+        f"({cause}). The wallet has no coin by which only one of the two could confirm",
         hint="nothing was paid now. Make the same call again after each block; on a devnet: "
         f"net.mine({blocks}), or `grail devnet mine {blocks}`",
     )
@@ -226,8 +230,8 @@ def format_reserved_coins_hint(session: SendContext, script: bytes) -> str:
         )
         if reserved_sats:
             return (
-                f"{amount(reserved_sats)} are reserved for {dropped.what} {dropped.tx.txid}, which the node "
-                f"dropped: raise its fee by wallet.raise_fee({str(dropped.tx.txid)!r}, "
+                f"{amount(reserved_sats)} are reserved for {dropped.what} {dropped.tx.txid}, which "
+                f"the node dropped: raise its fee by wallet.raise_fee({str(dropped.tx.txid)!r}, "
                 f"{session.rate}), or `grail raise-fee`, or wait until blocks have room"
             )
     outbox = session.outbox
@@ -243,12 +247,13 @@ def format_reserved_coins_hint(session: SendContext, script: bytes) -> str:
     )
     if reserved_sats and interrupted_calls:
         return (
-            f"{amount(reserved_sats)} are reserved for an interrupted call that may still complete: "
-            f"{interrupted_calls}. If you still want it, finish it by wallet.retry(), or `grail retry`; if "
-            "not, cancel it by wallet.give_up(), or `grail give-up`, for a fee"
+            f"{amount(reserved_sats)} are reserved for an interrupted call that may still "
+            f"complete: {interrupted_calls}. If you still want it, finish it by wallet.retry(), or "
+            "`grail retry`; if not, cancel it by wallet.give_up(), or `grail give-up`, for a fee"
         )
     return (
-        f"{amount(reserved_sats)} are reserved for a call that still runs: wait until it has finished"
+        f"{amount(reserved_sats)} are reserved for a call that still runs: "
+        "wait until it has finished"
         if reserved_sats
         else ""
     )

@@ -207,5 +207,6 @@ class Receipts(Table, list[Receipt]):
 
         has_txids = self._has_txids
         return [
-            (*(format_tx_cells(receipt) if has_txids else ()), receipt._title()) for receipt in self
-        ]  # noqa: SLF001 -- a class of this module
+            (*(format_tx_cells(receipt) if has_txids else ()), receipt._title())  # noqa: SLF001 -- a class of this module
+            for receipt in self
+        ]

@@ -33,9 +33,10 @@ async def resume_call(
 ) -> Receipt | None:
     """Finish an earlier transaction of this call, so that a repeated call pays only once.
 
-    A transaction that is not `is_allowed` is finished only if it was already broadcast. Returns None
-    if the caller has to build a new transaction. The earlier ones that could still confirm are then
-    pending (`coin_selection.find_earlier_attempts`). Raises the same errors as `finish_pending`.
+    A transaction that is not `is_allowed` is finished only if it was already broadcast. Returns
+    None if the caller has to build a new transaction. The earlier ones that could still confirm are
+    then pending (`coin_selection.find_earlier_attempts`). Raises the same errors as
+    `finish_pending`.
     """
     outbox = session.outbox
     hints.register_in_flight(outbox.find_pending(script, intent))
@@ -155,7 +156,8 @@ async def finish_pending(
     """Finish a pending transaction. This function never builds a new one.
 
     Raises `CoinsTaken` while another call works on the transaction, or if another call has just
-    finished it. Raises the same errors as `steps.sign_transaction` and `steps.broadcast_transaction`.
+    finished it. Raises the same errors as `steps.sign_transaction` and
+    `steps.broadcast_transaction`.
     """
     outbox = session.outbox
     job = outbox.pending.get(txid)

@@ -490,8 +490,8 @@ async def _find_race_winner(
         if anyio.current_time() >= deadline:
             if reported_txid:
                 rejection.hint = (
-                    f"the operators chose {reported_txid}, but this wallet's node does not have it. Wait "
-                    "for a block, then make the same call again: you pay only once"
+                    f"the operators chose {reported_txid}, but this wallet's node does not have "
+                    "it. Wait for a block, then make the same call again: you pay only once"
                 )
             raise rejection
         await anyio.sleep(NODE_PAUSE)

@@ -35,7 +35,8 @@ async def split_off_tokens(
     These are calls of their own, so a later error of the user's call does not say that it has paid.
     Strangers' gifts decide how many there are, so the user's `fee_limit` holds for their sum.
     Returns their receipts, and the rest of the limit. Raises `InvalidInput` before it sends any, if
-    their fees with the `usable_funding` coins exceed the limit; without one, see `MAX_UNCAPPED_SPLITS`.
+    their fees with the `usable_funding` coins exceed the limit; without one, see
+    `MAX_UNCAPPED_SPLITS`.
     """
 
     def build_split(outpoint: OutPoint, funding: Purse) -> Assembled:

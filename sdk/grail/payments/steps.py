@@ -170,8 +170,8 @@ async def broadcast_transaction(
 ) -> None:
     """Send a pending transaction to the node. Raises `NodeError`, `ChainFull` or `Unavailable`.
 
-    `is_shared` says that others may have a copy: operators, or the node after an earlier call. Only a
-    transaction without such copies is deleted if the node refuses it.
+    `is_shared` says that others may have a copy: operators, or the node after an earlier call. Only
+    a transaction without such copies is deleted if the node refuses it.
     """
     step("publish")
     try:
@@ -272,7 +272,8 @@ def check_joint_capacity(session: SendContext, apps: Sequence[Contract]) -> None
         raise ChainFull(
             f"{len(ancestors)} uses of these apps wait for a block, expected at most {limit}: one "
             "transaction of all the apps would leave too little room for their other users",
-            hint=f"{WAIT_FOR_BLOCK_HINT}. With patience=SECONDS, the call waits and is then among the first",
+            hint=f"{WAIT_FOR_BLOCK_HINT}. With patience=SECONDS, "
+            "the call waits and is then among the first",
         )
 
 
@@ -292,8 +293,8 @@ async def _check_ancestor_limit(session: SendContext, assembled: Assembled) -> N
     if own_ancestors and len(ancestors) > limit:
         raise ChainFull(
             f"your own coins bring {own_ancestors} unconfirmed ancestors, in addition to the "
-            f"{len(ancestors) - own_ancestors} of the app's coins. That is too many: operators leave room "
-            "for other users",
+            f"{len(ancestors) - own_ancestors} of the app's coins. That is too many: "
+            "operators leave room for other users",
             hint=WAIT_FOR_BLOCK_HINT,
         )
     if len(ancestors) > limit:
@@ -308,8 +309,8 @@ async def _check_ancestor_limit(session: SendContext, assembled: Assembled) -> N
             raise ChainFull(
                 f"{len(ancestors)} earlier transactions wait for a block, and the last place is "
                 f"for whoever pays as much as all of them: {amount(ancestors_fee)}",
-                hint=f"{WAIT_FOR_BLOCK_HINT}; or allow that fee with fee_limit={ancestors_fee * 11 // 10}, "
-                "or --fee-limit",
+                hint=f"{WAIT_FOR_BLOCK_HINT}; or allow that fee with "
+                f"fee_limit={ancestors_fee * 11 // 10}, or --fee-limit",
             )
 
 
@@ -317,8 +318,8 @@ def _check_size(coin_count: int, size: int, limit: int, unit: str) -> None:
     """Raise `InvalidInput` for a transaction that is too large for nodes or operators."""
     if size > limit:
         raise InvalidInput(
-            f"the transaction would spend {coin_count:,} coins and take {size:,} {unit}, expected at "
-            f"most {limit:,}",
-            hint=f"spend less at once: {coin_count * limit // size:,} coins fit. Or first combine your "
-            "coins with wallet.merge(), or a token's coins with wallet.merge(token)",
+            f"the transaction would spend {coin_count:,} coins and take {size:,} {unit}, "
+            f"expected at most {limit:,}",
+            hint=f"spend less at once: {coin_count * limit // size:,} coins fit. Or first combine "
+            "your coins with wallet.merge(), or a token's coins with wallet.merge(token)",
         )

@@ -92,7 +92,8 @@ async def download_file(
                         await anyio.to_thread.run_sync(cache.put, raw)
                     return raw
     error = Unavailable(
-        f"no operator's host delivers {what} (SHA-256 {digest.hex()}): {format_host_errors(hosts, errors)}",
+        f"no operator's host delivers {what} (SHA-256 {digest.hex()}): "
+        f"{format_host_errors(hosts, errors)}",
         hint="try again later",
     )
     error.faults = format_host_errors(hosts, errors)

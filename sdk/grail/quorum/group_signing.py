@@ -134,8 +134,8 @@ async def _collect_offers(
 ) -> dict[int, Offer] | Overtaken:
     """Return one offer of each operator, all for the same dealing of the key.
 
-    The result may have fewer offers than a quorum. `last_resort` are slow operators. If a quorum needs
-    their offers, this function waits a little longer for offers of the other operators.
+    The result may have fewer offers than a quorum. `last_resort` are slow operators. If a quorum
+    needs their offers, this function waits a little longer for offers of the other operators.
     """
     scope = operators.scope
     recipients = [operator for operator in operators.members if operator not in excluded]

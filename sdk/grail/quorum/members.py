@@ -133,7 +133,8 @@ class Survey:
             raise FoundingInvalid(
                 "CharterDiffers",
                 "the hosts' notices are not those of the operators that the chain names",
-                hint=f"get a newer invite if the operators have changed. Otherwise {FALSE_INVITE_HINT}",
+                hint="get a newer invite if the operators have changed. "
+                f"Otherwise {FALSE_INVITE_HINT}",
             )
         replies = {member.name: member.told for member in self.members}
         silent = [member for member in self.members if member.verdict == SILENT]

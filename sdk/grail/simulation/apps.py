@@ -258,8 +258,8 @@ class SimulatedApp(Renderable):
             return self._evaluate_property(name)
         action_names = ", ".join(self._list_action_names())
         raise AttributeError(
-            f"{outline.name} has no {name!r}: it has {action_names}. Its fields and holdings are in "
-            "app.state"
+            f"{outline.name} has no {name!r}: it has {action_names}. "
+            "Its fields and holdings are in app.state"
         )
 
     def _evaluate_property(self, name: str) -> Any:

@@ -194,7 +194,8 @@ def find_coin_key(state: AppState, handle: CoinHandle, app_name: str) -> tuple[i
     current = state.coins.get(key)
     if current is None or (seen is not None and seen.birth != current.birth):
         raise InvalidInput(
-            f"{app_name} has no {coin_name} {handle.serial}: it was closed, undone, or never existed",
+            f"{app_name} has no {coin_name} {handle.serial}: it was closed, undone, "
+            "or never existed",
             hint="choose from app.positions",
         )
     if seen is not None and seen.coin not in (None, current.coin):

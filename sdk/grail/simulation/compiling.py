@@ -139,11 +139,11 @@ def report_all_errors(app: Any) -> Iterator[None]:
 
 def _find_compile_error_quickly(app: Any) -> GrailError | None:
     try:
-        with (
+        with (  # noqa: SIM117
             warnings.catch_warnings(action="ignore"),
             preserve_random_state(),
             debuggers.suspend_breakpoints(),
-        ):  # noqa: SIM117
+        ):
             with report_all_errors(app), _limit_to_budget(app):
                 check_without_keys(app)
     except GrailError as error:

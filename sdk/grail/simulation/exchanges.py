@@ -110,7 +110,7 @@ def _collect_referenced_apps(world: World, state: AppState) -> dict[bytes, AppSt
 
 @lru_cache(maxsize=1024)
 def _describe_sales(app: Deployed) -> tuple[list[tuple[Sale, Sale]], list[Sale], set[int], bool]:
-    """Return an exchange's pairs, a sale of each token, the fields it mints, and `has_declared_trades`."""
+    """Return an exchange's pairs, a sale per token, minted fields and `has_declared_trades`."""
     pairs = list_trading_pairs(app.outline, app.outline.name)
     names = app.plain.kinds[0].names
     sales = [*{sale.field: sale for pair in pairs for sale in pair}.values()]

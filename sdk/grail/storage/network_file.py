@@ -271,7 +271,10 @@ def find_devnet_or_joined(name: str | None = None) -> NetworkFile:
         return load(get_joined_folder() / name)
     if not joined_networks:
         return find(name)
-    naming_hint = f'name the network, as in --network {joined_networks[0]} or grail.connect("{joined_networks[0]}")'
+    naming_hint = (
+        f"name the network, as in --network {joined_networks[0]} or "
+        f'grail.connect("{joined_networks[0]}")'
+    )
     if name is None and not any(_load_all_devnets()):
         if len(joined_networks) > 1:
             raise InvalidInput(
@@ -293,8 +296,9 @@ def _format_stopped_hint(name: str) -> str:
     """The hint for a network that is not running, but whose folder still exists."""
     name_option = "" if name == "default" else f" --name {name}"
     return (
-        f"{name!r} has ended: grail devnet start{name_option} resumes it; grail devnet salvage{name_option} "
-        f"keeps only its chain and wallets; grail devnet down{name_option} deletes it"
+        f"{name!r} has ended: grail devnet start{name_option} resumes it; grail devnet "
+        f"salvage{name_option} keeps only its chain and wallets; "
+        f"grail devnet down{name_option} deletes it"
     )
 
 

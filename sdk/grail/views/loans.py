@@ -73,7 +73,10 @@ class LoansView(Table):
         liquidatable = sum(loan.lost or prices[-1] <= loan.falls_at for loan in self.loans)
         modality = "would be" if self.coming else "can be"
         subject = f"{liquidatable} of {len(self.loans)} loans" if liquidatable else "no loan"
-        return f"{self.bank}: at a price of {prices[-1]:,} {self.asset}, {subject} {modality} liquidated"
+        return (
+            f"{self.bank}: at a price of {prices[-1]:,} {self.asset}, "
+            f"{subject} {modality} liquidated"
+        )
 
     def _head(self) -> Sequence[str]:
         return ("loan", "owner", "owes", "pledged", "liquidated at")

@@ -109,7 +109,8 @@ async def proof_view(session: Session, txid: Txid, contract: Contract | None) ->
     }
     return ProofView(
         txid,
-        f"{session.labels.show(checked_app.contract.token)} {checked_app.action.name.partition('.')[0]}",
+        f"{session.labels.show(checked_app.contract.token)} "
+        f"{checked_app.action.name.partition('.')[0]}",
         visible_facts,
         len(facts) - len(visible_facts),
         checked_app.public_inputs,

@@ -60,10 +60,10 @@ def iter_family_members(
 ) -> Iterator[FamilyMember]:
     """Yield a deployed app, and then its family. Each member comes after its parent.
 
-    `get_description` returns the description for a vk. It is asked only after that member was yielded, so
-    a loop can fetch each member as it comes. Nothing is yielded below a member that stays without
-    a description, and no callee of an app whose pool the ledger lacks. An app that two members
-    name is yielded for each of them, but its own family only once.
+    `get_description` returns the description for a vk. It is asked only after that member was
+    yielded, so a loop can fetch each member as it comes. Nothing is yielded below a member that
+    stays without a description, and no callee of an app whose pool the ledger lacks. An app that
+    two members name is yielded for each of them, but its own family only once.
     """
     queue = [FamilyMember(Role.APP, (), app.vk, app)]
     expanded = set[object]()

@@ -53,8 +53,8 @@ def check_fee_rate(rate: int, minimum: int, maximum: int, default: int) -> None:
     """Raise `InvalidInput` unless the rate that a user has asked for is within these limits."""
     if not minimum <= rate <= maximum:
         raise InvalidInput(
-            f"fee rate of {rate:,} sat/vB, expected {minimum:,} (the least that is accepted now) to "
-            f"{maximum:,}",
+            f"fee rate of {rate:,} sat/vB, "
+            f"expected {minimum:,} (the least that is accepted now) to {maximum:,}",
             hint=f"the rate is for each byte. Leave out fee_rate= or --fee-rate to pay the usual "
             f"{default:,} sat/vB",
         )

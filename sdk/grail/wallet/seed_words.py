@@ -47,7 +47,7 @@ _CLOSING = re.compile(r"""[\s.,;|)\]}"'`’”»。、\ufeff\u200b]*""")
 """What may follow the last word: the end of a sentence, a list, a quotation or a table."""
 
 _PASSPHRASE_HINT = (
-    "give a passphrase separately: passphrase=... in Python, --passphrase in the shell"
+    "give a passphrase separately: passphrase=... in Python, --passphrase in the shell"  # noqa: S105 -- not a secret
 )
 
 

@@ -38,8 +38,8 @@ def select_relevant_txs(
     """Return the indexes of the transactions of a block that a wallet needs.
 
     These are the coinbase, the marked transactions, those that pay to `scripts`, and those that
-    spend such a payment, an output of a marked transaction, or one of `contested`. `earlier_txs` has the
-    transactions that were selected from earlier blocks.
+    spend such a payment, an output of a marked transaction, or one of `contested`. `earlier_txs`
+    has the transactions that were selected from earlier blocks.
     """
     block_txs: dict[Txid, Tx] = {}
     all_txs = ChainMap(block_txs, earlier_txs)  # type: ignore[arg-type]  # only `chosen` is written

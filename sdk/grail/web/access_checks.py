@@ -37,7 +37,7 @@ PREFLIGHT = {
 READ_METHODS = ("GET", "HEAD")
 
 WRONG_TOKEN_MESSAGE = (
-    "This address is incomplete, or its page was closed.\n"
+    "This address is incomplete, or its page was closed.\n"  # noqa: S105 -- not a secret
     "Open the page again: `grail page` in a shell, or net.page() in Python.\n"
 )
 

@@ -44,8 +44,8 @@ RP_ID: Final = "localhost"
 class PasskeyPage:
     """Creates passkeys and has them sign challenges, on a page in this machine's browser.
 
-    `on_url` is called with the address of the page. If `on_url` is None and no browser can be opened,
-    the address is printed.
+    `on_url` is called with the address of the page. If `on_url` is None and no browser can be
+    opened, the address is printed.
     """
 
     def __init__(

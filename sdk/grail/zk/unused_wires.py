@@ -15,8 +15,9 @@ def find_restricted_wires(
 ) -> tuple[set[int], list[Block]]:
     """Return the wires and the blocks of constraints that no free choice can satisfy.
 
-    A constraint is dropped if it can always be solved for a wire that is not `input_wires`, and that no
-    other constraint has. That may free more wires. A block with outputs is dropped as a whole.
+    A constraint is dropped if it can always be solved for a wire that is not `input_wires`, and
+    that no other constraint has. That may free more wires. A block with outputs is dropped as a
+    whole.
     """
     output_blocks = [block for block in blocks if block.template.outputs]
     live_blocks = [block for block in blocks if not block.template.outputs]

@@ -166,7 +166,10 @@ class Relay:
         if fee < replaced_fees:
             reason = f"less fees than conflicting txs; {money(fee)} < {money(replaced_fees)}"
         elif fee - replaced_fees < min_increase:
-            reason = f"not enough additional fees to relay; {money(fee - replaced_fees)} < {money(min_increase)}"
+            reason = (
+                "not enough additional fees to relay; "
+                f"{money(fee - replaced_fees)} < {money(min_increase)}"
+            )
         elif fee / tx.weight <= max(self.mempool.chunk(txid).rate for txid in replaced_txids):
             reason = "insufficient feerate: does not improve feerate diagram"
             raise TooCheap("replacement-failed", reason)

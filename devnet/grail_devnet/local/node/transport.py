@@ -36,7 +36,7 @@ class _BlockWaiter:
         self._loop = asyncio.get_running_loop()
         self._event = asyncio.Event()
 
-    async def wait(self, timeout: float) -> None:
+    async def wait(self, timeout: float) -> None:  # noqa: ASYNC109
         """Wait until `wake()` is called, or for this many seconds."""
         with anyio.move_on_after(timeout):
             await self._event.wait()
@@ -152,7 +152,11 @@ class MemoryNodeTransport:
         return response
 
     async def _wait_for_new_block(
-        self, milliseconds: int = 0, known_tip: str = "", *, timeout: float | None
+        self,
+        milliseconds: int = 0,
+        known_tip: str = "",
+        *,
+        timeout: float | None,  # noqa: ASYNC109
     ) -> None:
         """Wait until the tip is not `known_tip`, for at most `milliseconds` (0: no limit)."""
         timeout = PATIENCE if timeout is None else timeout

@@ -86,7 +86,7 @@ def _iter_action_paths(app: Description) -> Iterable[ExecutionPath]:
 
 
 def _has_unconstrained_payment(app: Description, action: str) -> bool:
-    """Whether a `pay` fact of an action names a token that `AnyTokens.compute_payment_amounts` leaves out."""
+    """Whether an action's `pay` fact names a token that `compute_payment_amounts` leaves out."""
     payments = {path.action: path.payments for path in _iter_action_paths(app)}[action]
     for fact in app.compiled.bundle.action(action).facts:
         if fact.number == Name.PAY:

@@ -64,7 +64,7 @@ class _PathRun(NamedTuple):
     route: tuple[int, ...] = ()
 
     def find_link_wires(self, number: Name, field_index: int) -> list[tuple[Fact, int]]:
-        """Return the elements of the fact `call` or `find_read_wires` of a field, each with its wire."""
+        """Return the elements of the fact `call` or `read` of a field, each with its wire."""
         return [
             (fact, wire)
             for key, wire in self.wires.items()

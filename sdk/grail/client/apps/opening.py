@@ -1,7 +1,8 @@
 """Opens the apps that a call reaches through an interface, and the children that it deploys.
 
 Only a run of the caller shows which apps these are. A run cannot wait for the network, so it
-raises `NotFetched` for a description that this machine lacks, and `fetch_missing_descriptions` runs it again.
+raises `NotFetched` for a description that this machine lacks, and `fetch_missing_descriptions` runs
+it again.
 """
 
 from __future__ import annotations

@@ -50,7 +50,8 @@ def find_callers(session: Session, tx: Tx, tx_spell: Spell) -> dict[Contract, Co
 class CallFootprint:
     """What an action and its callees, at all depths, did in a transaction.
 
-    `scripts` are their guarded addresses, `tokens` their own tokens, and `payment_indices` their payments.
+    `scripts` are their guarded addresses, `tokens` their own tokens, and `payment_indices` their
+    payments.
     """
 
     nfts: frozenset[App]

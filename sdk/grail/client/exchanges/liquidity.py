@@ -68,7 +68,8 @@ class RemoveLiquidityRequest:
         [shares] = self.sizes
         if shares > (circulating := state.lp - LOCKED):
             raise InsufficientFunds(
-                f"got {shares:,} shares to give back, but all wallets together have {circulating:,}",
+                f"got {shares:,} shares to give back, "
+                f"but all wallets together have {circulating:,}",
                 hint="look up your shares with wallet.balance()",
             )
         quote = quote_remove(state, shares)
@@ -84,7 +85,8 @@ def _check_min_out(amount_out: int, min_out: int | None, token: str, *, should_w
     """Raise `Refused` if `amount_out` is below `min_out`. Warn if the limit is far too low."""
     if min_out is not None and amount_out < min_out:
         raise stale(
-            f"not done: you would get {amount(amount_out, token)}, but you accept no less than {min_out:,}",
+            f"not done: you would get {amount(amount_out, token)}, "
+            f"but you accept no less than {min_out:,}",
             amount_out,
             min_out,
             "give a smaller `least`, or wait for a better price",

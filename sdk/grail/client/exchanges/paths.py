@@ -207,7 +207,8 @@ class _PartialPath(NamedTuple):
     - `amount`: the units that it has reached.
     - `unspent`: what its first exchange leaves of the user's offer.
     - `uses`: for each exchange, the apps that act in its trade, and those that are read.
-    - `shared_apps`: those of these apps which another exchange may use too, each with whether it acts.
+    - `shared_apps`: those of these apps which another exchange may use too, each with whether it
+      acts.
     """
 
     amount: int

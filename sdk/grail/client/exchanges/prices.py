@@ -68,7 +68,10 @@ class Prices(Table, list[PricePoint]):
         return plot_columns(self.to_frame().rename_axis("action"), ["price"], **style)
 
     def _title(self) -> str:
-        truncation_note = f"\nthe first and the last {ROWS_AT_EACH_END} of {len(self):,} actions; to_frame() has all"
+        truncation_note = (
+            f"\nthe first and the last {ROWS_AT_EACH_END} of {len(self):,} actions; "
+            "to_frame() has all"
+        )
         return f"the price of {self.names[0]} in {self.names[1]}" + truncation_note * (
             len(self) > MAX_ROWS
         )

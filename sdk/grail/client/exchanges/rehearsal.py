@@ -31,7 +31,8 @@ from grail.protocol.charms.fact_list import Name
 from grail.wallet.payee import scripts
 
 CONSTRAINT_BUDGET = 300_000
-"""The constraints of the decoys that one search rehearses. Each counts as at least `MIN_CONSTRAINTS`."""
+"""The constraints of the decoys that one search rehearses. Each counts as at least
+`MIN_CONSTRAINTS`."""
 
 MIN_CONSTRAINTS = 10_000
 
@@ -78,8 +79,8 @@ class DryRuns:
                 return best_quote
         if self._skip_reason:
             self.skip_warning = (
-                f"{self._skip_reason}, so this may not be the best route: list the exchanges that you "
-                "trust in among=."
+                f"{self._skip_reason}, so this may not be the best route: "
+                "list the exchanges that you trust in among=."
             )
         return quote
 

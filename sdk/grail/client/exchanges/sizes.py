@@ -85,8 +85,8 @@ def _format_lopsided_deposit_warning(
         return ""
     return (
         f"of the amounts {offers[0]:,} and {offers[1]:,}, this takes "
-        f"{' and '.join(amount(*payment) for payment in sorted(payments))}: the app's price is far from "
-        "yours. Anybody can set the price of an almost empty pool, so trade it to yours first"
+        f"{' and '.join(amount(*payment) for payment in sorted(payments))}: the app's price is far "
+        "from yours. Anybody can set the price of an almost empty pool, so trade it to yours first"
     )
 
 
@@ -115,7 +115,10 @@ def check_order(
             small_out = quote_payout({token_in: amount_in // 100}).get(token_out, 0)
         check_size(amount_in, amount_out, (amount_in // 100, small_out), (token_in, token_out))
         if min_out > 2 * amount_out:
-            message = f"{label}: least={min_out:,}, and this would get {amount(amount_out, token_out)} now"
+            message = (
+                f"{label}: least={min_out:,}, "
+                f"and this would get {amount(amount_out, token_out)} now"
+            )
             warn(
                 UserWarning(
                     f"{message}: nobody fills it before the price is more than twice as good"

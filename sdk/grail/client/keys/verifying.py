@@ -103,8 +103,8 @@ class VerifiedApp(Table):
     def _render_parts(self) -> list[Html]:
         return [
             *super()._render_parts(),
-            *(part for ceremony in self.ceremonies for part in ceremony._render_parts()),
-        ]  # noqa: SLF001 -- both are tables
+            *(part for ceremony in self.ceremonies for part in ceremony._render_parts()),  # noqa: SLF001 -- both are tables
+        ]
 
 
 async def verify_app(
@@ -191,7 +191,8 @@ class _FamilyVerifier:
                 return VerifiedMember(name, member.role.value, expected.name, bundle.vk, keys)
         source = "the public seed" if keys is None else keys.folder
         raise _make_mismatch_error(
-            f"{name} has {_format_bundle_difference(bundle, keyed_app.bundle)} than its class gets from {source}"
+            f"{name} has {_format_bundle_difference(bundle, keyed_app.bundle)} than its class gets "
+            f"from {source}"
         )
 
     def _find_ceremonies(self, name: str, member: FamilyMember) -> list[Keys]:

@@ -380,7 +380,8 @@ def _check_keys_distinct(parsed: ParsedEntries) -> None:
                 c.abi.expected if c.abi.is_secret else as_given(key, 70) for c, key in keys
             )
             raise InvalidInput(
-                f"{entry.location}: {', '.join(key_texts)} is given twice, first in {original.location}",
+                f"{entry.location}: {', '.join(key_texts)} is given twice, "
+                f"first in {original.location}",
                 hint="delete one of the two, or add them up",
             )
 

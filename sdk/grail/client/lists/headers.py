@@ -447,8 +447,8 @@ def _check_guessed_amount_column(
     )
     if is_other and not _is_field_name(name, shape):
         raise InvalidInput(
-            f"{head.location}: {part} would come from the column {as_given(name, 40)}, which does not "
-            "look like amounts",
+            f"{head.location}: {part} would come from the column {as_given(name, 40)}, "
+            "which does not look like amounts",
             hint=f"add a column of amounts, or fill it in; if this is the one, call it {part}",
         )
     if words & _NON_AMOUNT_WORDS and not _is_field_name(name, shape):

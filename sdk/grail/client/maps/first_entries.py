@@ -108,8 +108,8 @@ def _iter_non_sender_warnings(parsed: ParsedEntries, find_script: ScriptLookup) 
     if locations:
         more_note = f" and {len(locations) - 1:,} more" * (len(locations) > 1)
         yield (
-            f"{locations[0]}{more_note}: this address can be paid, but can never be tx.sender, so it "
-            "cannot claim or sign. Only a taproot or P2WPKH address can"
+            f"{locations[0]}{more_note}: this address can be paid, but can never be tx.sender, "
+            "so it cannot claim or sign. Only a taproot or P2WPKH address can"
         )
 
 

@@ -28,8 +28,8 @@ def warn_of_reused_seal(label: str, coin_class: str) -> None:
     """Warn that the call `label` has got a seal that a coin of `coin_class` stores."""
     warn(
         PrivacyWarning(
-            f"{label}: another {coin_class} has the same sealed secret. Revealing the secret for one of "
-            "the two reveals it for both: use a new grail.Secret(..)"
+            f"{label}: another {coin_class} has the same sealed secret. Revealing the secret for "
+            "one of the two reveals it for both: use a new grail.Secret(..)"
         )
     )
 

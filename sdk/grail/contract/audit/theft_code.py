@@ -154,7 +154,9 @@ class TheftScript:
         has_all = has_map or has_list or self._others
         people = [*(person for person in OWNERS if has_all or person in participants), ZOE]
         yield "net = grail.local(proofs=False)"
-        yield f"{', '.join(map(str, people))} = map(net.wallet, {[person.name for person in people]})"
+        yield (
+            f"{', '.join(map(str, people))} = map(net.wallet, {[person.name for person in people]})"
+        )
         for name in self._tokens.values():
             yield f"alice.issue(10**19, {name!r})"
         yield "net.mine()"

@@ -1,4 +1,6 @@
-"""The steps of a ceremony: `create_ceremony` makes a folder, each party calls `contribute`, and all `verify`.
+"""The steps of a ceremony.
+
+`create_ceremony` makes a folder, each party calls `contribute`, and all `verify`.
 
 `apps` are always the apps as they were compiled on this machine. Only their circuits are used.
 """
@@ -143,7 +145,8 @@ def _check_contribution_included(verified: Keys, record: records.ContributionRec
         if contributions.isdisjoint(key.contributions):
             raise CeremonyInvalid(
                 "Dropped",
-                f"your contribution {hash_contributions(contributions).hex()} was dropped or renamed",
+                f"your contribution {hash_contributions(contributions).hex()} was dropped or "
+                "renamed",
                 file=str(key.path),
                 contributor=next((contribution.name for contribution in contributions), ""),
                 hint="ask for the folder that followed yours, or contribute again to this one",

@@ -66,7 +66,7 @@ def hash_contributions(contributions: Iterable[Contribution]) -> bytes:
 def group_by_contributor(
     keys: Sequence[Key], own_contributions: Sequence[Collection[Contribution]]
 ) -> tuple[Contributor, ...]:
-    """Group the keys' contributions by party, in their order. `own_contributions` are those of this user.
+    """Group the keys' contributions by party, in order. `own_contributions` are this user's.
 
     Others are told by their names. Those of one name are counted from the last, so that a party
     who was interrupted and began again has one row for all keys.

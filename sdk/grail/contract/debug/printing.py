@@ -128,8 +128,8 @@ class Guard:
 
 def _report_ignored_effect(source_line: tuple[str, int], effect: str, hint: str) -> None:
     sys.stderr.write(
-        f"{location.place(*source_line)}: this print {effect}, but a print is no part of the app, so the "
-        f"call goes on without that effect. Hint: {hint}\n"
+        f"{location.place(*source_line)}: this print {effect}, but a print is no part of the app, "
+        f"so the call goes on without that effect. Hint: {hint}\n"
     )
 
 

@@ -234,9 +234,9 @@ def _snapshot_app(
     maps_by_run = [run.maps for token, run in runs if token == resolved_app.around.token]
     maps = [
         Seen(
-            {key: n for run_maps in maps_by_run for key, n in run_maps[index]._reads.items()},
+            {key: n for run_maps in maps_by_run for key, n in run_maps[index]._reads.items()},  # noqa: SLF001
             len(content),
-        )  # noqa: SLF001
+        )
         for index, content in enumerate(resolved_app.maps)
     ]
     return resolved_app._replace(

@@ -97,12 +97,14 @@ def build_list_type(
     are_integers = type(minimum) is int and type(maximum) is int
     if not (are_integers and 0 <= minimum <= maximum and 0 < maximum <= MAX_ITEMS):
         raise InvalidInput(
-            f"{label} has a length from {minimum!r:.20} to {maximum!r:.20}, expected at most {MAX_ITEMS}",
+            f"{label} has a length from {minimum!r:.20} to {maximum!r:.20}, "
+            f"expected at most {MAX_ITEMS}",
             hint="write Length(20) for exactly 20 items, or Length(0, 4) for 0 to 4",
         )
     if maximum - minimum >= MAX_LENGTHS:
         raise InvalidInput(
-            f"{label} has {maximum - minimum + 1} different lengths, expected at most {MAX_LENGTHS}",
+            f"{label} has {maximum - minimum + 1} different lengths, "
+            f"expected at most {MAX_LENGTHS}",
             hint=f"each length is a circuit: allow fewer, or write Length({maximum}) for only one",
         )
     return ListType(

@@ -136,7 +136,7 @@ def _make_unknown_name_error(annotated: object, error: NameError | AttributeErro
     suggestion = nearest(name, sys.modules["grail"].__all__) or "is it misspelt?"
     return InvalidInput(
         f"{label}: {error}",
-        hint=f"{suggestion} Else define or import it at the top level of the file. If this class was "
-        "pickled, as for Dask or joblib, import it from a module, or leave out "
-        "`from __future__ import annotations`",
+        hint=f"{suggestion} Else define or import it at the top level of the file. If this class "
+        "was pickled, as for Dask or joblib, import it from a module, "
+        "or leave out `from __future__ import annotations`",
     )

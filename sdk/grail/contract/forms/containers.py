@@ -306,7 +306,8 @@ class FormedMap:
 
     def _reject_inner_map_use(self, operation: str) -> NoReturn:
         misused(
-            f"a method cannot {operation} an inner map of {self._of.shape.name}: only its entries exist",
+            f"a method cannot {operation} an inner map of {self._of.shape.name}: "
+            "only its entries exist",
             "use one entry at a time, with all its keys; keep a count in another map",
         )
 

@@ -183,7 +183,8 @@ def _check_implements(app: Any, interface: type, expected: ActionSignature) -> N
         actual = actual._replace(results=expected.results)
     if actual.text != expected.text:
         raise InvalidInput(
-            f"{place(method)}: {app.__name__} has {actual.written}, but {label} is {expected.written}",
+            f"{place(method)}: {app.__name__} has {actual.written}, "
+            f"but {label} is {expected.written}",
             hint="give both the same types, in the same order",
         )
 

@@ -65,8 +65,8 @@ def check_fixed(text: str) -> None:
     """Raise `InvalidInput` with the line if a string was formatted from a symbolic value."""
     if SYMBOLIC_MARK in text:
         error = InvalidInput(
-            f"{location.place(*location.app_line())}: {clean_message(text)!r:.60} has the name of a "
-            "value, and not the value, which is unknown when the app is compiled",
+            f"{location.place(*location.app_line())}: {clean_message(text)!r:.60} has the name of "
+            "a value, and not the value, which is unknown when the app is compiled",
             hint="use the value itself; a map's key may be a tuple: Map[tuple[str, U64], U64]",
         )
         raise record_error(error)

@@ -35,8 +35,8 @@ from grail.zk.gadgets.integers import UInt
 class OpenEntry:
     """The open entry of a map: its key, whether it was present, two ranks, and its value.
 
-    `low` is the key's own rank if it was present, and else the rank before it. `is_present` says whether
-    the key is present after the writes so far.
+    `low` is the key's own rank if it was present, and else the rank before it. `is_present` says
+    whether the key is present after the writes so far.
     """
 
     key: list[Field]

@@ -170,7 +170,8 @@ def measure_app_coverage(
 ) -> Iterator[tuple[CoverageItem, HitCount]]:
     """Yield the items of an app's actions and views, with their counts. Raises `InvalidInput`.
 
-    With `include_opened`, the calls of apps with these rules that were opened, and not deployed, count too.
+    With `include_opened`, the calls of apps with these rules that were opened, and not deployed,
+    count too.
     """
     description = describe(app)
     tracer = PathTracer(app, description)

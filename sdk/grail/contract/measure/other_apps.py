@@ -19,8 +19,8 @@ from grail.protocol.charms.fact_list import AppRef
 class UsedApp(NamedTuple):
     """An app that a run calls, deploys or reads. `path` is the callee's, and None for a read.
 
-    `moved_tokens` has those of its tokens that may reach or leave the caller, so that names them too.
-    A child's `field` is the name of its class.
+    `moved_tokens` has those of its tokens that may reach or leave the caller, so that names them
+    too. A child's `field` is the name of its class.
     """
 
     field: str

@@ -15,8 +15,8 @@ from grail.contract.language.running import BRANCH_MESSAGE
 from grail.errors import Unsatisfied
 
 AppFingerprint = tuple[str | bytes, ...]
-"""Identifies an app: the `format_class_origin` of its class, its name, and the hash of each circuit. The origin
-is empty for an app that was opened, and not deployed."""
+"""Identifies an app: the `format_class_origin` of its class, its name, and the hash of each
+circuit. The origin is empty for an app that was opened, and not deployed."""
 
 CallOutcome = tuple[AppFingerprint, str, tuple[bool, ...], int | None]
 """How a call ended: the app, the method, the results of its branches, and the first constraint of

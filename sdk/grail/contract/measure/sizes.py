@@ -1,7 +1,8 @@
 """The largest size of the transaction that takes an execution path, without making a call.
 
 The transaction has the inputs and outputs that `grail.draft.app_call` gives it. A number that the
-path computes counts with the longest encoding of its type. `SIZE_ASSUMPTIONS` describes the sender's coins.
+path computes counts with the longest encoding of its type. `SIZE_ASSUMPTIONS` describes the
+sender's coins.
 """
 
 from __future__ import annotations

@@ -434,9 +434,9 @@ def _compare_enum_members(op_name: str, a: Any, b: Any) -> Any:
     if op_name in {"Is", "IsNot"} or (is_same_enum and op_name in {"Eq", "NotEq"}):
         test = is_same_enum and truth(member == other)
         return boolean(test if op_name in {"Is", "Eq"} else negated(test))
-    return member._cases(
+    return member._cases(  # noqa: SLF001
         lambda m: _evaluate_comparison(op_name, *((m, b) if member is a else (a, m)))
-    )  # noqa: SLF001
+    )
 
 
 def _should_raise_lookup_error() -> bool:

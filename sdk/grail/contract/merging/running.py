@@ -55,7 +55,8 @@ def make_too_many_paths_error(problem: str, runs: Iterable[ForkedRun]) -> TooMan
         )
         cause_texts.append(f"{cause or 'a branch of another app'} ({locations})")
     return TooManyWays(
-        f"{problem}. Each of these needs a circuit with it and one without: {'; '.join(cause_texts)}",
+        f"{problem}. Each of these needs a circuit with it and one without: "
+        f"{'; '.join(cause_texts)}",
         hint="do it once and outside the `if`, with values that the `if` chooses; or split the "
         "action. Other branches cost no circuit",
     )

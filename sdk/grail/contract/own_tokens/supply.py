@@ -10,7 +10,7 @@ from grail.contract.held import get_own_tokens
 from grail.contract.own_tokens.fields import make_supply_field_name
 from grail.contract.values import misused, where
 
-NOT_OWN_TOKEN = "the app can mint and burn only its own tokens"
+NOT_OWN_TOKEN = "the app can mint and burn only its own tokens"  # noqa: S105 -- not a secret
 
 
 def mint(tx: Any, token: object, units: Any, to: object) -> None:

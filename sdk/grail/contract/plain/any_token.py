@@ -87,8 +87,9 @@ class AnyPlaces(Places):
                 type(live_coin).__name__, is_main_utxo=live_coin is tx.pool
             )
             for token, line in self._iter_changed_tokens(
-                live_coin._units, is_main_utxo=live_coin is tx.pool
-            ):  # noqa: SLF001
+                live_coin._units,  # noqa: SLF001
+                is_main_utxo=live_coin is tx.pool,
+            ):
                 if token not in amounts.named(*coin[:2]):
                     raise Refusal(refusals.format_unnamed_token(holder)).at(line)
                 if token not in named_tokens:

@@ -83,7 +83,7 @@ class Places(dict[object, int]):
 
 
 class Kind:
-    """A class of coins: the author's class `user_class`, and its copy `plain_class` whose methods run."""
+    """A class of coins: the author's `user_class`, and its copy `plain_class`, which runs."""
 
     def __init__(
         self, number: int, user_class: type[Held], plain_class: Any, types: FieldTypes

@@ -51,8 +51,9 @@ def bind_interface_action(app: Any, name: str) -> Callable[..., Invoking]:
         pending = Invoking.of(app, name, args, kwargs)
         types = pending.signature.parameters.values()
         pending.given = _encode_values(
-            tx, dict(zip(pending.given, zip(types, pending.given.values())))
-        )  # noqa: B905
+            tx,
+            dict(zip(pending.given, zip(types, pending.given.values()))),  # noqa: B905
+        )
         if not tx.is_looking:
             tx.pending = [*tx.pending, pending]
         return pending

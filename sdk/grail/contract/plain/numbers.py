@@ -300,7 +300,8 @@ def round_quotient_up(value: Any) -> Any:
                 source_location = location.place(*location.app_line())
                 floor = int(value)
                 sys.stderr.write(
-                    f"{source_location}: the printed {floor:,} is rounded up to {floor + 1:,} here\n"
+                    f"{source_location}: the printed {floor:,} is rounded up to {floor + 1:,} "
+                    "here\n"
                 )
         value.__class__ = RoundedUp  # type: ignore[assignment]
     return to_unsigned(value)

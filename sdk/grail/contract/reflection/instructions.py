@@ -1,6 +1,7 @@
 """Summarises what a function's bytecode uses, in the same terms on every version of Python.
 
-Bytecode is there even where the source is not. Other modules ask `summarize_bytecode`, and read none.
+Bytecode is there even where the source is not. Other modules ask `summarize_bytecode`, and read
+none.
 """
 
 from __future__ import annotations

@@ -174,8 +174,8 @@ class OpenApps(OtherApps):
         bounds = rules.read_bounds(pay, get)
         types = signature.parameters.values()
         argument_wires = self._allocate_wires(
-            dict(zip(pending.given, zip(types, pending.given.values())))
-        )  # noqa: B905
+            dict(zip(pending.given, zip(types, pending.given.values())))  # noqa: B905
+        )
         tokens = [Token.assigned(bound.token).field for bound in bounds if bound.token is not SATS]
         if len(bounds) - len(tokens) > 1:
             misused(rules.DUPLICATE_BOUND.format(call_text), "name it in only one of pay= and get=")

@@ -48,8 +48,8 @@ _SORT_HINT = "write sorted(..) around the set, or use a tuple"
 def check_set_order(layout: Layout, trace_methods: Callable[[], Outline]) -> list[Doubt]:
     """Raise `InvalidInput` with the line at which the order of a set changes the app.
 
-    `trace_methods` traces all methods. It is skipped if the app has no set. Returns a doubt for each
-    function whose sets cannot be put in order.
+    `trace_methods` traces all methods. It is skipped if the app has no set. Returns a doubt for
+    each function whose sets cannot be put in order.
     """
     reachable = [*layout.code.reachable, *layout.code.sets]
     if not any(map(_has_set, reachable)):

@@ -108,8 +108,8 @@ class SuspectNode(NamedTuple):
 def check_traced_code(layout: Layout, trace_methods: Callable[[], object]) -> list[Doubt]:
     """Raise `InvalidInput` if a rule depends on a placeholder's type, a clock or randomness.
 
-    Returns the questions for which that stays open. `trace_methods` traces all methods and returns what
-    they do. It has succeeded before, and is skipped if no unread code can run.
+    Returns the questions for which that stays open. `trace_methods` traces all methods and returns
+    what they do. It has succeeded before, and is skipped if no unread code can run.
     """
     if _is_covered_by_syntax_check(layout):
         return []

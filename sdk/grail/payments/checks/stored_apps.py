@@ -41,8 +41,8 @@ async def check_storage_capacity(session: SendContext, apps: Sequence[AppFiles])
     if len(answers.succeeded) < min_copies and answers.errors:
         raise Refused(
             FULL,
-            f"{len(answers.succeeded)} hosts have room for {apps[0].name}, expected {min_copies}: nothing "
-            f"was paid. {files.format_host_errors(hosts, answers.errors)}",
+            f"{len(answers.succeeded)} hosts have room for {apps[0].name}, expected {min_copies}: "
+            f"nothing was paid. {files.format_host_errors(hosts, answers.errors)}",
             hint="the operators must enlarge their rooms for apps, or free disk space",
         )
 
@@ -117,7 +117,8 @@ async def ensure_apps_stored(session: SendContext, contracts: Iterable[Contract]
         raise Unavailable(
             f"nothing was paid, since you might not get it out again from another machine: "
             f"{_format_shortfall(apps[0].name, hosts, answers, min_copies)}",
-            hint=f"{RESTORE_HINT}. To pay in anyway, as to repay a loan: net.app(id, own_copy=True)",
+            hint=f"{RESTORE_HINT}. To pay in anyway, as to repay a loan: net.app(id, "
+            "own_copy=True)",
         )
 
 

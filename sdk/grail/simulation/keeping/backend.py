@@ -93,8 +93,10 @@ class InSimulation:
 
     @contextmanager
     def track_transactions(
-        self, on_sent: LineCallback, on_key: LineCallback | None = None
-    ) -> Iterator[None]:  # noqa: ARG002
+        self,
+        on_sent: LineCallback,
+        on_key: LineCallback | None = None,  # noqa: ARG002
+    ) -> Iterator[None]:
         """See `Backend.track_transactions`."""
         count_before = self._simulation.world.count
         yield

@@ -311,8 +311,8 @@ def _assert_fits_bits(value: Field, bits: int, message: str, /, **operands: Fiel
 def _check_bound(bound: int, operation: str) -> int:
     if bound >= 1 << MAX_BITS:
         raise InvalidInput(
-            f"{place(*app_line())}: the {operation} may need {bound.bit_length()} bits, more than the "
-            f"{MAX_BITS} that fit",
+            f"{place(*app_line())}: the {operation} may need {bound.bit_length()} bits, "
+            f"more than the {MAX_BITS} that fit",
             hint="divide or range-check an intermediate result first",
         )
     return bound

@@ -78,7 +78,8 @@ def _create_gadget_circuit(offsets: Sequence[int]) -> tuple[Circuit, list[Field]
 def _build_second_round(constant_bases: tuple[int | None, ...], offsets: tuple[int, ...]) -> Gadget:
     """Record round 1, which reads the fifth powers of round 0.
 
-    `constant_bases` has the bases of those powers that are constants. The others are wires at `offsets`.
+    `constant_bases` has the bases of those powers that are constants. The others are wires at
+    `offsets`.
     """
     circuit, inputs = _create_gadget_circuit(offsets)
     *_, mds = reference.constants(len(constant_bases))
