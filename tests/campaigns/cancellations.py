@@ -16,7 +16,9 @@ def report_needless_cancellations(errors: list[str]):
 
     def check_and_reserve(session, built, intent, *arguments, **options):
         for script in {spend.coin.output.script for spend in built.spends if not spend.guarded}:
-            required = set().union(*(job.spends for job in session.outbox.find(script, intent)))
+            required = set().union(
+                *(job.spends for job in session.outbox.find_pending(script, intent))
+            )
             needless = _find_needless(session, built, script, required)
             errors.extend(f"{txid} is cancelled although free coins could pay" for txid in needless)
         return reserve(session, built, intent, *arguments, **options)
@@ -36,7 +38,9 @@ def _find_needless(session, built, script, required):
     if not cancelled:
         return []
 
-    taken = outbox.locks.locked().union(*(each.spends for each in dropped + outbox.find(script)))
+    taken = outbox.locks.locked().union(
+        *(each.spends for each in dropped + outbox.find_pending(script))
+    )
     confirmed = (coin for coin in session.ledger.coins(script) if coin.height is not None)
     free = [coin for coin in confirmed if coin.outpoint not in taken and len(coin.charms) <= 1]
     left = Counter(sats=-MARGIN)

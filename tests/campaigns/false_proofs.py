@@ -199,7 +199,7 @@ def in_circuits(app):
     proof, counts, seen = induction(app, []), Counter(), set()
     chain = proof.model.chain
     circuits = Circuits(chain)
-    for way in (way for action in proof.actions for way in proof.ways(action, True)):
+    for way in (way for action in proof.actions for way in proof.step_paths(action, True)):
         for example in _examples(way.path.facts) if way.step.tx else ():
             try:
                 state = state_of(proof, example)

@@ -187,9 +187,9 @@ def run_short_audit(app: type) -> None:
     """Run all steps of an audit, with few calls in each."""
     from grail.contract.audit import report, search
 
-    budgets = ("GAMES", "CLIMBS", "REPEATS", "TRIPS", "REPLAYED", "AFTERWARDS", "VARIATIONS")
+    budgets = ("GAMES", "CLIMBS", "REPEATS", "TRIPS", "REPLAYED", "FOLLOW_UP_GAMES", "VARIATIONS")
     with (
-        patch.multiple(search, BEGINNINGS=20, **dict.fromkeys(budgets, 2)),
+        patch.multiple(search, DEPLOYMENT_SAMPLES=20, **dict.fromkeys(budgets, 2)),
         patch.multiple(report, SEEDS=1),
     ):
         app.audit(progress=False)

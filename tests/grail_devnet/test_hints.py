@@ -15,7 +15,7 @@ lifecycle = import_module("grail_devnet.cli.lifecycle")  # the package's attribu
 @pytest.mark.parametrize(("name", "option"), [("lesson", " --name lesson"), ("default", "")])
 def test_stop_names_the_command_that_continues_this_network(monkeypatch, capsys, name, option):
     running = SimpleNamespace(name=name, stop=lambda: None)
-    monkeypatch.setattr(lifecycle, "attach", lambda _: nullcontext(running))
+    monkeypatch.setattr(lifecycle, "attach_devnet", lambda _: nullcontext(running))
     lifecycle.stop()
     assert f"`grail devnet start{option}`" in capsys.readouterr().out
 

@@ -161,14 +161,16 @@ class Hosts:
             host = self.hosts[place]
             await host.sync_board(self.founders.lines[place], self)
             for other in places:
-                await self.hosts[other].answer(notices.encode_notices(host.board.notices[:1]))
+                await self.hosts[other].handle_notices_request(
+                    notices.encode_notices(host.board.notices[:1])
+                )
 
     async def stage(self, place):
         await self.hosts[place].sync_board(line := self.founders.lines[place], self)
         shown = RosterShown.from_fields(await call_enclave(line, ROSTER_VIEW))
         folder = self.folders[place]
         return determine_stage(
-            StatusFacts(Board.load(folder), folder.report(), await line.status(), shown)
+            StatusFacts(Board.load(folder), folder.read_report(), await line.status(), shown)
         )
 
 

@@ -98,8 +98,8 @@ def test_afresh_is_refused_while_a_roster_with_this_key_can_be_published(charter
         with pytest.raises(InvalidInput):
             afresh.check_no_pending_seat(board)
     lost = notice_of(charter, card_of("cat"), enclave("an empty store"), 2)
-    others = founder.known.others[0], lost
-    afresh.check_no_pending_seat(replace(founder, known=replace(founder.known, others=others)))
+    others = founder.state.others[0], lost
+    afresh.check_no_pending_seat(replace(founder, state=replace(founder.state, others=others)))
 
 
 def test_a_stopped_operator_does_not_publish_what_he_last_heard(charter, tmp_path, monkeypatch):
@@ -133,8 +133,8 @@ def test_init_restores_a_lost_file_and_replaces_no_key_or_image(tmp_path, monkey
 
 def facts_of(board, depth=None, alive=OLD, trouble=None, alarm=None):
     status = SimpleNamespace(
-        key=board.known.own.enclave,
-        epoch=board.known.epoch,
+        key=board.state.own.enclave,
+        epoch=board.state.epoch,
         index=0,
         keys=keys(OLD),
         quorum=3,

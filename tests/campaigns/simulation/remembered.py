@@ -141,7 +141,7 @@ _KEPT: list[tuple[Any, str, Any]] = [
     (Heartbeat, "digest", kept_by(Heartbeat.digest)),
     (Heartbeat, "from_fields", staticmethod(read_once(Heartbeat.from_fields))),
     (attested_peers, "policy", remembering(attested_peers.policy)),
-    (prechecks, "readable", remembering(prechecks.parse_requested_tx)),
+    (prechecks, "parse_requested_tx", remembering(prechecks.parse_requested_tx)),
     # The digest of a memory is compared with itself alone: any one-to-one text will do.
     (voting, "encode", lambda value: repr(value).encode()),
     *((kind, "parse", staticmethod(remembering(kind.parse, 2_048))) for kind in _PARSED),

@@ -118,18 +118,18 @@ def test_G13_G14_anchors_are_checked_to_the_mints_once(made: MadePool, hosted: H
             verdicts = host.enclave.trusted_state().verdicts
             assert (await asked(host, request)).refusal is None
             assert not shown.parts
-            await host.auditor.look()
+            await host.auditor.audit_queued_anchors()
             assert max(map(len, shown.parts)) <= auditor.TXS_PER_PART
             assert sorted(shown.taken()) == sorted(history(made, request))
             for swap in made.swaps:
                 found = verdicts.known(swap.txid, lambda _block: 1)
                 assert found is not None
                 assert found.whole
-            await host.auditor.look()
+            await host.auditor.audit_queued_anchors()
             assert not shown.parts
             made.trade(1)
             assert (await asked(host, request_of(made))).refusal is None
-            await host.auditor.look()
+            await host.auditor.audit_queued_anchors()
             assert shown.taken() == [made.swaps[-1].txid]
             assert not host.auditor._queue
 
@@ -143,14 +143,14 @@ def test_G13_an_enclave_that_was_restarted_is_shown_all_again(
 
     async def main() -> None:
         async with hosted(made.world, enclave=line) as (host, shown):
-            await host.auditor.note(request_of(made).serialize())
-            await host.auditor.look()
+            await host.auditor.queue_anchors(request_of(made).serialize())
+            await host.auditor.audit_queued_anchors()
             shown.taken()
             made.trade(1)
             line.enclave = made.world.enclave()
             request = request_of(made)
-            await host.auditor.note(request.serialize())
-            await host.auditor.look()
+            await host.auditor.queue_anchors(request.serialize())
+            await host.auditor.audit_queued_anchors()
             assert sorted(shown.taken()) == sorted(history(made, request))
 
     asyncio.run(main())
@@ -180,13 +180,13 @@ def test_G13_a_contradiction_is_found_by_the_host_alone(
     async def main() -> None:
         async with hosted(world) as (host, _):
             assert (await asked(host, request)).refusal is None
-            await host.auditor.look()
+            await host.auditor.audit_queued_anchors()
             refusal = (await asked(host, request)).refusal
             assert refusal is not None
             assert (refusal.rule, refusal.got) == ("AnchorContradicted", str(tx.txid))
             again = replace(request, bundles=())
-            await host.auditor.note(again.serialize())
-            await host.auditor.look()
+            await host.auditor.queue_anchors(again.serialize())
+            await host.auditor.audit_queued_anchors()
 
     asyncio.run(main())
     said = [r.getMessage() for r in caplog.records if r.levelno == logging.ERROR]
@@ -204,20 +204,22 @@ def test_S12_what_a_reorg_took_off_the_chain_is_checked_when_it_is_back(
 
     async def main() -> None:
         async with hosted(made.world) as (host, shown):
-            await host.auditor.note(request.serialize())
+            await host.auditor.queue_anchors(request.serialize())
             made.world.chain = whole.fork(whole.blocks.index(lost) - 1)
             host.node.mempool.update((str(t.txid), t.serialize().hex()) for t in lost.txs[1:])
             made.world.chain.mine_many(2)
-            await host.auditor.look()
+            await host.auditor.audit_queued_anchors()
             assert tip.txid in host.auditor._queue
             calls = len(host.node.calls)
-            await host.auditor.look()
+            await host.auditor.audit_queued_anchors()
             assert "getrawtransaction" not in host.node.calls[calls:]  # the tip is the same
             made.world.chain.mine(*lost.txs[1:])
             with pytest.raises(Refused, match="NotConfirmed"):
-                await host.auditor.look()  # the enclave has not seen the other branch
+                await (
+                    host.auditor.audit_queued_anchors()
+                )  # the enclave has not seen the other branch
             made.world.feed(host.enclave)
-            await host.auditor.look()
+            await host.auditor.audit_queued_anchors()
             assert set(order) <= set(shown.taken())
             assert not host.auditor._queue
 
@@ -239,17 +241,17 @@ def test_G14_a_missing_bundle_hinders_nobody_else_and_is_given_up(
     async def main() -> None:
         async with hosted(made.world) as (host, shown):
             assert len(host.auditor._queue) == 0
-            await host.auditor.note(less.serialize())
+            await host.auditor.queue_anchors(less.serialize())
             for _ in range(auditor.MAX_ATTEMPTS):
                 assert made.swaps[-1].txid in host.auditor._queue
                 with pytest.raises(Refused, match="HistoryInvalid"):
-                    await host.auditor.look()
+                    await host.auditor.audit_queued_anchors()
             assert shown.taken()  # what came before the pool
             assert not host.auditor._queue
-            await host.auditor.look()
+            await host.auditor.audit_queued_anchors()
             assert vote(host.enclave, request).refusal is None
-            await host.auditor.note(request.serialize())  # now somebody brings it
-            await host.auditor.look()
+            await host.auditor.queue_anchors(request.serialize())  # now somebody brings it
+            await host.auditor.audit_queued_anchors()
             assert made.swaps[-1].txid in shown.taken()
 
     asyncio.run(main())
@@ -265,16 +267,16 @@ def test_a_node_without_an_index_is_no_reason_to_ask_for_ever(
 
     async def main() -> None:
         async with hosted(made.world) as (host, _):
-            await host.auditor.note(request_of(made).serialize())
+            await host.auditor.queue_anchors(request_of(made).serialize())
             monkeypatch.setattr(host.node, "_getrawtransaction", unknown)
             said = set()
             for _ in range(auditor.MAX_ATTEMPTS):
                 with pytest.raises(NodeError) as caught:
-                    await host.auditor.look()
+                    await host.auditor.audit_queued_anchors()
                 said.add(str(caught.value))
             assert len(said) == 1  # so the log says it once
             assert not host.auditor._queue
-            await host.auditor.look()
+            await host.auditor.audit_queued_anchors()
 
     asyncio.run(main())
 
@@ -291,13 +293,13 @@ def test_G14_a_walk_has_an_end_and_the_queue_a_size(
 
     async def main() -> None:
         async with hosted(made.world) as (host, shown):
-            await host.auditor.note(b"no request")
-            await host.auditor.note(request_of(made).serialize())
+            await host.auditor.queue_anchors(b"no request")
+            await host.auditor.queue_anchors(request_of(made).serialize())
             assert (len(host.auditor._queue), len(host.auditor._bundles)) == (1, 2)
             host.auditor._queue.clear()
             host.auditor._queue[made.swaps[-1].txid] = auditor._QueuedAnchor()
             with pytest.raises(Exception, match="more than 10 transactions"):
-                await host.auditor.look()
+                await host.auditor.audit_queued_anchors()
             assert not shown.parts
             assert not host.auditor._queue
 
@@ -311,7 +313,7 @@ def alarm_after(hosted: Hosted, world: World, request: SigningRequest) -> Txid |
     async def main() -> Txid | None:
         async with hosted(world) as (host, _):
             assert (await asked(host, request)).refusal is None
-            await host.auditor.look()
+            await host.auditor.audit_queued_anchors()
             return host.auditor._alarm
 
     return asyncio.run(main())
@@ -361,7 +363,7 @@ def test_G13_an_anchor_is_audited_even_if_the_request_does_not_call_it_one(hoste
         async with hosted(world) as (host, _):
             (await host.link.ask(Frame(frames.ANCESTORS, part.fields()))).unwrap()
             assert (await asked(host, replace(request, evidence=unnamed))).refusal is None
-            await host.auditor.look()
+            await host.auditor.audit_queued_anchors()
             assert host.auditor._alarm == tx.txid
 
     asyncio.run(main())
@@ -380,7 +382,7 @@ def test_G13_ancestors_of_an_anchor_take_no_places_in_the_queue(
 
     async def main() -> None:
         async with hosted(made.world) as (host, _):
-            await host.auditor.note(marked.serialize())
+            await host.auditor.queue_anchors(marked.serialize())
             assert made.swaps[-1].txid in host.auditor._queue
             assert older
             assert host.auditor._queue.keys() <= known
@@ -394,18 +396,20 @@ def test_G14_a_long_history_of_change_does_not_end_an_audit_that_may_still_pass(
 ) -> None:
     async def main() -> None:
         async with hosted(made.world) as (host, _):
-            back = host.auditor._back
+            back = host.auditor._collect_history
 
             async def limited(tip: Txid, *, of_change: bool = False) -> Any:
                 if of_change:
                     raise TooLarge("its history is too long")
                 return await back(tip)
 
-            monkeypatch.setattr(host.auditor, "_back", limited)
-            monkeypatch.setattr(host.auditor, "_show", AsyncMock(side_effect=Refused(rule, "now")))
-            await host.auditor.note(request_of(made).serialize())
+            monkeypatch.setattr(host.auditor, "_collect_history", limited)
+            monkeypatch.setattr(
+                host.auditor, "_send_history_part", AsyncMock(side_effect=Refused(rule, "now"))
+            )
+            await host.auditor.queue_anchors(request_of(made).serialize())
             with pytest.raises(Refused, match=rule):
-                await host.auditor.look()
+                await host.auditor.audit_queued_anchors()
             assert made.swaps[-1].txid in host.auditor._queue
 
     asyncio.run(main())

@@ -98,7 +98,7 @@ def test_a_restored_key_that_a_new_enclave_never_met_must_start_afresh():
     with pytest.raises(StartAfresh) as caught:
         founders.run()
     assert caught.value.owners == founders.missing().owners == ("bob",)
-    assert founders.missing().stuck
+    assert founders.missing().is_stuck
     founders.restart(1, empty=True)
     founders.step(1)
     check_founded(founders)

@@ -109,7 +109,7 @@ def test_P22_a_newcomer_that_restarts_before_a_quorum_has_met_it_must_start_afre
     change.restart(EVE)
     change.read_chain(EVE)
     change.agree(EVE, 0, 1, 2)
-    assert (change.missing().owners, change.missing().stuck) == (("eve",), True)
+    assert (change.missing().owners, change.missing().is_stuck) == (("eve",), True)
     with pytest.raises(Refused, match="restored from a store"):
         change.towns.dial(EVE, 1)
 
@@ -118,7 +118,7 @@ def test_P22_a_newcomer_that_restarts_before_a_quorum_has_met_it_must_start_afre
     with pytest.raises(InvalidInput):
         change.agree(EVE)
     change.said[EVE] = reset_if_key_changed(change.said[EVE], change.towns.stations[EVE].key.public)
-    assert (change.missing().owners, change.missing().stuck) == (("eve",), True)
+    assert (change.missing().owners, change.missing().is_stuck) == (("eve",), True)
     change.propose()
     change.agree(EVE, 1, 2, 3)
     assert change.missing() is None

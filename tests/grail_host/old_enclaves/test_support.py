@@ -132,10 +132,10 @@ def test_S23_the_journal_keeps_an_old_enclaves_lock_until_its_conflict_is_final(
         async with scene.host(line) as host:
             await host.service.relay(scene.commit)
             keeper = host.service.finisher._keeper
-            await keeper.look()
+            await keeper.rebroadcast_lost_txs()
             scene.world.chain.mine_many(rebroadcaster.GIVEN_UP + 1)
-            await keeper.look()
-            assert not keeper._kept
+            await keeper.rebroadcast_lost_txs()
+            assert not keeper._watched
         assert scene.journal.frames() == [scene.commit]
         conflict = scene.replace_the_parent()
         scene.world.chain.mine()

@@ -319,9 +319,9 @@ def test_S34_what_fails_after_an_answer_loses_no_answer(host, world, peg_in, mon
     async def main() -> None:
         async with host() as running, running.client() as client:
             for part, step in (
-                (running.finisher, "decided"),
-                (running.auditor, "note"),
-                (AppStore, "take"),
+                (running.finisher, "watch_decided_tx"),
+                (running.auditor, "queue_anchors"),
+                (AppStore, "try_put_bundles"),
             ):
                 monkeypatch.setattr(part, step, fails)
             answer = await post(client, commit_frame(votes, peg_in))

@@ -257,7 +257,7 @@ def test_D25_answers_count_and_scarce_frames_are_rationed(world, tmp_path):
         return bytes(60_000)
 
     def more(process):
-        return [process.api.route("large", "", large, callers=Callers.ANYBODY)]
+        return [process.api.make_cbor_endpoint("large", "", large, callers=Callers.ANYBODY)]
 
     host = Called(world, tmp_path, size=100_000, more=more)
 
@@ -287,7 +287,7 @@ def test_D25_requests_that_wait_are_limited_for_each_address_and_for_all(
         return b""
 
     def more(process):
-        return [process.api.route("slow", "", slow, callers=Callers.ANYBODY)]
+        return [process.api.make_cbor_endpoint("slow", "", slow, callers=Callers.ANYBODY)]
 
     host, waiting = Called(world, tmp_path, more=more), []
 

@@ -63,7 +63,7 @@ def test_further_routes_and_loops_run_with_the_host(world, tmp_path):
         return body
 
     def endpoints(process):
-        route = process.api.route
+        route = process.api.make_cbor_endpoint
         return route("echo", "", echo, callers=Callers.ANYBODY), route("closed", "", echo)
 
     async def main():

@@ -53,7 +53,7 @@ def hosts_of(net):
 
 def fill(rooms, claim=StorageClaim.CONFIRMED):
     for room in rooms:
-        room.put(bytes([claim.value]) * 32, bytes(room.left(claim) - 4_095), claim)
+        room.put(bytes([claim.value]) * 32, bytes(room.get_free_bytes(claim) - 4_095), claim)
 
 
 @contextmanager
@@ -93,7 +93,7 @@ def test_S36_full_hosts_refuse_a_new_class_and_keep_an_empty_app_of_a_history(ne
     bundle = prize.inner.description.compiled.bundle
     flood = [replace(bundle, about=n.to_bytes(32)).serialize() for n in range(260)]
     for store in stores[:3]:
-        store.take(flood)
+        store.try_put_bundles(flood)
     height = net.height
     with refused("StorageFull"):
         bob.deploy(Rewarding)
@@ -151,7 +151,9 @@ def test_S33_an_address_has_a_quota_and_a_token_has_none(net):
     with no_uploads():
         vk = net.wallet("alice").deploy(Safe).contract.vk
     known, files = net.session.known_apps, hosts_of(net)[0].service.files
-    body = apps.keep(net.receipts[-1].txid, known.bundle(vk).serialize(), known.get_description(vk))
+    body = apps.keep(
+        net.receipts[-1].txid, known.get_bundle(vk).serialize(), known.get_description(vk)
+    )
     room = files.apps.descriptions
     room.share = len(known.get_description(vk)) * 3 // 2
     files = FileService(files.store, net.session.node, files.copier)
@@ -188,7 +190,7 @@ def test_S36_a_withdrawal_may_use_the_reserve_and_nothing_is_signed_beyond_it(ne
         bob.peg_out(100_000)
     stores = own_stores(net, SMALL)
     fill(room for store in stores for room in store.areas)
-    broken = patch.object(type(stores[0]), "put", side_effect=Unavailable("the disk fails"))
+    broken = patch.object(type(stores[0]), "put_bundle", side_effect=Unavailable("the disk fails"))
     with broken, refused("QuorumNotReached"):
         bob.peg_out(100_000)
     bob.peg_out(100_000)
@@ -206,9 +208,12 @@ def test_S36_a_new_host_copies_what_others_have_and_waits_for_nothing_else(net):
     [new], host = own_stores(net, only=slice(1)), hosts_of(net)[0]
     status, (_, liar, dead, _) = net.portal.call(host.service.enclave.status), net.network.operators
     net.network.kill(f"{dead.name}/host")
-    with patch.object(liar.files.apps, "part", return_value=b"junk"), pytest.raises(Unavailable):
-        net.portal.call(host.copier.inherit, status)
-    net.portal.call(host.copier.inherit, status)
+    with (
+        patch.object(liar.files.apps, "read_part", return_value=b"junk"),
+        pytest.raises(Unavailable),
+    ):
+        net.portal.call(host.copier.inherit_apps, status)
+    net.portal.call(host.copier.inherit_apps, status)
     assert [{*room} for room in new.areas] == [{*room} for room in old[3].areas]
     assert (len([*new.bundles]), host.copier.missing) == (3, {withheld})
 
@@ -218,7 +223,7 @@ def test_S36_a_new_host_without_room_has_not_taken_over(net):
     own_stores(net, Sizes(1, 0, 0), slice(1))
     host = hosts_of(net)[0]
     with pytest.raises(Unavailable):
-        net.portal.call(host.copier.inherit, net.portal.call(host.service.enclave.status))
+        net.portal.call(host.copier.inherit_apps, net.portal.call(host.service.enclave.status))
 
 
 def test_S36_a_burned_coin_that_names_a_missing_bundle_stays_spendable(net):
@@ -226,7 +231,7 @@ def test_S36_a_burned_coin_that_names_a_missing_bundle_stays_spendable(net):
     with no_uploads():
         _, bob = paid_from_a_deploy(net)
     request = replace(request_of(lambda: bob.peg_out(100_000)), bundles=()).serialize()
-    needed = hosts_of(net)[0].service.needed
+    needed = hosts_of(net)[0].service.needed_bundles
     with refused("BundleMissing"):
         net.portal.call(needed.find_for_request, request)
     too_many = SpellIncorrect("SpellInvalid", "too many apps on the inputs")
@@ -240,7 +245,7 @@ def test_a_wallet_returns_a_bundle_that_all_hosts_miss(net, monkeypatch):
     with new_machine(net) as other:
         bob, stores = other.wallet("bob"), own_stores(net)
         for host in hosts_of(net):
-            net.portal.call(host.copier.look)
+            net.portal.call(host.copier.fetch_missing_files)
         bob.deploy(Safe)
         bob.balance()
     assert all(lost in store.bundles and lost not in store.descriptions for store in stores)
@@ -335,7 +340,7 @@ def test_a_folder_brings_the_keys_of_a_factory_and_its_child_back(net, tmp_path,
     with new_machine(net) as other:
         other.app(app.contract, Stamping, keys=keys)
     [store], host = own_stores(net, only=slice(1)), hosts_of(net)[0]
-    net.portal.call(host.copier.inherit, net.portal.call(host.service.enclave.status))
+    net.portal.call(host.copier.inherit_apps, net.portal.call(host.service.enclave.status))
     assert [{*room} for room in store.areas] == whole
 
 
@@ -358,7 +363,7 @@ def test_a_new_class_makes_a_wallet_read_only_its_blocks_again(net):
     with new_machine(net) as other:
         ledger = other.session.ledger
         app = alice.deploy(Safe)
-        with patch.object(ledger, "_apply", wraps=ledger._apply) as applied:
+        with patch.object(ledger, "_apply_block", wraps=ledger._apply_block) as applied:
             other.app(app.contract)
         assert applied.call_count == 2
         assert ledger.state_hash() == net.session.ledger.state_hash()
