@@ -13,7 +13,7 @@ else:
         """Import `Devnet` on first use: the command's `--help` must not wait for it."""
         if name != "Devnet":
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        import_module("grail.browser").refuse("a devnet", "use grail.local()")
+        import_module("grail.browser").reject_in_browser("a devnet", "use grail.local()")
         try:
             return import_module("grail_devnet.devnet").Devnet
         except ModuleNotFoundError:  # such as `fcntl` on Windows
