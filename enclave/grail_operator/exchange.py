@@ -99,7 +99,8 @@ class NoticeExchange:
             raise DecodeError(
                 f"notices: got {len(caller_notices)}, expected at most the caller's own"
             )
-        if caller_notices:  # others may have come by an earlier URL: wallets, and `_try_given`
+        # Others may have come by an earlier URL: wallets, and `_try_alternate_card`.
+        if caller_notices:
             self._last_called_at = time.monotonic()
         self._merge_notices(caller_notices)
         return notices.encode_notices(self.board.notices)

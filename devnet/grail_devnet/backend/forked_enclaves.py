@@ -131,7 +131,7 @@ class Group:
         with ExitStack() as stack:
             fds_by_node = {}
             for node in self._channels:
-                # Open the pipe again: an enclave could turn off the kill signal of `_leash`.
+                # Open the pipe again: an enclave could turn off the kill signal of `_lifeline_fd`.
                 stdin = stack.enter_context(Path(f"/proc/self/fd/{self._lifeline_fd}").open("rb"))
                 log_file = stack.enter_context(os.fdopen(open_log(log(node)), "ab"))
                 fds_by_node[node] = [stdin.fileno(), log_file.fileno()]

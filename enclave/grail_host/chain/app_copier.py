@@ -31,7 +31,7 @@ from grail_host.storage.file_store import store_proving_key
 from grail_host.storage.room import StorageArea, StorageClaim
 
 POLL_SECONDS = 2.0
-"""Seconds between two calls of `look`."""
+"""Seconds between two calls of `fetch_missing_files`."""
 
 FIRST_WAIT, LONGEST_WAIT = 10.0, 3_600.0
 """Seconds before a missing file is asked for. Its wallet is usually still uploading it. Each miss
@@ -43,7 +43,7 @@ LONGEST_RETRY = 30.0
 ANSWER_SECONDS = 10.0
 
 MAX_ENTRIES_PER_POLL = 50
-"""Maximum number of transactions whose apps one routine `look` asks for."""
+"""Maximum number of transactions whose apps one routine `fetch_missing_files` asks for."""
 
 log = logging.getLogger("grail_host")
 

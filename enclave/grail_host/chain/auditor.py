@@ -161,7 +161,8 @@ class Auditor:
         if anchor.tries < MAX_ATTEMPTS and not isinstance(error, TooLarge):
             return
         self._queue.pop(txid, None)
-        # An error of the node affects all anchors. `look` raises it, so it is logged only once.
+        # An error of the node affects all anchors. `audit_queued_anchors` raises it, so it is
+        # logged only once.
         level = logging.DEBUG if isinstance(error, NodeError) else logging.WARNING
         log.log(level, "the history of %s is not checked in full: %s", txid, error)
 

@@ -25,7 +25,7 @@ from grail_host.runtime.periodic import run_periodically
 from grail_host.storage.journal import Journal
 
 POLL_SECONDS = 2.0
-"""Seconds between two calls of `look`, plus a random part."""
+"""Seconds between two calls of `rebroadcast_lost_txs`, plus a random part."""
 
 MAX_BACKOFF_SECONDS = 60.0
 """Maximum number of seconds between two attempts to publish a transaction that the node refuses."""

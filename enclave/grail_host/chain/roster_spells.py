@@ -30,7 +30,7 @@ from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.periodic import run_periodically
 
 POLL_SECONDS = 2.0
-"""Seconds between two calls of `look`."""
+"""Seconds between two calls of `sync_rosters`."""
 
 BLOCKS_PER_BATCH = 100
 """Maximum number of blocks in one request to the node."""

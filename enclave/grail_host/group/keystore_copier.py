@@ -43,7 +43,7 @@ from grail_host.runtime.peers import Peers
 from grail_host.runtime.periodic import run_periodically
 
 POLL_SECONDS: Final = 2.0
-"""Seconds between two calls of `look`, which notices a new roster."""
+"""Seconds between two calls of `sync_entries`, which notices a new roster."""
 
 COMPARE_SECONDS: Final = 60.0
 """Seconds between two comparisons with another member, while the roster stays the same."""

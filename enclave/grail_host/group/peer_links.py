@@ -48,7 +48,7 @@ MAX_FAST_TICK = 0.5
 """Maximum pause in place of `FAST_TICK`, even after a slow tick. Ticks are slow while many enclaves
 start on one machine, and longer pauses would leave that machine idle afterwards."""
 MAX_WAIT = 2.0
-"""Seconds for which `look` waits for other hosts. Slower exchanges continue in the background."""
+"""Seconds that `run_tick` waits for other hosts. Slower exchanges continue in the background."""
 MESSAGE_TIMEOUT = 10.0
 """Timeout for one message and its answer."""
 ISOLATION_SECONDS = 30.0

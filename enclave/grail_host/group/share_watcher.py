@@ -33,7 +33,7 @@ from grail_host.runtime.peers import Peers
 from grail_host.runtime.periodic import run_periodically
 
 POLL_SECONDS = 1.0
-"""Seconds between two calls of `look`."""
+"""Seconds between two calls of `hand_over_if_due`."""
 
 TURN_SECONDS = 5.0
 """Seconds that each host gets for its attempt, before the next host tries."""

@@ -21,7 +21,7 @@ log = logging.getLogger("grail_host")
 
 
 class OldEnclave:
-    """Tells the enclave of the spends that end its locks. It is an `Observer` of the service."""
+    """Tells the enclave of the spends that end its locks. It is a `FrameObserver`."""
 
     def __init__(self, conflicts: Conflicts, ended: EndedEpoch, journal: Journal) -> None:
         self._conflicts = conflicts

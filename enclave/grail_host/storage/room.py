@@ -148,7 +148,8 @@ class StorageArea:
 
     def read(self, name: bytes, offset: int = 0, length: int | None = None) -> bytes | None:
         """Return a file or a part of it, unchecked, or None if it is missing."""
-        raw = self._waiting.read(name, offset, length)  # first, since `keep` may move it meanwhile
+        # First, since `make_permanent` may move it meanwhile.
+        raw = self._waiting.read(name, offset, length)
         return self._permanent.read(name, offset, length) if raw is None else raw
 
     def get_free_bytes(

@@ -49,7 +49,7 @@ class Arbitrageur:
             0.25,
             0.25,
         ]  # the last best trade, for each unit of margin and of size
-        self._depth_size_factors = [0.25, 0.25]  # the same for `depth`
+        self._depth_size_factors = [0.25, 0.25]  # the same for `measure_depth`
 
     def measure_depth(self, side: int, price: float) -> int:
         """Return the units that arbitrage would pay at another price, without trading."""

@@ -329,7 +329,8 @@ def _try_trace_with_empty_slots(layout: Layout, name: str) -> TracedPaths | None
             if [*map(_summarize_effects, exact_paths)] != [*map(_summarize_effects, padded_paths)]:
                 return None
     except InvalidInput:
-        return None  # `ways()` then runs without empty places, and reports the error
+        # `find_execution_paths()` then runs without empty places, and reports the error.
+        return None
     finally:
         probing_empty_slots.reset(token)
     return _explore_paths(layout, name, Places(), trial=True)

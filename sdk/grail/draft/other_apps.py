@@ -1,5 +1,5 @@
 """Drafts an app's calls and reads of other apps, and the payments that it collects."""
-# ruff: noqa: D102 -- `AppOnChain` has the docstrings of `OnChain`
+# ruff: noqa: D102 -- `AppOnChain` has the docstrings of `AppLike`
 
 from __future__ import annotations
 

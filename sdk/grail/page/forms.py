@@ -33,7 +33,7 @@ def render_form(
     """A form with the id `name`, which posts its fields to the API's path `post`.
 
     With `preview`, that path is asked first, and the user confirms its answer. With `sends_wallet`,
-    the toolbar's wallet is sent as `wallet`. `output` is the id of an `render_form_output()`
+    the toolbar's wallet is sent as `wallet`. `output` is the id of a `render_form_output()`
     element outside the form, for a form that disappears when it succeeds.
     """
     options = {

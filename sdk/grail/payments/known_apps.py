@@ -37,7 +37,7 @@ HEAD_START = 0.5
 """Number of seconds after which the next host is asked too."""
 
 MAX_BACK_OFF = 144
-"""Maximum number of blocks after which `look_for` asks again for a description."""
+"""Maximum number of blocks before `fetch_missing_descriptions` asks again for a description."""
 
 UPLOAD_TIMEOUT = 1.0
 """Maximum number of seconds for which uploads may delay a call's receipt."""

@@ -1,6 +1,6 @@
 """Turns an `Operation` into one broadcast transaction, even if its call is repeated.
 
-    send -> _in_turn -> _rebuilding_if_overtaken -> waiting_for_coins -> _attempt
+    send -> _queue_and_send -> _send_with_rebuilds -> retry_while_coins_locked -> _attempt_send
 
 Each wrapper handles one kind of retry. `_attempt_send` has the steps.
 """

@@ -1,7 +1,7 @@
 """Asks the operators to store a secret for a user, and to open it (docs/protocol.md, section 14).
 
 A stored secret is called an entry. Silent and dishonest operators do not matter as long as the
-other operators are a quorum. The argument `asking` records the faulty operators in its `report`.
+other operators are a quorum. The argument `operators` records the faulty operators in its `report`.
 All functions raise `QuorumNotReached` if there are too few good answers.
 """
 

@@ -91,6 +91,6 @@ def _pack_column(column: Row) -> PackedColumn:
 
 def _unpack_column(column: PackedColumn) -> Sequence[Any]:
     if isinstance(column, bytes):
-        values: Row = pickle.loads(column)  # noqa: S301 -- `_packed` has made these bytes
+        values: Row = pickle.loads(column)  # noqa: S301 -- `_pack_column` has made these bytes
         return values
     return column * CHUNK_ROWS if isinstance(column, tuple) else column

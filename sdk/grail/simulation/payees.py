@@ -25,7 +25,7 @@ from grail.simulation.world import SATS_NUMBER, AppState, Deployed
 
 
 def check_payments_to_apps(plan: Plan) -> None:
-    """Reject, or warn of, a payment to an app that never collects it. See `report_loss`."""
+    """Reject, or warn of, a payment to an app that never collects it. See `report_lost_payment`."""
     world = plan.world
     for call in (plan, *plan.called):
         for owner, token, units in call.payments():

@@ -125,7 +125,7 @@ class ApiCall:
 class Endpoint:
     """A route of the API. `path` is relative to `api/`.
 
-    `handle` takes a `ApiCall` and, optionally, a `msgspec.Struct`: the query of a GET request, or
+    `handle` takes an `ApiCall` and, optionally, a `msgspec.Struct`: the query of a GET request, or
     the body of a POST request. A coroutine function runs in the network's event loop. Any other
     function runs in a thread, and may use the connection's blocking methods. The docstring of
     `handle` describes the endpoint. Only an endpoint that `pays` gets an idempotency key.

@@ -139,7 +139,7 @@ def public_from_json(text: str | bytes) -> tuple[int, ...]:
 
 def _dump_json(value: object) -> str:
     text = json.dumps(value, indent=1) + "\n"
-    if len(text) > MAX_JSON:  # `_load` must be able to read it
+    if len(text) > MAX_JSON:  # `_load_json` must be able to read it
         raise InvalidInput(f"got {len(text)} bytes of JSON, expected at most {MAX_JSON}")
     return text
 

@@ -165,7 +165,8 @@ class Bitcoin:
             self.chain.put_back(block)
             self._remove_mined_from_mempool(block, self.now)
             if disconnected_txs and (block.height > old_tip.height or block is branch[-1]):
-                # If a later block has one of these transactions, `_mined()` removes it again.
+                # If a later block has one of these transactions, `_remove_mined_from_mempool()`
+                # removes it again.
                 is_on_best_chain = self.chain.holds
                 self._return_to_mempool(
                     [

@@ -134,7 +134,7 @@ class DryRuns:
                     *market.pair
                 )
                 actual = sender_market.sell(side, fill.offered)
-        except Exception:  # noqa: BLE001 -- as in `_works`
+        except Exception:  # noqa: BLE001 -- as in `_can_execute_trade`
             return False
         return (
             actual.taken >= fill.taken - fill.taken * SLIPPAGE // 10_000

@@ -72,7 +72,7 @@ class RowLayout(Enum):
 class RowSource:
     """The rows of what a deployer gave.
 
-    - `header`: the names of the columns, for `Form.NAMED`.
+    - `header`: the names of the columns, for `RowLayout.NAMED`.
     - `may_be_empty`: whether a lack of rows can be meant, as that of `{}` can.
     """
 

@@ -88,7 +88,8 @@ def _find_rule_functions(code: AppCode) -> Iterator[FunctionType]:
         own = function.__code__
         is_python = source.is_foreign(function.__globals__.get("__name__", ""), own.co_filename)
         is_setup = own.co_name in {"<lambda>", "__init__", "__post_init__", "__new__"}
-        is_needed = code.named.get(function) or source.parse_function(function)  # `_source` raises
+        # `_parse_function` raises.
+        is_needed = code.named.get(function) or source.parse_function(function)
         if is_needed and not (is_python or is_setup or function in printed):
             yield function
 

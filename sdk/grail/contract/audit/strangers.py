@@ -26,12 +26,12 @@ class WorstCaseApps(NamedTuple):
     tokens: Sequence[int]
 
     def find(self, token: int, /) -> CalleeStub | None:
-        """See `Beyond`."""
+        """See `AppResolver`."""
         results = dict(zip(self.tokens, _RESULTS, strict=False))
         return partial(_make_reply, results[token]) if token in results else None
 
     def child(self, app: Any, /) -> ResolvedApp:
-        """See `Beyond`. Nobody uses the child later."""
+        """See `AppResolver`. Nobody uses the child later."""
         context = CallContext(_CHILD, _CHILDS_ADDRESS, {}, {})
         return ResolvedApp(app, None, [{} for _ in app.maps], (0, 0), context, new=True)
 

@@ -30,7 +30,7 @@ class Allowance:
     left: int
 
 
-_active_allowances: ContextVar[tuple[Allowance, ...]] = ContextVar("paying", default=())
+_active_allowances: ContextVar[tuple[Allowance, ...]] = ContextVar("active_allowances", default=())
 
 
 @contextmanager

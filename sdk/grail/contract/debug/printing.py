@@ -1,12 +1,13 @@
 """Makes `print` and `breakpoint()` in an app's methods work during a call, and nowhere else.
 
-A function that names one of them gets new code, in which each *look* is guarded. A look is a call
-of the two with its arguments, or an `if` or a `for` that holds only looks. The compiler skips
-looks, so they add no constraint and no execution path. An expression that may change the app, such
-as `print(tx.burn_share(..))`, stays part of the app: only its output is guarded.
+A function that names one of them gets new code, in which all *debug code* is guarded. Debug code is
+a call of the two with its arguments, or an `if` or a `for` that holds only debug code. The compiler
+skips debug code, so it adds no constraint and no execution path. An expression that may change the
+app, such as `print(tx.burn_share(..))`, stays part of the app: only its output is guarded.
 
-Other side effects of a look, such as consuming an iterator, must not reach a simulation either.
-After a look that may have one, `PlainApp.run` takes its result from a second run without looks.
+Other side effects of debug code, such as consuming an iterator, must not reach a simulation either.
+After debug code that may have one, `PlainApp.run` takes its result from a second run without debug
+code.
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ _STORE_OPCODES = frozenset({"STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE
 _FRAME_DEPENDENT_FUNCTIONS = frozenset({"locals", "vars", "super"})
 
 _DEBUG_CODE_NAME = "<print>"
-"""The name of the code of a look."""
+"""The name of the code object that wraps debug code."""
 
 Functions = Mapping[FunctionType, type | None]
 
@@ -88,7 +89,7 @@ class Guard:
         with _discard_debug_reads(call):
             try:
                 return debug_code()
-            except Exception as exc:  # the circuit has no look, so none may refuse the call
+            except Exception as exc:  # debug code is not compiled, so it must not reject a call
                 if is_debugger_quit(exc):
                     raise
                 cause = f"{type(exc).__name__}: {exc}"

@@ -317,7 +317,8 @@ class _ReferenceWalk:
         if self._follows_all_members:
             yield from (member for base in bases for member in vars(base).values())
         elif not is_app_class and (is_base or is_app_type(class_)):
-            return  # `super()` and `_members_named` lead to the methods of these that run
+            # `super()` and `_iter_qualified_references` lead to the methods of these that run.
+            return
         self._classes.append(class_)
         skipped = _NEVER_RUN_BY_CALLS | (_CONSTRUCTORS if class_ is self._code.app else frozenset())
         for name, member in _collect_members(class_).items():

@@ -19,26 +19,26 @@ NO_ITEM = "there is no such item"
 branch_decider: ContextVar[Callable[[Any], bool]] = ContextVar("who answers an `if`")
 """While a method runs, holds the function that decides which branch an `if` takes on this path."""
 
-current_traced_call: ContextVar[Any] = ContextVar("running")
+current_traced_call: ContextVar[Any] = ContextVar("current_traced_call")
 """While a method is traced, holds its `TracedCall`."""
 
-current_plain_call: ContextVar[Any] = ContextVar("in_python", default=None)
+current_plain_call: ContextVar[Any] = ContextVar("current_plain_call", default=None)
 """While a method runs as plain Python, holds its `PlainCall`, which then does the computing."""
 
-current_any_tokens: ContextVar[Any] = ContextVar("any_tokens", default=None)
+current_any_tokens: ContextVar[Any] = ContextVar("current_any_tokens", default=None)
 """While a method is traced whose app has coins of any token, holds its `AnyTokens`."""
 
-current_open_apps: ContextVar[Any] = ContextVar("with_apps", default=None)
+current_open_apps: ContextVar[Any] = ContextVar("current_open_apps", default=None)
 """While a method is traced, holds its `OpenApps`, if it has any."""
 
-probing_empty_slots: ContextVar[bool] = ContextVar("skipping", default=False)
+probing_empty_slots: ContextVar[bool] = ContextVar("probing_empty_slots", default=False)
 """True while `grail.contract.branches` tests whether padding a list of orders with zeros changes
 what a method does. During that test, `x - 0` and `0 // x` add no constraints."""
 
 has_wide: ContextVar[bool] = ContextVar("has_wide", default=False)
 """True while a method runs whose app has a `U128` or an `I64`. `mul_div` then has no limit."""
 
-current_flow: ContextVar[Any] = ContextVar("merging", default=None)
+current_flow: ContextVar[Any] = ContextVar("current_flow", default=None)
 """While a method is traced whose branches merge, holds its `Flow`."""
 
 

@@ -59,7 +59,7 @@ class Notes:
     """Unsigned quotients, each with its dividend and its divisor."""
 
 
-current_log: ContextVar[Notes | None] = ContextVar("noting", default=None)
+current_log: ContextVar[Notes | None] = ContextVar("current_log", default=None)
 
 
 def record_difference(left: Field, right: Field, signed: Result) -> Result:

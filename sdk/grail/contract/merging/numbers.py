@@ -391,7 +391,7 @@ class Masked(Mixed):
     """The result of `a & b` as a signed number, although it is unsigned if one operand is.
 
     Ids of released apps depend on that form. It serves only for what gives the same value with
-    either kind. Any other use reads `_parts`, and so gives the method `Exact.AND`.
+    either kind. Any other use reads `_parts`, and so gives the method `ExactOption.AND`.
     """
 
     _enums: Enums = frozenset()

@@ -62,7 +62,7 @@ class ClassCopier:
         self._copies: dict[int, Any] = {id(old): new for old, new in bases.items()}
         self._roots = tuple(bases)
         self._modules: set[str | None] = set()  # those of the app's classes, even if installed
-        self._originals: list[object] = []  # keeps each `id` in `_made` unique
+        self._originals: list[object] = []  # keeps each `id` in `_copies` unique
         self._saved_constants = constants or {}
         self._has_debug_code = False
         self.constants: dict[tuple[str, str], object] = {}

@@ -429,7 +429,7 @@ def defer_arithmetic(flags: type[int]) -> None:
     """Let a number of the app compute `flags * number`, as `Member` does for an `IntEnum`.
 
     This changes the class itself, because `in` refuses the members of a copy. Beside any other
-    operand, the flags act as before. The compiler ignores these methods: see `is_authors_method`.
+    operand, the flags act as before. The compiler ignores these methods: see `is_user_method`.
     """
     for op_name in _DEFERRED_OPERATORS:
         name = f"__{op_name}__"

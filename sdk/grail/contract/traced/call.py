@@ -1,7 +1,8 @@
 """`TracedCall`: one run of a method on one execution path, which adds constraints to a circuit.
 
-Facts are values of the transaction. After the run, `outcome` lists everything that the guarded
-outputs must hold: each field, each token and the sats. The compiler adds a constraint for each.
+Facts are values of the transaction. After the run, `iter_output_facts` lists everything that the
+guarded outputs must hold: each field, each token and the sats. The compiler adds a constraint for
+each.
 """
 
 from __future__ import annotations
@@ -389,7 +390,7 @@ class TracedCall(Call):
     def _open_apps(self) -> None:
         if self._layout.open_apps is not None:
             self.others = self._layout.open_apps(self)
-            current_open_apps.set(self.others)  # until the end of `entered`
+            current_open_apps.set(self.others)  # until the end of `activate`
 
     def _open_maps(self, method: str) -> None:
         if self.proves is None:  # a run for another app has that app's value

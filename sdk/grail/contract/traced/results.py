@@ -36,5 +36,5 @@ def _to_traced_value(value: object) -> Number | Condition | Id:
         return any_number(value)
     if isinstance(value, str):
         return choose_text_class(value).assigned(value)
-    assert isinstance(value, Number | Condition | Id)  # `checked_result` refuses other types
+    assert isinstance(value, Number | Condition | Id)  # `validate_result` refuses other types
     return value

@@ -32,7 +32,7 @@ from grail.zk import location
 
 Line = tuple[str, int]
 
-_is_descending: ContextVar[Callable[[Line], bool]] = ContextVar("is_downwards")
+_is_descending: ContextVar[Callable[[Line], bool]] = ContextVar("is_descending")
 """During a check, says in which direction a line of the app goes through a set."""
 
 _SET_CONSTRUCTORS = frozenset({"set", "frozenset", "keys"})
@@ -215,7 +215,8 @@ def _compile_with_sorted_sets(code: CodeType) -> CodeType:
     """Return a function's code with sets in order. Released versions needed its source for that."""
     new_code = _recompile_from_source(code, code.co_filename, read_file_source(code))
     if new_code is None and Correction.SAME_EVERYWHERE.applies:
-        with suppress(Exception):  # the library may not know a new Python yet; `check` then warns
+        # The library may not know a new Python yet; `check_set_order` then warns.
+        with suppress(Exception):
             from grail.contract.reflection.wrapped_values import instrument_values
 
             new_code = instrument_values(code, _Hooks.in_order)

@@ -203,7 +203,7 @@ def _retrace_with_python_types(
         ) == rules:  # the other answers may have led to further questions
             new_findings = _collect_findings(trace_methods)
             return [finding.doubt for finding in new_findings if not finding.mockable_builtin]
-    # The side for plain numbers may have no circuit. Then only `python_types` can run it.
+    # The side for plain numbers may have no circuit. Then only `patch_type_builtin` can run it.
     for finding in findings:
         if (
             finding.mockable_builtin == "type" and mocked_rules is not InvalidInput
