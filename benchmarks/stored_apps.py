@@ -29,7 +29,9 @@ from grail_host.runtime.settings import read_settings
 host = HostProcess(read_settings(Path(sys.argv[1])))
 host.application()
 seconds, apps = time.process_time(), host.files.apps
-served = sum(bool(apps.load_bundle(vk) and apps.read_part(vk, "description")) for vk in apps.bundles)
+served = sum(
+    bool(apps.load_bundle(vk) and apps.read_part(vk, "description")) for vk in apps.bundles
+)
 print(seconds, re.search(r"VmHWM:\\s*(\\d+)", Path("/proc/self/status").read_text())[1], served)
 """
 
