@@ -98,7 +98,7 @@ def test_a_history_is_audited_once_but_an_enclave_finds_its_own_contradiction(mo
                 block, verdict = enclaves[0]._verdicts.get(txid)
                 enclave._verdicts.keep(txid, block, Verdict(verdict.charms[::-1], whole=False), 1)
             net.portal.call(operator.host.service.follower.sync)
-            net.portal.call(operator.host.service.auditor.look)
+            net.portal.call(operator.host.service.auditor.audit_queued_anchors)
             counts.append(len(checks))
             checks.clear()
         assert counts[0] > 0
