@@ -398,8 +398,8 @@ def test_G14_a_long_history_of_change_does_not_end_an_audit_that_may_still_pass(
         async with hosted(made.world) as (host, _):
             back = host.auditor._collect_history
 
-            async def limited(tip: Txid, *, of_change: bool = False) -> Any:
-                if of_change:
+            async def limited(tip: Txid, *, follow_change: bool = False) -> Any:
+                if follow_change:
                     raise TooLarge("its history is too long")
                 return await back(tip)
 
