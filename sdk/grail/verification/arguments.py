@@ -1,6 +1,6 @@
 """The parameters of actions. Each kind says what it stores, and what methods and invariants see."""
 
-# ruff: noqa: D102, ARG002 -- `Parameter` explains the methods
+# ruff: noqa: D102, ARG002 -- `SymbolicParameter` explains the methods
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
@@ -40,7 +40,7 @@ class CallContext(Protocol):
 
 
 def to_step_argument(chain: Chain, type_: Any, number: int) -> Any:
-    """Return a stored number as a `Deed` has it."""
+    """Convert a stored number to the argument of a concrete step."""
     decoded = chain.shown(type_, number)
     if not issubclass(type_, Choice | Packed):
         return decoded
@@ -57,7 +57,7 @@ def _decode_argument(type_: Any, row: Terms) -> Any:
 
 
 def _allow_mutation(argument: object) -> Any:
-    """A method may change its argument. All invariants share one `step.args`."""
+    """Let a method change its argument, but not an invariant: invariants share `step.args`."""
     return argument if current().in_invariant else mark_owned(argument)
 
 
@@ -77,17 +77,18 @@ class SymbolicParameter:
         self.chain = chain
         self.hint = hint
         self.parts = parts
-        self.types = [*parts.values()]
+        self.types = list(parts.values())
 
     def make_variables(self, name: str) -> list[Terms]:
-        """Return any argument."""
+        """Return the solver variables that stand for an arbitrary argument."""
         return [stored.make_variables(type_, name + suffix) for suffix, type_ in self.parts.items()]
 
     def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
         """Return an argument as the running method or invariant sees it."""
-        for token in map(t.integer, self.chain.tokens if self.types == [Token] else ()):
-            if decide(t.equal(rows[0][0], token)):
-                return SymbolicId(token, Token)
+        if self.types == [Token]:
+            for token in map(t.integer, self.chain.tokens):
+                if decide(t.equal(rows[0][0], token)):
+                    return SymbolicId(token, Token)
         return _decode_argument(self.types[0], rows[0])
 
     def to_numbers(self, argument: Any, height: int) -> list[int]:
@@ -116,7 +117,9 @@ class ListParameter(SymbolicParameter):
 
     def to_numbers(self, argument: Any, height: int) -> list[int]:
         cells = [len(argument), *(cell for item in argument for cell in self.hint.split_item(item))]
-        return [*map(self.chain.stored, self.types, cells), *[0] * (len(self.types) - len(cells))]
+        numbers = list(map(self.chain.stored, self.types, cells))
+        padding = [0] * (len(self.types) - len(cells))
+        return [*numbers, *padding]
 
     def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
         count = numbers[0] if numbers[0] in self.hint.lengths else self.hint.most
@@ -129,14 +132,16 @@ class CoinParameter(SymbolicParameter):
     """A coin, or a tuple of coins: their serials."""
 
     def _build_coins(self, make: Any, serials: Sequence[Any]) -> Any:
-        coins = (*map(make, map(self.chain.layout.number, coins_of(self.hint)), serials),)
+        kinds = map(self.chain.layout.number, coins_of(self.hint))
+        coins = tuple(map(make, kinds, serials))
         return coins[0] if self.hint in coins_of(self.hint) else coins
 
     def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
         return self._build_coins(scene.coin_at, rows)
 
     def to_numbers(self, argument: Any, height: int) -> list[int]:
-        return [coin.serial for coin in (argument if isinstance(argument, tuple) else [argument])]
+        coins = argument if isinstance(argument, tuple) else [argument]
+        return [coin.serial for coin in coins]
 
     def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
         return self._build_coins(CoinRef, numbers)
@@ -204,11 +209,11 @@ class MessageParameter(SymbolicParameter):
         return Namespace({"signed_by": signed_by, **fields}) if current().in_invariant else message
 
     def to_numbers(self, argument: Any, height: int) -> list[int]:
-        return [*map(self.chain.stored, self.types, (*argument.values, argument.key))]
+        return list(map(self.chain.stored, self.types, (*argument.values, argument.key)))
 
     def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
         *fields, key = map(self.chain.shown, self.types, numbers)
-        return Message(self.hint.shape, (*fields,), key)
+        return Message(self.hint.shape, tuple(fields), key)
 
 
 _SEAL = t.Function("seal", 0, compute=lambda *parts: poseidon([SEALED, *parts]))
@@ -226,7 +231,7 @@ class SecretParameter(SymbolicParameter):
         return Namespace({"number": stored.decode_value(Number, rows[0]), "opens": opens})
 
     def to_numbers(self, argument: Any, height: int) -> list[int]:
-        return [*argument.values()]
+        return list(argument.values())
 
     def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
         return NumberedNote(*numbers) if self.hint is Note else Secret(*numbers)
@@ -235,19 +240,19 @@ class SecretParameter(SymbolicParameter):
 def _build_parameter(chain: Chain, hint: Any) -> SymbolicParameter:
     if isinstance(hint, ListType):
         cells = enumerate(hint.parts * hint.most)
-        return ListParameter(
-            chain, hint, {" length": Number} | {f"[{index}]": e for index, e in cells}
-        )
+        item_types = {f"[{index}]": type_ for index, type_ in cells}
+        return ListParameter(chain, hint, {" length": Number} | item_types)
     if isinstance(hint, MessageType):
         fields = {f".{n}": type_ for n, type_ in zip(hint.shape.names, hint.parts, strict=True)}
         return MessageParameter(chain, hint, fields | {" signer": PublicKey})
     if escrows_of(hint):
         raise Unreadable("an action that takes orders")
     if coin_classes := coins_of(hint):
-        ends = (
-            [""] if hint in coin_classes else [f"[{index}]" for index in range(len(coin_classes))]
-        )
-        return CoinParameter(chain, hint, {f"{end}.serial": Number for end in ends})
+        if hint in coin_classes:
+            suffixes = [""]
+        else:
+            suffixes = [f"[{index}]" for index in range(len(coin_classes))]
+        return CoinParameter(chain, hint, {f"{suffix}.serial": Number for suffix in suffixes})
     if hint in {Price, AgreedPrice, MedianPrice}:
         return PriceParameter(chain, hint, {".value": Number, ".at": Number, " oracle": OracleKey})
     if hint in {Note, Secret}:

@@ -1,4 +1,4 @@
-"""One call on terms. Payments, shares and coins follow the rules in `Call` itself."""
+"""Runs one call symbolically. Payments, shares and coins follow the rules in `Call` itself."""
 
 from __future__ import annotations
 
@@ -87,12 +87,18 @@ class TermCall(Call):
         for coin in (pool, *self.left):
             for amount in coin.holds:
                 need_limit(t.at_most(amount, t.integer(AMOUNTS[-1])))
-        for coin, cells in [*((c, None) for c in self.taken), *((c, c.cells) for c in self.left)]:
-            tables[coin.kind] = tables[coin.kind].put(coin.fields["serial"], cells)
+        # Remove the spent coins first, since one that survives returns under the same serial.
+        for coin in self.taken:
+            tables[coin.kind] = tables[coin.kind].put(coin.fields["serial"], None)
+        for coin in self.left:
+            tables[coin.kind] = tables[coin.kind].put(coin.fields["serial"], coin.cells)
         self.state = SymbolicState(pool, tables)
-        for owner in () if name == STATE else (self.by, *(to for to, _, _ in self.paid)):
-            received = was.tables[GOT].row((owner,))[1:]
-            tables[GOT] = tables[GOT].put((owner,), [*map(t.add, received, self.flows(owner))])
+        if name != STATE:
+            recipients = [recipient for recipient, _, _ in self.paid]
+            for owner in (self.by, *recipients):
+                received = was.tables[GOT].row((owner,))[1:]
+                totals = list(map(t.add, received, self.flows(owner)))
+                tables[GOT] = tables[GOT].put((owner,), totals)
 
     def _add(self, coin: SymbolicCoin) -> SymbolicCoin:
         self.live.append(coin)
@@ -115,10 +121,13 @@ class TermCall(Call):
             ins = [coin.holds[place] for coin in (self.was.pool, *self.taken)]
             outs = [coin.holds[place] for coin in (self.state.pool, *self.left)]
             supply = t.ZERO if place else t.sub(self.minted.term, self.burned.term)
-            rest = t.add(*ins, supply, self.collected.get(place, t.ZERO))
-            paid.append((self.by, t.sub(rest, t.add(*outs, *(amount for _, amount in paid)))))
-            flows.append(t.add(*(t.choice(t.equal(owner, to), n, t.ZERO) for to, n in paid)))
-        return (*flows,)
+            total_in = t.add(*ins, supply, self.collected.get(place, t.ZERO))
+            total_out = t.add(*outs, *(amount for _, amount in paid))
+            # The sender receives the surplus, or pays the shortfall.
+            paid.append((self.by, t.sub(total_in, total_out)))
+            received = [t.choice(t.equal(owner, to), amount, t.ZERO) for to, amount in paid]
+            flows.append(t.add(*received))
+        return tuple(flows)
 
     def open(self, coin: Any, holding: Any = None) -> Any:
         """See `Call.open`."""
@@ -129,7 +138,7 @@ class TermCall(Call):
         """See `Call.emit`."""
         if type(name) is not str:
             raise Unreadable("the name of this event")
-        _mark_used([*values.values()])
+        _mark_used(list(values.values()))
         self.events.append((name, values))
 
     # ---- the operations of `Call`
@@ -172,7 +181,8 @@ class TermCall(Call):
         return 0
 
     def _fill(self, coin: SymbolicCoin) -> None:
-        coin.units, coin.height = [*map(Num, self.model.nothing)], lambda: self.block
+        coin.units = list(map(Num, self.model.nothing))
+        coin.height = lambda: self.block
 
     def _take_out(self, coin: SymbolicCoin, _: object, ref: int, amount: Num) -> None:
         coin.units[ref] -= amount
@@ -214,7 +224,8 @@ class _Tx(Modelled):
 
     def attribute(self, name: str) -> Any:
         if name not in (_IN_BEFORE if self._tx.name == STATE else _IN_ACTIONS):
-            raise Unreadable(f"tx.{name}" + " in `before`" * (name in _IN_ACTIONS))
+            context = " in `before`" if name in _IN_ACTIONS else ""
+            raise Unreadable(f"tx.{name}{context}")
         member = getattr(self._tx, name)
 
         def run(*args: object, **kwargs: object) -> object:

@@ -34,13 +34,12 @@ class SymbolicListField(Modelled):
 
     def _locate_item(self, key: object) -> tuple[int, StorageSlot]:
         index = resolve_index(numbers.use_number(key), len(self.rows))
-        return index, StorageSlot(
-            (self, index), (), self.type, partial(self.rows.__setitem__, index)
-        )
+        write = partial(self.rows.__setitem__, index)
+        return index, StorageSlot((self, index), (), self.type, write)
 
     def item(self, key: object) -> Any:
         if isinstance(key, slice):
-            return mark_owned([*map(self.item, range(len(self.rows))[key])])
+            return mark_owned(list(map(self.item, range(len(self.rows))[key])))
         index, place = self._locate_item(key)
         return this_run().references.read(place, self.rows[index])
 
@@ -66,12 +65,10 @@ class SymbolicListField(Modelled):
     def do_index(self, value: object) -> Num | int:
         if len(stored.leaves(self.type)) > 1 or hasattr(self.type, "ENUM"):
             self.raise_unsupported("`.index`")
-        index = SymbolicSequence([*self.stream()]).do_index(value)
-        return (
-            Num(t.integer(index))
-            if isinstance(self.item(index), SymbolicId) and self.rows[1:]
-            else index
-        )
+        index = SymbolicSequence(list(self.stream())).do_index(value)
+        if isinstance(self.item(index), SymbolicId) and len(self.rows) > 1:
+            return Num(t.integer(index))
+        return index
 
     def do_copy(self) -> Any:
         return self.item(slice(None))
@@ -88,21 +85,23 @@ class SymbolicCoin(Modelled):
         height: Callable[[], Term] | None = None,
         tables: dict[str | int, SymbolicTable] | None = None,
     ) -> None:
-        self._model = model = this_run().model
+        model = this_run().model
+        self._model = model
         self.kind = record.kind
         self.height = height
         self._tables = tables or {}
-        self.held, self._types = model.classes[self.kind], model.types[self.kind]
+        self.held = model.classes[self.kind]
+        self._types = model.types[self.kind]
         self._fields = {**record.fields}
-        self.units = [*map(Num, record.holds)]
-        self._lists = {n: e.of.names for n, e in model.chain.plain.kinds[self.kind].lists.items()}
-        self._cells = {
-            name: SymbolicListField(
-                self._types[items[0]], [self._fields.pop(each) for each in items]
-            )
-            for name, items in self._lists.items()
-            if self._fields.keys() >= {*items}
-        }
+        self.units = list(map(Num, record.holds))
+        list_fields = model.chain.plain.kinds[self.kind].lists
+        self._lists = {name: field.of.names for name, field in list_fields.items()}
+        self._cells: dict[str, SymbolicListField] = {}
+        for name, item_names in self._lists.items():
+            if self._fields.keys() >= set(item_names):
+                item_type = self._types[item_names[0]]
+                rows = [self._fields.pop(item_name) for item_name in item_names]
+                self._cells[name] = SymbolicListField(item_type, rows)
 
     # `Call` reads these three.
     shares = property(lambda self: self.attribute("shares"))
@@ -126,7 +125,7 @@ class SymbolicCoin(Modelled):
         if name in self._tables:
             return SymbolicMap(self._model.maps[name], self._tables)
         if name in self._cells:
-            return [*self._cells[name].stream()] if current().in_invariant else self._cells[name]
+            return list(self._cells[name].stream()) if current().in_invariant else self._cells[name]
         return this_run().references.read(self._locate_field(name), self._fields[name])
 
     def assign(self, name: str, value: Any) -> None:
@@ -156,13 +155,12 @@ class SymbolicCoin(Modelled):
         fields = {**self._fields}
         for name, cells in self._cells.items():
             fields.update(zip(self._lists[name], cells.rows, strict=True))
-        holds = (*(amount.term for amount in self.units),)
+        holds = tuple(amount.term for amount in self.units)
         return CoinRecord(self.kind, {name: fields[name] for name in self._types}, holds)
 
     def holds(self, token: object) -> Any:
-        return stored.decode_value(
-            Number, (self.units[self._model.resolve_token_index(token)].term,)
-        )
+        index = self._model.resolve_token_index(token)
+        return stored.decode_value(Number, (self.units[index].term,))
 
     def truth(self) -> Term:
         return t.TRUE

@@ -19,7 +19,9 @@ from grail.verification.values import Modelled, SymbolicId, equals, is_constant,
 def resolve_index(index: object, count: int) -> int:
     """Branch on an index, and return it as a position from 0 on. Refuses one that is outside."""
     term = numbers.peek_number(index).term
-    for candidate in range(int(max(-count, min(term.low, count))), int(min(count, term.high + 1))):
+    start = int(max(-count, min(term.low, count)))
+    stop = int(min(count, term.high + 1))
+    for candidate in range(start, stop):
         if decide(t.equal(term, t.integer(candidate))):
             return candidate % count
     raise Refused
@@ -69,8 +71,10 @@ class SymbolicSequence(Modelled):
         self._get_mutable_items().append(value)
 
     def do_extend(self, values: Any, /) -> None:
-        for each in [*self._items] if values is self._items else loops.iter_items(values):
-            self.do_append(each)
+        # A list that extends itself is copied first, or the loop would never end.
+        items = list(self._items) if values is self._items else loops.iter_items(values)
+        for item in items:
+            self.do_append(item)
 
     def do_pop(self, index: object = -1, /) -> Any:
         return self._get_mutable_items().pop(resolve_index(index, len(self._items)))
@@ -103,17 +107,15 @@ class SymbolicSet(Modelled):
     WHAT = "a set"
 
     def __init__(self, keys: Iterable[Any] = ()) -> None:
-        self.keys = [*keys]
+        self.keys = list(keys)
 
     def find(self, key: object) -> int | None:
         """Branch on where a key is."""
         _check_key(key)
-        places = (
-            index
-            for index, candidate in enumerate(loops.iter_items(self.keys))
-            if decide(_keys_equal(candidate, key))
-        )
-        return next(places, None)
+        for index, candidate in enumerate(loops.iter_items(self.keys)):
+            if decide(_keys_equal(candidate, key)):
+                return index
+        return None
 
     def contains(self, value: object) -> Term:
         _check_key(value)
@@ -125,8 +127,8 @@ class SymbolicSet(Modelled):
     def compare(self, op: str, other: object) -> Term:
         if type(self) is not SymbolicSet or type(other) is not SymbolicSet:
             self.raise_unsupported("a comparison")
-        has_room = t.boolean(op == "le" or len(self.keys) == len(other.keys))
-        return t.and_(has_room, *map(other.contains, self.keys))
+        sizes_match = t.boolean(op == "le" or len(self.keys) == len(other.keys))
+        return t.and_(sizes_match, *map(other.contains, self.keys))
 
 
 def build_set(items: Iterable[Any]) -> SymbolicSet:
@@ -145,7 +147,7 @@ class SymbolicDict(SymbolicSet):
 
     def __init__(self, keys: Iterable[Any] = (), values: Iterable[Any] = ()) -> None:
         super().__init__(keys)
-        self.values = [*values]
+        self.values = list(values)
 
     def items(self) -> Iterator[tuple[Any, Any]]:
         count = len(self.keys)
@@ -176,7 +178,8 @@ class SymbolicDict(SymbolicSet):
         return (key for key, _ in self.items())
 
     def do_get(self, key: object, default: object = None, /) -> Any:
-        return default if (index := self.find(key)) is None else self.values[index]
+        index = self.find(key)
+        return default if index is None else self.values[index]
 
     def do_keys(self) -> loops.Bag:
         return loops.Bag(self.stream)
@@ -203,7 +206,7 @@ def as_container(value: Any) -> Modelled:
     if is_sequence(value) or type(value) is range:
         return SymbolicSequence(value)
     if type(value) in {dict, set, frozenset}:
-        _check_key((*value,))
+        _check_key(tuple(value))
     if type(value) is dict:
         return SymbolicDict(value, value.values())
     if type(value) in {set, frozenset}:

@@ -74,18 +74,22 @@ def _is_plain(value: object) -> bool:
 def _min_or_max(op: str, /, *args: object, key: Any = None, default: object = _ABSENT) -> Any:
     if args[1:] and default is not _ABSENT:
         raise Refused
-    best = rank = _ABSENT
-    for item in args if args[1:] else iter_items(*args):
+    best = _ABSENT
+    rank = _ABSENT
+    candidates = args if len(args) > 1 else iter_items(*args)
+    for item in candidates:
         item_rank = item if key is None else key(item)
         is_better = best is _ABSENT or compare(op, item_rank, rank)
         are_plain = key is None and _is_plain(item) and _is_plain(best)
         if are_plain and isinstance(is_better, numbers.Cond):
             sides = numbers.use_number(item).term, numbers.use_number(best).term
-            best = rank = Num(t.choice(is_better.term, *sides), NumberKind.PLAIN)
+            # A conditional term avoids forking the path for each item.
+            best = Num(t.choice(is_better.term, *sides), NumberKind.PLAIN)
+            rank = best
         elif is_true(is_better):
             best = item
             rank = item_rank
-    if best is _ABSENT is default:
+    if best is _ABSENT and default is _ABSENT:
         raise Refused
     return default if best is _ABSENT else best
 
@@ -126,11 +130,9 @@ def _reversed(items: object, /) -> Lazy:
         sequence.raise_unsupported("the order")
 
     def item(index: int) -> Any:
-        return (
-            sequence.item(index)
-            if sequence.length() == count
-            else sequence.raise_unsupported("a change in a loop")
-        )
+        if sequence.length() == count:
+            return sequence.item(index)
+        return sequence.raise_unsupported("a change in a loop")
 
     return Lazy(map(item, range(count)[::-1]))
 
@@ -189,7 +191,7 @@ def _root(value: Num) -> Num:
 def _iter_hash_elements(part: Any) -> Iterator[tuple[str, Term]]:
     """Yield the elements of a part. Their types keep the model's constants apart from numbers."""
     if isinstance(part, Enum) and not isinstance(part, int | str) and is_constant(part):
-        part = part.value if isinstance(part, Flag) else [*type(part)].index(part)
+        part = part.value if isinstance(part, Flag) else list(type(part)).index(part)
     if numbers.is_number(part):
         if current().in_invariant:
             need(t.within(numbers.use_number(part).term, range(-values.BIAS, 1 << 252)))
@@ -205,7 +207,8 @@ def _iter_hash_elements(part: Any) -> Iterator[tuple[str, Term]]:
     elif hasattr(part.type, "SIZE"):
         raise Unreadable("the hash of a long text")
     else:
-        yield part.type.__name__ * (part.type in {values.Owner, values.Token}), part.term
+        type_name = part.type.__name__ if part.type in {values.Owner, values.Token} else ""
+        yield type_name, part.term
 
 
 @cache
@@ -217,9 +220,10 @@ def _declare_poseidon(types: tuple[str, ...]) -> t.Function:
 
 
 def _hash(*parts: object) -> SymbolicId:
-    types, elements = zip(
-        *(pair for part in parts for pair in _iter_hash_elements(part)), strict=True
-    )
+    typed_elements: list[tuple[str, Term]] = []
+    for part in parts:
+        typed_elements.extend(_iter_hash_elements(part))
+    types, elements = zip(*typed_elements, strict=True)
     if len(elements) >= MAX_INPUTS:
         raise Unreadable("a hash of so many values")
     return SymbolicId(_declare_poseidon(types)(*elements), hashes.Hash)
@@ -234,7 +238,7 @@ def _declare_sha256(sizes: tuple[int, ...]) -> t.Function:
 
 
 def _sha256(*parts: object) -> SymbolicId:
-    sizes = (*(len(part) if type(part) is bytes else 32 for part in parts),)
+    sizes = tuple(len(part) if type(part) is bytes else 32 for part in parts)
     terms = (
         t.integer(int.from_bytes(p)) if type(p) is bytes else id_term(Bytes32, p) for p in parts
     )
@@ -253,9 +257,9 @@ def _model_fixed_point(function: Callable[..., int], kind: NumberKind) -> Callab
 
     def apply(*operands: object, round_up: object = False) -> Num:
         mark_may_reject(f"{function.__name__}()")
-        return Num(
-            unknown(t.bit(truth(round_up)), *(numbers.signed(n).term for n in operands)), kind
-        )
+        rounding = t.bit(truth(round_up))
+        terms = [numbers.signed(operand).term for operand in operands]
+        return Num(unknown(rounding, *terms), kind)
 
     return apply
 
@@ -320,7 +324,7 @@ _ON_CONSTANTS = frozenset(map(id, (range, len, int, bytes, abs, pow, round, math
 
 
 def find_function_model(function: Any, arguments: list[Any]) -> Callable[..., Any] | None:
-    """Return what computes a known function for these arguments, or None."""
+    """Return the model of a known function for these arguments, or None."""
     if id(function) in _ON_CONSTANTS and all(map(is_constant, arguments)):
         return typing.cast(Callable[..., Any], function)
     if id(function) in _OF_NUMBERS:

@@ -1,4 +1,4 @@
-"""The proof. `start` makes the invariants true, and `before` and each action keep them.
+"""Proof by induction: `start` makes the invariants true, and `before` and each action keep them.
 
 An invariant that reads only the state is a *lemma*: it is assumed before each step, but only if it
 is proved itself. Any other invariant is about a step, and must follow from the lemmas.
@@ -69,10 +69,12 @@ class Induction:
         self.model = model
         self.invariants = invariants
         self.effort = effort
-        self.actions = [*actions_of(model.chain.app)]
+        self.actions = list(actions_of(model.chain.app))
         self.state = model.any_state()
-        self.step_paths, self._of_state = cache(self._explore_step), cache(self._build_lemma)
-        self.goal, self._befores = cache(self._build_goal), cache(self._run_before)
+        self.step_paths = cache(self._explore_step)
+        self._of_state = cache(self._build_lemma)
+        self.goal = cache(self._build_goal)
+        self._befores = cache(self._run_before)
         self.unreadable: dict[str, str] = {}
         """The actions that the model cannot read, and so takes to change anything."""
         befores = [state for _, state in self._befores(self.state, HEIGHT)]
@@ -117,7 +119,7 @@ class Induction:
 
     @cached_property
     def _before_compiles(self) -> bool:
-        """If not, a simulation may refuse it for a misuse, such as a `bool` in a `U64`."""
+        """Whether `before` compiles. If not, a simulation may reject it for a type error."""
         try:
             branches.find_execution_paths(self.model.chain.layout, STATE, trial=True)
         except InvalidInput:
@@ -174,12 +176,14 @@ class Induction:
         self, goal: Term, path: SymbolicPath, lemmas: Sequence[Term]
     ) -> ProofFailure | None:
         """Return None if a goal follows from a path's facts and the lemmas."""
-        rules = t.conjuncts(t.and_(*lemmas, *(f for f in path.facts if f not in path.limits)))
+        conditions = [term for term in path.facts if term not in path.limits]
+        rules = t.conjuncts(t.and_(*lemmas, *conditions))
         limits = [term for term in path.facts if term in path.limits]
         goal = t.and_(*(term for term in t.conjuncts(goal) if term not in rules))
         if goal is t.TRUE:
             return None
-        for case in _split_cases(t.not_(goal)) if _find_nonlinear_terms(goal) else [t.not_(goal)]:
+        cases = _split_cases(t.not_(goal)) if _find_nonlinear_terms(goal) else [t.not_(goal)]
+        for case in cases:
             answer = self._refute(case, rules, limits)
             if not answer.is_impossible:
                 reason = GAVE_UP if answer.example is None else FAILS
@@ -187,7 +191,7 @@ class Induction:
         return None
 
     def _refute(self, case: Term, rules: Sequence[Term], limits: Sequence[Term]) -> SolverAnswer:
-        """Try with few facts first: the solver then has fewer products to get lost in."""
+        """Try to refute a case, with few facts first: nonlinear terms slow the solver down."""
         all_facts = (*rules, *limits)
         case_terms = _find_nonlinear_terms(case)
         if t.and_(case, *all_facts) is t.FALSE:
@@ -196,36 +200,35 @@ class Induction:
         def select_relevant_facts(
             facts: Sequence[Term], is_hard: Callable[[Term], bool] = bool
         ) -> Terms:
-            return (
-                *(
-                    each
-                    for each in facts
-                    if not any(map(is_hard, _find_nonlinear_terms(each) - case_terms))
-                ),
-            )
+            relevant = []
+            for fact in facts:
+                extra_terms = _find_nonlinear_terms(fact) - case_terms
+                if not any(map(is_hard, extra_terms)):
+                    relevant.append(fact)
+            return tuple(relevant)
 
-        loose = select_relevant_facts(rules), select_relevant_facts(rules, _is_rounded), (*rules,)
-        tries = [
-            *((each, True) for each in loose),
+        # Each try is (facts, is_loose). Any can refute the case, but only an example that
+        # satisfies all the facts exactly shows that the step fails.
+        tries: list[tuple[Terms, bool]] = [
+            (select_relevant_facts(rules), True),
+            (select_relevant_facts(rules, _is_rounded), True),
+            (tuple(rules), True),
             (select_relevant_facts(all_facts), False),
             (all_facts, False),
         ]
-        tries = (
-            [*dict.fromkeys(tries)]
-            if case_terms or any(map(_find_nonlinear_terms, all_facts))
-            else tries[-1:]
-        )
-        related = (
-            *(
-                each
-                for each in all_facts
-                if not each.depth or _find_table_names(each) <= _find_table_names(case)
-            ),
+        if case_terms or any(map(_find_nonlinear_terms, all_facts)):
+            tries = list(dict.fromkeys(tries))
+        else:
+            tries = tries[-1:]
+        related = tuple(
+            fact
+            for fact in all_facts
+            if not fact.depth or _find_table_names(fact) <= _find_table_names(case)
         )
         if len(tries) == 1 and related != all_facts:
             tries.insert(0, (related, False))
         for seed in range(2 * self.effort):
-            for facts, is_loose in [*tries]:
+            for facts, is_loose in list(tries):
                 if self._unanswered >= MAX_UNANSWERED * self.effort:
                     return SolverAnswer()
                 answer = solver.solve([*facts, case], self.effort, seed, is_loose=is_loose)
@@ -244,20 +247,19 @@ class Induction:
     def _prove_step(self, name: str, action: str) -> ProofFailure | None:
         try:
             step_paths = self.step_paths(action, name in self.state_invariants)
-            results = (
-                self.find_failure(self.goal(name, w), w.path, self.list_assumptions(w))
-                for w in step_paths
-            )
-            failure = next(filter(None, results), None)
+            failure = None
+            for step_path in step_paths:
+                goal = self.goal(name, step_path)
+                failure = self.find_failure(goal, step_path.path, self.list_assumptions(step_path))
+                if failure:
+                    break
         except Unreadable as error:
             failure = ProofFailure(str(error))
         except (OverflowError, RecursionError):
             failure = ProofFailure("its formula is too large")
-        return (
-            ProofFailure(self.unreadable[action])
-            if failure and action in self.unreadable
-            else failure
-        )
+        if failure and action in self.unreadable:
+            return ProofFailure(self.unreadable[action])
+        return failure
 
     def prove(self, on_start: Callable[[str], object] = str) -> dict[str, Outcome]:
         """Try to prove each invariant. `on_start` gets its name before the first attempt."""
@@ -267,7 +269,9 @@ class Induction:
             if name not in outcomes:
                 on_start(name)
             self._unanswered = 0
-            steps = [*[DEPLOY] * (name in self.state_invariants), *self.actions, WAITING]
+            steps = [*self.actions, WAITING]
+            if name in self.state_invariants:
+                steps.insert(0, DEPLOY)
             outcomes[name] = {action: self._prove_step(name, action) for action in steps}
 
         tried = None

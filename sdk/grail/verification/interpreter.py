@@ -70,10 +70,11 @@ def call(function: Any, /, *args: Any, **kwargs: Any) -> Any:
     if function_model := functions.find_function_model(function, [*args, *kwargs.values()]):
         if kwargs.get("key") is not None:
             kwargs["key"] = partial(call, kwargs["key"])
-        args = (partial(call, args[0]), *args[1:]) if function is map else args
+        if function is map:
+            args = (partial(call, args[0]), *args[1:])
         return function_model(*args, **kwargs)
     if function is print:
-        if not kwargs.keys() <= {"sep", "end"} or {*map(type, kwargs.values())} - {str}:
+        if not kwargs.keys() <= {"sep", "end"} or set(map(type, kwargs.values())) - {str}:
             paths.mark_may_reject("this option of print()")
         _build_opaque_string([*args, *kwargs.values()])
         return None
@@ -113,7 +114,7 @@ def call(function: Any, /, *args: Any, **kwargs: Any) -> Any:
 
 
 def _build_opaque_string(parts: Sequence[object]) -> Modelled:
-    """Return a text that shows these values. Nothing can be computed from it."""
+    """Return an opaque value that stands for a string formatted from these values."""
     for part in parts:
         if isinstance(part, Num):
             part.in_doubt = True
@@ -138,9 +139,11 @@ def _build_signature(
         Parameter.VAR_KEYWORD: [args.kwarg],
     }
     kinds = {arg.arg: kind for kind, group in groups.items() for arg in group if arg}
-    return Signature(
-        [Parameter(n, kinds[n], default=defaults.get(n, Parameter.empty)) for n in kinds]
-    )
+    parameters = [
+        Parameter(name, kind, default=defaults.get(name, Parameter.empty))
+        for name, kind in kinds.items()
+    ]
+    return Signature(parameters)
 
 
 @dataclass
@@ -179,11 +182,13 @@ class InterpreterScope:
         function = self.source.function
         if home := self._find_defining_scope(name):
             return home.variables[name]
-        if name in (free := function.__code__.co_freevars):
-            return (function.__closure__ or ())[free.index(name)].cell_contents
-        return (function.__globals__ if name in function.__globals__ else function.__builtins__)[
-            name
-        ]
+        free_names = function.__code__.co_freevars
+        if name in free_names:
+            cells = function.__closure__ or ()
+            return cells[free_names.index(name)].cell_contents
+        if name in function.__globals__:
+            return function.__globals__[name]
+        return function.__builtins__[name]
 
     def _store(self, name: str, value: object) -> None:
         home = self._find_defining_scope(name)
@@ -203,7 +208,8 @@ class InterpreterScope:
         except Refused:
             raise
         except Exception as cause:  # noqa: BLE001 -- it is raised again, as "not decided"
-            error, file = make_unreadable_error(cause), self.source.function.__code__.co_filename
+            error = make_unreadable_error(cause)
+            file = self.source.function.__code__.co_filename
         error.place = error.place or location.place(file, node.lineno)
         raise error
 
@@ -248,10 +254,9 @@ class InterpreterScope:
                 ):
                     _raise_unreadable(hint)
         pairs = zip(tree.args.kwonlyargs, tree.args.kw_defaults, strict=True)
-        defaults = [*map(self.evaluate, tree.args.defaults)]
-        return self.make_function(
-            tree, defaults, {name.arg: self.evaluate(e) for name, e in pairs if e}
-        )
+        defaults = list(map(self.evaluate, tree.args.defaults))
+        keyword_defaults = {name.arg: self.evaluate(default) for name, default in pairs if default}
+        return self.make_function(tree, defaults, keyword_defaults)
 
     def _evaluate_call(self, node: ast.Call) -> Any:
         function = self.evaluate(node.func)
@@ -290,11 +295,8 @@ class InterpreterScope:
                 self.assign(node.target, self.evaluate(expression))
             case ast.AugAssign():
                 read, write = self._make_accessors(node.target)
-                write(
-                    operators.apply_in_place(
-                        _OPERATORS[type(node.op)], read(), self.evaluate(node.value)
-                    )
-                )
+                op = _OPERATORS[type(node.op)]
+                write(operators.apply_in_place(op, read(), self.evaluate(node.value)))
             case ast.Return():
                 return _Jump(ast.Return, node.value and self.evaluate(node.value))
             case ast.Break() | ast.Continue():
@@ -303,7 +305,8 @@ class InterpreterScope:
                 return self.run_block(node.body if self.branch_on(node.test) else node.orelse)
             case ast.For() | ast.While():
                 for _ in self._iterate_loop(node):
-                    if (jump := self.run_block(node.body)) and jump.kind is not ast.Continue:
+                    jump = self.run_block(node.body)
+                    if jump and jump.kind is not ast.Continue:
                         return jump if jump.kind is ast.Return else None
                 return self.run_block(node.orelse)
             case ast.Match():
@@ -353,13 +356,14 @@ class InterpreterScope:
             case ast.MatchOr():
                 return any(self._matches(each, value, names) for each in pattern.patterns)
             case ast.MatchAs():
-                names |= {pattern.name: value} if pattern.name else {}
+                if pattern.name:
+                    names[pattern.name] = value
                 return pattern.pattern is None or self._matches(pattern.pattern, value, names)
             case ast.MatchSequence(parts) if is_sequence(value) or isinstance(
                 value, SymbolicListField
             ):
                 if not any(isinstance(each, ast.MatchStar) for each in parts):
-                    items = [*loops.iter_items(value)]
+                    items = list(loops.iter_items(value))
                     tests = map(partial(self._matches, names=names), parts, items)
                     return len(items) == len(parts) and all(tests)
         _raise_unreadable(pattern)
@@ -371,9 +375,9 @@ class InterpreterScope:
                 return partial(self._load, node.id), partial(self._store, node.id)
             case ast.Attribute():
                 target = self.evaluate(node.value), node.attr
-                return partial(objects.get_attribute, call, *target), partial(
-                    objects.set_attribute, *target
-                )
+                read = partial(objects.get_attribute, call, *target)
+                write = partial(objects.set_attribute, *target)
+                return read, write
             case ast.Subscript():
                 collection = as_container(self.evaluate(node.value))
                 key = self.evaluate(node.slice)
@@ -383,18 +387,18 @@ class InterpreterScope:
     def assign(self, target: ast.expr, value: object) -> None:
         """`target = value`."""
         if not isinstance(target, ast.Tuple | ast.List):
-            self._make_accessors(target.value if isinstance(target, ast.Starred) else target)[1](
-                value
-            )
+            destination = target.value if isinstance(target, ast.Starred) else target
+            _, write = self._make_accessors(destination)
+            write(value)
             return
-        items = [*loops.stream(value)]
+        items = list(loops.stream(value))
         count = len(target.elts)
         stars = [
             index for index, element in enumerate(target.elts) if isinstance(element, ast.Starred)
         ]
         if count == len(items) == 1 and not stars and isinstance(items[0], loops.Spread):
             items = [operators.unpack_only_item(items[0])]
-        items = [*map(loops.require_single, items)]
+        items = list(map(loops.require_single, items))
         if stars and len(items) >= count - 1:
             rest = slice(stars[0], stars[0] + len(items) - count + 1)
             items[rest] = [mark_owned(items[rest])]
@@ -414,7 +418,7 @@ class InterpreterScope:
         return is_true(self.evaluate(node))
 
     def _evaluate_all(self, nodes: Sequence[ast.expr]) -> list[Any]:
-        return [*map(loops.require_single, self._stream(nodes))]
+        return list(map(loops.require_single, self._stream(nodes)))
 
     def _stream(self, nodes: Sequence[ast.expr]) -> Iterator[Any]:
         for node in nodes:
@@ -428,7 +432,8 @@ class InterpreterScope:
             case ast.Constant():
                 return node.value
             case ast.Name() | ast.Attribute() | ast.Subscript():
-                return self._make_accessors(node)[0]()
+                read, _ = self._make_accessors(node)
+                return read()
             case ast.Call():
                 return self._evaluate_call(node)
             case ast.BinOp():
@@ -440,7 +445,9 @@ class InterpreterScope:
                 return operators.apply_unary(_OPERATORS[type(node.op)], self.evaluate(node.operand))
             case ast.BoolOp():
                 for operand in node.values[:-1]:
-                    if is_true(value := self.evaluate(operand)) == isinstance(node.op, ast.Or):
+                    value = self.evaluate(operand)
+                    # `or` stops at the first true operand, `and` at the first false one.
+                    if is_true(value) == isinstance(node.op, ast.Or):
                         return value
                 return self.evaluate(node.values[-1])
             case ast.Compare():
@@ -450,12 +457,14 @@ class InterpreterScope:
                     if not is_true(result):
                         break
                     right = self.evaluate(operand)
-                    left, result = right, _apply_comparison(op, left, right)
+                    result = _apply_comparison(op, left, right)
+                    left = right
                 return result
             case ast.IfExp():
                 return self.evaluate(node.body if self.branch_on(node.test) else node.orelse)
             case ast.NamedExpr():
-                self.assign(node.target, value := self.evaluate(node.value))
+                value = self.evaluate(node.value)
+                self.assign(node.target, value)
                 return value
             case ast.Lambda():
                 return self._define_function(node)
@@ -466,7 +475,7 @@ class InterpreterScope:
                 return build_set(self._evaluate_all(node.elts))
             case ast.Dict() if all(node.keys):
                 pairs = zip(filter(None, node.keys), node.values, strict=True)
-                return build_dict([*map(self._evaluate_all, pairs)])
+                return build_dict(list(map(self._evaluate_all, pairs)))
             case ast.Slice():
                 ends = [
                     operand and self.evaluate(operand)
@@ -479,28 +488,26 @@ class InterpreterScope:
             case ast.ListComp():
                 return loops.collect_stream(self._run_comprehension(node.generators, node.elt))
             case ast.SetComp():
-                return build_set(
-                    map(loops.require_single, self._run_comprehension(node.generators, node.elt))
-                )
+                items = self._run_comprehension(node.generators, node.elt)
+                return build_set(map(loops.require_single, items))
             case ast.DictComp():
                 pair = ast.copy_location(ast.Tuple([node.key, node.value], ast.Load()), node)
-                return build_dict(
-                    map(loops.require_single, self._run_comprehension(node.generators, pair))
-                )
+                items = self._run_comprehension(node.generators, pair)
+                return build_dict(map(loops.require_single, items))
             case ast.JoinedStr():
                 return _build_opaque_string(self._evaluate_all(node.values))
             case ast.FormattedValue():
                 if node.format_spec and self.path.in_invariant:
                     _raise_unreadable(node)
                 return _build_opaque_string(
-                    self._evaluate_all([*filter(None, (node.value, node.format_spec))])
+                    self._evaluate_all(list(filter(None, (node.value, node.format_spec))))
                 )
         _raise_unreadable(node)
 
     def _run_comprehension(
         self, clauses: Sequence[ast.comprehension], item: ast.expr
     ) -> Iterator[Any]:
-        """As in Python, only the first iterable is computed at once."""
+        """Return a comprehension's items lazily. Only its first iterable is evaluated at once."""
         targets = (node for clause in clauses for node in ast.walk(clause.target))
         names = {n.id for n in targets if isinstance(n, ast.Name) and type(n.ctx) is ast.Store}
 

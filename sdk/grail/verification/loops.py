@@ -29,7 +29,7 @@ class Spread:
 
 def new_keys(sorts: Iterable[str]) -> Terms:
     """Return variables that no other loop has."""
-    return (*(t.bound(sort, paths.count_step()) for sort in sorts),)
+    return tuple(t.bound(sort, paths.count_step()) for sort in sorts)
 
 
 def spread(
@@ -37,7 +37,8 @@ def spread(
 ) -> Iterator[Any]:
     """Yield a `Spread` with an item for each key that has the guard."""
     keys = new_keys(sorts)
-    return flat_map(lambda key: [item(key)], [Spread(keys, guard(keys), [(t.TRUE, [keys])])])
+    all_keys = Spread(keys, guard(keys), [(t.TRUE, [keys])])
+    return flat_map(lambda key: [item(key)], [all_keys])
 
 
 def flat_map(function: Callable[[Any], Iterable[Any]], items: Iterable[Any]) -> Iterator[Any]:
@@ -45,10 +46,10 @@ def flat_map(function: Callable[[Any], Iterable[Any]], items: Iterable[Any]) -> 
 
     def run(many: Spread, inner: Sequence[Any]) -> list[Any]:
         path = paths.current()
-        if {*many.keys} & {*path.keys}:
+        if set(many.keys) & set(path.keys):
             raise Unreadable("a loop over a list of unknown length inside a loop over that list")
         path.keys += many.keys
-        return [*flat_map(function, inner)]
+        return list(flat_map(function, inner))
 
     for item in items:
         if not isinstance(item, Spread):
@@ -145,13 +146,13 @@ class Bag(Modelled):
         return has_item(self.stream(), value)
 
     def length(self) -> Num | int:
-        items = [*flat_map(lambda _: [1], self.stream())]
+        items = list(flat_map(lambda _: [1], self.stream()))
         return sum_of(items) if any(isinstance(n, Spread) for n in items) else len(items)
 
 
 def collect_stream(items: Iterable[Any], kind: type = list) -> Any:
     """Return a stream as a list or a tuple, or as a `Bag` if its length is unknown."""
-    elements = [*items]
+    elements = list(items)
     is_open = any(isinstance(item, Spread) for item in elements)
     return Bag(lambda: elements) if is_open else paths.mark_owned(kind(elements))
 
@@ -170,7 +171,8 @@ class Lazy(Modelled):
         paths.check_owned(self)
         reader = object()
         while self._reader in {None, reader}:
-            if (item := next(self._items, reader)) is reader:
+            item = next(self._items, reader)  # `reader` also marks the end
+            if item is reader:
                 return
             if isinstance(item, Spread):  # this reader may stop at any of its items
                 self._reader = reader

@@ -49,7 +49,8 @@ class SymbolicMap(Modelled):
         if len(self._types) > 1 and not (isinstance(key, tuple) and is_sequence(key)):
             self.raise_unsupported("this key")
         current().is_exact = False  # so no proof depends on knowing all refusals of maps
-        return *self._outer, *stored.encode_row(self._types, key if self._types[1:] else [key])
+        parts = key if len(self._types) > 1 else [key]
+        return *self._outer, *stored.encode_row(self._types, parts)
 
     def _put(self, key: Terms, cells: Terms | None) -> None:
         mark_may_reject("a change of a map")
@@ -79,9 +80,8 @@ class SymbolicMap(Modelled):
         row = self._table.row(key)[1:]
         if self._is_tuple:
             kind: Any = declaration.record
-            parts = map(
-                stored.decode_value, declaration.values, stored.split(declaration.values, row)
-            )
+            rows = stored.split(declaration.values, row)
+            parts = map(stored.decode_value, declaration.values, rows)
             return stored.build_record(kind, dict(zip(kind._fields, parts, strict=True)))
         return this_run().references.read(self._locate_entry(key), row)
 
@@ -107,7 +107,10 @@ class SymbolicMap(Modelled):
             self.raise_unsupported("this value as an entry")
 
     def delete(self, key: object) -> None:
-        (self.do_remove if self._is_set else self.do_discard)(key)
+        if self._is_set:
+            self.do_remove(key)
+        else:
+            self.do_discard(key)
 
     def contains(self, value: object) -> Term:
         if value is None and all(len(stored.leaves(each)) == 1 for each in self._types):
@@ -120,8 +123,8 @@ class SymbolicMap(Modelled):
 
     def do_get(self, key: object, default: object = None, /) -> Any:
         has = self.contains(key)
-        of = self._declaration
-        are_numbers = not of.record and issubclass(of.values[0], Number)
+        declaration = self._declaration
+        are_numbers = not declaration.record and issubclass(declaration.values[0], Number)
         if are_numbers and not current().in_invariant and numbers.is_number(default):
             if (
                 type(default) is not int
@@ -147,8 +150,9 @@ class SymbolicMap(Modelled):
         self._put(self._encode_key(key), (t.ONE,))
 
     def do_discard(self, key: object) -> None:
-        this_run().references.forget(self._locate_entry(at := self._encode_key(key)))
-        self._put(at, None if self._declaration.shape.removes else self._table.missing)
+        encoded_key = self._encode_key(key)
+        this_run().references.forget(self._locate_entry(encoded_key))
+        self._put(encoded_key, None if self._declaration.shape.removes else self._table.missing)
 
     def do_remove(self, key: object) -> None:
         need(self.contains(key))
@@ -174,7 +178,7 @@ class SymbolicMap(Modelled):
 
     def _decode_key(self, key: Terms) -> Any:
         rows = stored.split(self._types, key[len(self._outer) :])
-        parts = (*map(stored.decode_value, self._types, rows),)
+        parts = tuple(map(stored.decode_value, self._types, rows))
         return parts if parts[1:] else parts[0]
 
     def stream(self) -> Iterator[Any]:

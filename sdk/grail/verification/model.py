@@ -60,8 +60,8 @@ class Model:
             raise Unreadable("an app that uses other apps, or has an OwnToken")
         if chain.layout.any_token:
             raise Unreadable("an app that takes any token")
-        for each in self.classes:
-            check_ordinary(each)
+        for coin_class in self.classes:
+            check_ordinary(coin_class)
         self.maps: dict[str, Declared] = {each.name: each.of for each in chain.plain.maps}
         hidden = {name for of in self.maps.values() for name in of.fields}
         self.types: list[dict[str, Any]] = [{**each} for each in chain.types]
@@ -84,7 +84,7 @@ class Model:
         """For each invariant, the actions and events that its formulas have named."""
 
     def defaults(self, kind: int) -> dict[str, Terms]:
-        """Return the fields that have a first value."""
+        """Return the terms of the fields that have a default value."""
         plain = self.chain.plain.kinds[kind]
         return {
             name: stored.constant(
@@ -97,19 +97,22 @@ class Model:
     def any_state(self, name: str = "self") -> SymbolicState:
         """Return a state of which nothing is known. Its unknowns begin with this name."""
         tokens = map(t.integer, self.chain.tokens)
-        fields = {
-            field: (next(tokens),)
-            if type_ is Token
-            else stored.make_variables(type_, f"{name}.{field}")
-            for field, type_ in self.types[0].items()
-        }
-        tables = {
-            key: table.with_any_rows(self.classes[key].__name__, fields["opened"][0])
-            if isinstance(key, int)
-            else table.with_any_rows(GOT if key == GOT else f"{name}.{key}")
-            for key, table in self.empty.items()
-        }
-        holds = (*(t.variable(name + each, AMOUNTS) for each in self._holds),)
+        fields: dict[str, Terms] = {}
+        for field, type_ in self.types[0].items():
+            if type_ is Token:
+                fields[field] = (next(tokens),)
+            else:
+                fields[field] = stored.make_variables(type_, f"{name}.{field}")
+        tables: dict[str | int, SymbolicTable] = {}
+        for key, table in self.empty.items():
+            if isinstance(key, int):  # the coins of one class
+                last_serial = fields["opened"][0]
+                tables[key] = table.with_any_rows(self.classes[key].__name__, last_serial)
+            elif key == GOT:
+                tables[key] = table.with_any_rows(GOT)
+            else:
+                tables[key] = table.with_any_rows(f"{name}.{key}")
+        holds = tuple(t.variable(name + each, AMOUNTS) for each in self._holds)
         return SymbolicState(CoinRecord(0, fields, holds), tables)
 
     def undeployed(self, chosen: SymbolicState, height: Term) -> SymbolicState:
@@ -132,7 +135,7 @@ class Model:
         """Branch on the place of a token in `holds`. Refuses a token that the app lacks."""
         if token is SATS:
             return len(self.nothing) - 1
-        places = [*enumerate(self.chain.tokens, 1)]
+        places = list(enumerate(self.chain.tokens, 1))
         if self.chain.layout.holds_own or current().in_invariant:
             places.append((0, self.chain.token))
         for index, candidate in places:
@@ -147,12 +150,11 @@ def _compute_ranges(types: Mapping[str, Any]) -> dict[str, range]:
 
 
 def _build_empty_table(declaration: Declared) -> SymbolicTable:
-    keys = (*(leaf for each in declaration.keys for leaf in stored.leaves(each).values()),)
+    keys = tuple(leaf for each in declaration.keys for leaf in stored.leaves(each).values())
     names = [f".{each.name}" if declaration.record else "" for each in declaration.shape.values]
-    missing = (*map(t.integer, stored.flat(declaration.values, declaration.shape.zeros)),)
-    return SymbolicTable(
-        keys, _compute_ranges(dict(zip(names, declaration.values, strict=True))), missing
-    )
+    missing = tuple(map(t.integer, stored.flat(declaration.values, declaration.shape.zeros)))
+    ranges = _compute_ranges(dict(zip(names, declaration.values, strict=True)))
+    return SymbolicTable(keys, ranges, missing)
 
 
 class ModelRun(NamedTuple):

@@ -75,7 +75,8 @@ _HARMLESS = frozenset(
 
 def check_ordinary(kind: type, *allowed: str) -> None:
     """Raise `Unreadable` if the author has given a class its own meaning for an operator."""
-    allowed += ("__init__", "__new_member__") if issubclass(kind, Enum) else ()
+    if issubclass(kind, Enum):
+        allowed += ("__init__", "__new_member__")
     if issubclass(kind, IntEnum) and any(int.__int__(each) != each._value_ for each in kind):
         raise Unreadable(f"{kind.__name__}, whose members differ from their values")
     for base in (*getmro(kind), *getmro(type(kind))):
@@ -111,7 +112,7 @@ def is_number(value: object) -> bool:
 
 
 def number(value: object) -> Num:
-    """Convert a value, without using it."""
+    """Convert a value to a `Num`. A quotient can still be rounded up afterwards."""
     if isinstance(value, Num):
         return value
     if isinstance(value, Cond):
@@ -131,14 +132,14 @@ def use_number(value: object) -> Num:
 
 
 def check_plain(value: object) -> None:
-    """In an invariant, the SDK's functions return values of a circuit, which only compute."""
+    """Raise `Unreadable` for a circuit value in an invariant, where it supports only arithmetic."""
     is_of_app = isinstance(value, Num) and value.kind is not NumberKind.PLAIN
     if current().in_invariant and (is_of_app or (isinstance(value, Cond) and not value.is_plain)):
         raise Unreadable("this use of a result of where() or the like: use Python's operators")
 
 
 def check_no_bool(*operands: object) -> None:
-    """The SDK's functions, and their results in an invariant, may raise an error for a `bool`."""
+    """Raise `Unreadable` for a `bool` operand in an invariant: SDK functions may reject one."""
     if current().in_invariant and any(isinstance(each, Cond | bool) for each in operands):
         raise Unreadable("a bool as a number of the app: write int(..)")
 
@@ -182,19 +183,15 @@ def _coerce_operands(
 ) -> tuple[Term, Term, NumberKind]:
     if _computes_itself(left) and not current().in_invariant:
         current().is_exact = False
-        if (
-            compares or number(right).kind is NumberKind.PLAIN or fork_path()
-        ):  # a proof covers both readings
+        # The fork makes a proof cover both readings: as Python's int, and as the app's number.
+        if compares or number(right).kind is NumberKind.PLAIN or fork_path():
             return number(left).term, peek_number(right).term, NumberKind.PLAIN
     a = use_number(left)
     b = use_number(right)
-    if a.kind is not NumberKind.PLAIN or b.kind is not NumberKind.PLAIN:
-        check_no_bool(left, right)
-    return (
-        a.term,
-        b.term,
-        NumberKind.PLAIN if a.kind is b.kind is NumberKind.PLAIN else _infer_result_kind(a, b),
-    )
+    if a.kind is NumberKind.PLAIN and b.kind is NumberKind.PLAIN:
+        return a.term, b.term, NumberKind.PLAIN
+    check_no_bool(left, right)
+    return a.term, b.term, _infer_result_kind(a, b)
 
 
 def _check_overflow(term: Term, kind: NumberKind) -> Num:
@@ -212,7 +209,8 @@ def _ceil_div(a: Term, b: Term) -> Term:
 def _quotient(a: Term, b: Term, kind: NumberKind) -> Num:
     result = _check_overflow(t.div(a, b), kind)
     if kind is not NumberKind.SIGNED:
-        result.up, result.in_doubt = _ceil_div(a, b), kind is NumberKind.PLAIN
+        result.up = _ceil_div(a, b)
+        result.in_doubt = kind is NumberKind.PLAIN
     return result
 
 
@@ -226,7 +224,8 @@ _AND = t.Function("&", facts=_and_facts, compute=operator.and_)
 
 def _bitwise_and(a: Term, b: Term) -> Term:
     """Return `a & b`. It is exact if one side is a constant."""
-    a, b = (b, a) if a.op == "int" else (a, b)
+    if a.op == "int":
+        a, b = b, a
     if b.op != "int":
         return _AND(a, b)
     if b.data < 0:
@@ -256,11 +255,9 @@ def apply_arithmetic(op: str, left: object, right: object) -> Num:
             raise Unreadable("an exponent or a shift that is no small constant")
         if op == "pow":
             return number(powers.raise_to_power(number(left), right))
-        return (
-            number(left) * (1 << right)
-            if op == "lshift"
-            else use_number(number(left) // (1 << right))
-        )
+        if op == "lshift":
+            return number(left) * (1 << right)
+        return use_number(number(left) // (1 << right))
     a, b, kind = _coerce_operands(left, right)
     if op in {"floordiv", "mod"}:
         need(t.not_(t.equal(b, t.ZERO)))
@@ -280,7 +277,9 @@ def apply_arithmetic(op: str, left: object, right: object) -> Num:
 def apply_comparison(op: str, left: object, right: object) -> Cond:
     """Apply the comparison of this name in the module `operator`."""
     a, b, kind = _coerce_operands(left, right, compares=True)
-    a, b = (b, a) if op in {"ge", "lt"} else (a, b)
+    # Terms have only `==` and `<=`. The other comparisons swap the sides, negate, or do both.
+    if op in {"ge", "lt"}:
+        a, b = b, a
     test = t.equal(a, b) if op in {"eq", "ne"} else t.at_most(a, b)
     is_of_app = any(isinstance(each, Cond) and not each.is_plain for each in (left, right))
     is_plain = kind is NumberKind.PLAIN and not is_of_app
@@ -289,18 +288,14 @@ def apply_comparison(op: str, left: object, right: object) -> Cond:
 
 def negate(value: object) -> Num:
     """Return `-value`."""
-    return (
-        Num(
-            t.ZERO,
-            NumberKind.PLAIN if number(value).kind is NumberKind.PLAIN else NumberKind.SIGNED,
-        )
-        - value
-    )
+    kind = NumberKind.PLAIN if number(value).kind is NumberKind.PLAIN else NumberKind.SIGNED
+    return Num(t.ZERO, kind) - value
 
 
 def absolute(value: object, /) -> Num:
     """Return `abs(value)`."""
-    if (a := use_number(value)).kind is NumberKind.UNSIGNED:
+    a = use_number(value)
+    if a.kind is NumberKind.UNSIGNED:
         raise Unreadable("abs() of an unsigned number")
     return _check_overflow(t.choice(t.less(a.term, t.ZERO), t.neg(a.term), a.term), a.kind)
 
@@ -312,7 +307,8 @@ def signed(value: object, /) -> Num:
 
 def unsigned(value: object) -> Num:
     """Refuse a negative number. A quotient stays unused."""
-    if (a := number(value)).kind is NumberKind.UNSIGNED:
+    a = number(value)
+    if a.kind is NumberKind.UNSIGNED:
         return a
     need(t.at_most(t.ZERO, a.term))
     return Num(_check_overflow(a.term, NumberKind.UNSIGNED).term, up=a.up, in_doubt=a.in_doubt)
@@ -320,7 +316,8 @@ def unsigned(value: object) -> Num:
 
 def rounded_up(value: object) -> Num:
     """Round a quotient up, unless it is used already."""
-    if (a := unsigned(value)).up is not None:
+    a = unsigned(value)
+    if a.up is not None:
         if a.in_doubt:
             raise Unreadable("whether this quotient is rounded up: write ceil_div(a, b)")
         a.term = a.up
@@ -333,7 +330,11 @@ def fit_to_range(allowed: range, value: object, /) -> Num:
     """Convert a number to the type of a field, or refuse it."""
     a = use_number(value)
     if a.kind is not NumberKind.UNSIGNED:
-        (need_limit if allowed.start else need)(t.at_most(t.integer(allowed.start), a.term))
+        lower_bound = t.at_most(t.integer(allowed.start), a.term)
+        if allowed.start:  # a signed type, whose minimum only excludes an overflow
+            need_limit(lower_bound)
+        else:
+            need(lower_bound)
     need_limit(t.less(a.term, t.integer(allowed.stop)))
     return Num(a.term, NumberKind.SIGNED if allowed.start else NumberKind.UNSIGNED)
 
@@ -347,12 +348,12 @@ def where(test: Term, if_true: object, if_false: object) -> Num:
 
 def mul_div(a: object, b: object, c: object, *, round_up: bool) -> Num:
     """See `grail.mul_div`. The result may have more than 64 bits."""
-    x, y, z = operands = use_number(a), use_number(b), use_number(c)
-    kind = _infer_result_kind(*operands)
-    product = t.mul(x.term, y.term)
-    need(t.not_(t.equal(z.term, t.ZERO)))
-    return (
-        _check_overflow(_ceil_div(product, z.term), kind)
-        if round_up
-        else _quotient(product, z.term, kind)
-    )
+    left = use_number(a)
+    right = use_number(b)
+    divisor = use_number(c)
+    kind = _infer_result_kind(left, right, divisor)
+    product = t.mul(left.term, right.term)
+    need(t.not_(t.equal(divisor.term, t.ZERO)))
+    if round_up:
+        return _check_overflow(_ceil_div(product, divisor.term), kind)
+    return _quotient(product, divisor.term, kind)

@@ -61,11 +61,14 @@ def _is_sdk_class(base: type) -> bool:
 
 
 def _lookup(bases: Sequence[type], name: str) -> tuple[type, Any]:
-    return next(((b, vars(b)[name]) for b in bases if name in vars(b)), (object, _ABSENT))
+    for base in bases:
+        if name in vars(base):
+            return base, vars(base)[name]
+    return object, _ABSENT
 
 
 def _bind_member(call: Caller, member: Any, name: str, instance: object, kind: type) -> Any:
-    """Return a class's member as an instance has it; or for None, as the class has it."""
+    """Bind a class member to an instance, or to the class if `instance` is None."""
     if type(member) is staticmethod:
         return Builtin(partial(call, member.__func__))
     if type(member) is classmethod:
@@ -91,10 +94,11 @@ def _call_from_invariant(call: Caller, /, *args: object, **kwargs: object) -> An
 
 
 def _flatten_values(*roots: Any) -> list[Any]:
-    values = [*roots]
+    values = list(roots)
     for value in values:
         count_step()
-        values += value if is_sequence(value) else ()
+        if is_sequence(value):
+            values += value  # the loop visits these too
     return values
 
 
@@ -207,10 +211,12 @@ def construct(call: Caller, kind: Any, /, *args: Any, **kwargs: Any) -> Any:
         raise Unreadable(f"{kind.__name__}()")
     signature = inspect.signature(kind)
     fields = dataclasses.fields(kind)
-    if {*signature.parameters} != {field.name for field in fields}:
+    if set(signature.parameters) != {field.name for field in fields}:
         raise Unreadable(f"{kind.__name__}(), whose parameters are not its fields")
     parts = signature.bind(*args, **kwargs).arguments
-    for field in (field for field in fields if field.name not in parts):
+    for field in fields:
+        if field.name in parts:
+            continue
         has_factory = is_missing(field.default)
         parts[field.name] = call(field.default_factory) if has_factory else field.default
     record = mark_owned(stored.build_record(kind, parts))

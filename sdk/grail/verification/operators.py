@@ -116,11 +116,10 @@ def is_same(a: object, b: object) -> bool:
 
 
 def contains(collection: Any, part: Any) -> Term:
-    """Return `part in whole`."""
+    """Return `part in collection`."""
     if isinstance(collection, str | Flag) and is_constant(collection) and is_constant(part):
-        if isinstance(part, ActionName) and isinstance(
-            collection, str
-        ):  # `in ("buy")` lacks a comma
+        if isinstance(part, ActionName) and isinstance(collection, str):
+            # Without its comma, `in ("buy")` searches a string.
             part.used.actions.update(re.findall(r"\w+", collection))
         return t.boolean(part in collection)
     return as_container(collection).contains(part)
@@ -136,8 +135,10 @@ def unpack_only_item(spread: loops.Spread) -> Any:
         names = dict(zip(spread.keys, key, strict=True))
         record = coin.record()
         need(t.substitute(t.and_(spread.guard, test), names))
-        fields = {n: (*(t.substitute(e, names) for e in row),) for n, row in record.fields.items()}
-        holds = (*(t.substitute(each, names) for each in record.holds),)
+        fields: dict[str, t.Terms] = {}
+        for name, row in record.fields.items():
+            fields[name] = tuple(t.substitute(term, names) for term in row)
+        holds = tuple(t.substitute(each, names) for each in record.holds)
         return SymbolicCoin(record._replace(fields=fields, holds=holds), coin.height)
     return loops.require_single(spread)
 

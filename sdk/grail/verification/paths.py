@@ -11,8 +11,10 @@ from grail.verification.smt.terms import Term, Terms
 
 T = TypeVar("T")
 
-MAX_PATHS, MAX_BRANCHES, MAX_STEPS = 1_000, 200, 300_000
-"""Limits for one method: its paths, the branches on one path, and the expressions on all."""
+# Limits for one method.
+MAX_PATHS = 1_000
+MAX_BRANCHES = 200  # on one path
+MAX_STEPS = 300_000  # expressions, on all paths together
 
 
 class Unreadable(Exception):
@@ -33,7 +35,7 @@ class Raised(Refused):
 
 
 class SymbolicPath:
-    """One run. It happens for just the values that satisfy its `facts`.
+    """One execution path, taken by exactly the values that satisfy its `facts`.
 
     - `limits`: those of the facts that only exclude an overflow.
     - `is_exact`: false if the app may also refuse for a reason that the facts lack.
@@ -50,7 +52,7 @@ class SymbolicPath:
         self.in_invariant = in_invariant
         self.facts: list[Term] = []
         self.limits: set[Term] = set()
-        self.known: set[Term] = {*outer.known} if outer else {t.TRUE}
+        self.known: set[Term] = set(outer.known) if outer else {t.TRUE}
         self.keys: Terms = outer.keys if outer else ()
         self.top: SymbolicPath = outer.top if outer else self
         self.doubled: frozenset[type] = outer.doubled if outer else frozenset()
@@ -76,14 +78,17 @@ def explore(
         path = SymbolicPath(
             choices, outer, in_invariant=outer.in_invariant if outer else in_invariant
         )
-        path.steps, token = steps, _running.set(path)
+        path.steps = steps
+        token = _running.set(path)
         try:
             results.append((path, run()))
         except Refused:
             pass
         finally:
             _running.reset(token)
-            path.is_running, steps = False, path.steps
+            path.is_running = False
+            steps = path.steps
+        # Backtrack: the next run flips the last branch whose false side is unexplored.
         while choices and not choices[-1]:
             choices.pop()
         if not choices:
@@ -123,7 +128,7 @@ def decide(test: Term) -> bool:
 
 
 def need(fact: Term) -> None:
-    """Refuse unless a condition holds."""
+    """Add a condition to the path. Raises `Refused` if it is known to be false."""
     path = current()
     if t.not_(fact) in path.known:
         raise Refused
@@ -174,8 +179,9 @@ def any_of(paths: Sequence[Sequence[Term]]) -> Term:
         if len(facts) == common:
             return t.and_(*facts)
         groups.setdefault(facts[common], []).append(facts[common + 1 :])
-    tests = [*groups]
-    rests = [*map(any_of, groups.values())]
+    tests = list(groups)
+    rests = list(map(any_of, groups.values()))
     if len(tests) == 2 and tests[0] is t.not_(tests[1]):
         return t.and_(*paths[0][:common], t.choice(tests[0], *rests))
-    return t.and_(*(paths[0][:common] if paths else ()), t.or_(*map(t.and_, tests, rests)))
+    shared_facts = paths[0][:common] if paths else ()
+    return t.and_(*shared_facts, t.or_(*map(t.and_, tests, rests)))

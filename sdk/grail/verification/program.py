@@ -101,31 +101,33 @@ class _ProgramWriter:
         if type_ is values.Token:
             return "app.token" if number == chain.token else self.token(number)
         if type_ is values.OracleKey:
-            is_one = any(Price in each.types.values() for each in chain.plain.methods.values())
-            return self._define(f"oracle{number % 100}", f"grail.Oracle{'Group' * (not is_one)}()")
+            takes_price = any(
+                Price in method.types.values() for method in chain.plain.methods.values()
+            )
+            constructor = "grail.Oracle()" if takes_price else "grail.OracleGroup()"
+            return self._define(f"oracle{number % 100}", constructor)
         if type_ is PublicKey:
             return f"{self._signer(number)}.public_key({self._format_class(chain.app)})"
         if issubclass(type_, Packed):
             return self._format_record(
-                type_.RECORD, [*type_.PARTS.items()], type_.ABI.numbers(number)
+                type_.RECORD, list(type_.PARTS.items()), type_.ABI.numbers(number)
             )
         decoded = chain.shown(type_, number)
         if issubclass(type_, Choice):
             has_name = decoded.name in type_.ENUM.__members__
-            return self._format_class(type_.ENUM) + (
-                f".{decoded.name}" if has_name else f"({number})"
-            )
+            enum_name = self._format_class(type_.ENUM)
+            return f"{enum_name}.{decoded.name}" if has_name else f"{enum_name}({number})"
         is_literal = issubclass(type_, values.Text | values.Condition | Bytes32)
         return repr(decoded) if is_literal else f"{int(decoded):_}"
 
     def _format_record(
         self, kind: Any, parts: Sequence[tuple[str, Any]], numbers: Sequence[int]
     ) -> str:
-        if kind is None:
+        if kind is None:  # an `X | None`, stored as a presence flag and a value
             return self.format_value(parts[1][1], numbers[1]) if numbers[0] else "None"
         fields = (
-            f"{n}={self.format_value(t, number)}"
-            for (n, t), number in zip(parts, numbers, strict=True)
+            f"{name}={self.format_value(type_, number)}"
+            for (name, type_), number in zip(parts, numbers, strict=True)
         )
         return f"{self._format_class(kind)}({', '.join(fields)})"
 
@@ -149,11 +151,12 @@ class _ProgramWriter:
         match parameter:
             case arguments.ListParameter():
                 starts = range(1, len(numbers), len(hint.parts))[: len(argument)]
-                return f"[{', '.join(self._format_row(hint.parts, numbers[start:]) for start in starts)}]"
+                items = (self._format_row(hint.parts, numbers[start:]) for start in starts)
+                return f"[{', '.join(items)}]"
             case arguments.PriceParameter():
                 return f"{self.format_value(types[2], numbers[2])}.sign(app, {numbers[0]:_})"
             case arguments.MessageParameter():
-                fields = [*zip(hint.shape.names, hint.parts, strict=True)]
+                fields = list(zip(hint.shape.names, hint.parts, strict=True))
                 message = self._format_record(hint.record, fields, numbers[:-1])
                 return f"{self._signer(numbers[-1])}.sign(app, {message})"
             case arguments.SecretParameter():
@@ -170,21 +173,16 @@ class _ProgramWriter:
     def format_calls(self, first: Deed, *others: Deed) -> Iterator[str]:
         chain = self.chain
         deploy_args = dict[str, Any](first.given)
-        types = {name: type_ for name, type_ in chain.types[0].items() if name in deploy_args}
-        types = {n: type_ for n, type_ in types.items() if n not in chain.plain.kinds[0].defaults}
-        fields = {
-            n: self.format_value(type_, chain.stored(type_, deploy_args[n]))
-            for n, type_ in types.items()
-        }
+        fields: dict[str, str] = {}
+        for name, type_ in chain.types[0].items():
+            if name in deploy_args and name not in chain.plain.kinds[0].defaults:
+                fields[name] = self.format_value(type_, chain.stored(type_, deploy_args[name]))
         for name, list_field in several_of(chain.app).items():
-            if list_field.names and fields.keys() >= {*list_field.names}:
+            if list_field.names and fields.keys() >= set(list_field.names):
                 fields[name] = f"[{', '.join(map(fields.pop, list_field.names))}]"
         for name, declaration in maps_of(chain.app).items():
-            fields |= (
-                {name: self._format_entries(declaration, deploy_args[name].content)}
-                if declaration.is_given
-                else {}
-            )
+            if declaration.is_given:
+                fields[name] = self._format_entries(declaration, deploy_args[name].content)
         app = f"{self._format_class(chain.app)}({', '.join(map('='.join, fields.items()))})"
         yield f"net.mine_to({chain.first_block:_})"
         deployed = ", ".join([app, *self._format_arguments(first)])
@@ -201,11 +199,10 @@ class _ProgramWriter:
         needs = dict[tuple[int, int], int]()
         for step in steps:
             state = self.chain.act(step, state).state
-            for owner, (_, *got) in state.got.items():
-                needs |= {
-                    (owner, index): max(needs.get((owner, index), 0), -n)
-                    for index, n in enumerate(got)
-                }
+            for owner, (_, *received) in state.got.items():
+                for index, amount in enumerate(received):
+                    # A wallet needs the most that it has paid, net, after any step.
+                    needs[owner, index] = max(needs.get((owner, index), 0), -amount)
         for (owner, index), units in needs.items():
             if index < len(self.chain.tokens) and units:
                 token = self.token(self.chain.tokens[index])
@@ -217,6 +214,6 @@ class _ProgramWriter:
 def build_counterexample(chain: Chain, steps: Sequence[Deed]) -> Story:
     """Return the program of calls that plain Python allows. Raises `Unreadable`."""
     writer = _ProgramWriter(chain)
-    calls = [*writer.format_calls(*steps)]
-    funding = [*writer.format_funding(steps)]
+    calls = list(writer.format_calls(*steps))
+    funding = list(writer.format_funding(steps))
     return Story((*writer.setup, *funding, *calls), writer.classes)

@@ -1,4 +1,4 @@
-"""What code can reach without the model running it. There a simulation may differ from a circuit.
+"""Analyzes code that the model does not run, where a simulation may differ from a circuit.
 
 - A simulation runs prints, and a circuit skips them. So a print must change nothing.
 - A simulation runs a copy of the class, but does not copy all that it uses, such as a `Flag`.
@@ -44,7 +44,7 @@ def _is_user_class(kind: type) -> bool:
 
 
 def _iter_referents(value: Any) -> Iterator[Any]:
-    """Yield what a value has, apart from the members of a class or a module."""
+    """Yield the objects that a value refers to, except the members of a class or a module."""
     if isinstance(value, FunctionType):
         yield from (value.__defaults__, value.__kwdefaults__)
         if is_user_function(value):
@@ -85,10 +85,11 @@ def _iter_members(holder: Any, names: set[str]) -> Iterator[Any]:
 def _iter_reachable(roots: Iterable[Any], attributes: Iterable[str] = ()) -> Iterator[Any]:
     """Yield each value that code can get from the roots, by attributes that it names."""
     seen = dict[int, Any]()
-    waiting = [*roots]
-    names = {*attributes}
+    waiting = list(roots)
+    names = set(attributes)
     while waiting:
-        if id(value := waiting.pop()) not in seen:
+        value = waiting.pop()
+        if id(value) not in seen:
             seen[id(value)] = value
             yield value
             waiting += _iter_referents(value)
@@ -99,15 +100,15 @@ def _iter_reachable(roots: Iterable[Any], attributes: Iterable[str] = ()) -> Ite
                 names.add(value)
         if not waiting:
             holders = (each for each in seen.values() if isinstance(each, type | ModuleType))
-            waiting = [
-                m for each in holders for m in _iter_members(each, names) if id(m) not in seen
-            ]
+            for holder in holders:
+                members = _iter_members(holder, names)
+                waiting.extend(member for member in members if id(member) not in seen)
 
 
 def list_app_classes(app: PlainApp) -> list[Any]:
     """Return the classes of an app's coins, records and enums."""
     forms = (getattr(each, "RECORD", getattr(each, "ENUM", None)) for each in app.layout.forms)
-    return [*filter(None, (*app.layout.classes, *forms, *(each.of.record for each in app.maps)))]
+    return list(filter(None, (*app.layout.classes, *forms, *(each.of.record for each in app.maps))))
 
 
 def doubled(app: PlainApp) -> frozenset[type]:
@@ -116,12 +117,14 @@ def doubled(app: PlainApp) -> frozenset[type]:
     reached = _iter_reachable(
         map(copy_of, list_app_classes(app)), {*app.methods, *source.APP_HOOKS}
     )
-    return frozenset(e for e in reached if isinstance(e, type) and copy_of(e) is not e)
+    return frozenset(
+        value for value in reached if isinstance(value, type) and copy_of(value) is not value
+    )
 
 
 def _may_change(tree: ast.AST) -> bool:
     """Return whether code may change a value that it has not made."""
-    nodes = [*ast.walk(tree)]
+    nodes = list(ast.walk(tree))
     counters = {n.target for n in nodes if isinstance(n, ast.AugAssign)}
     constants = (n for n in nodes if isinstance(n, ast.Assign) and type(n.value) is ast.Constant)
     scalars = {*counters, *(target for each in constants for target in each.targets)}
@@ -151,7 +154,8 @@ def check_print(
         if isinstance(value, Lazy | Bag | Builtin | Iterator):
             return value is sys.stdout or value is sys.stderr
         if isinstance(value, FunctionType) and is_user_function(value):
-            return (tree := source.parse_function(value)) is not None and not _may_change(tree)
+            tree = source.parse_function(value)
+            return tree is not None and not _may_change(tree)
         if isinstance(value, type) and (_is_user_class(value) or issubclass(value, Exception)):
             return True
         if not callable(value) or isinstance(value, staticmethod | partial) or is_known(value):

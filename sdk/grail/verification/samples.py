@@ -36,11 +36,11 @@ _OPERATORS: Mapping[str, Callable[..., int]] = {
 
 
 class Differs(Exception):
-    """The model does not do what plain Python does. This is a fault of the SDK."""
+    """The model disagrees with concrete execution, which is a bug in the SDK."""
 
 
 class TermEvaluator:
-    """Values for the unknowns. The default is 0. Loops run over the `keys` of each sort."""
+    """Evaluates terms. Unassigned variables are 0; loops run over the `keys` of each sort."""
 
     def __init__(self) -> None:
         self.known: dict[Term, int] = {}
@@ -60,7 +60,7 @@ class TermEvaluator:
             elif term.op in {"int", "bool", "variable"}:
                 into[term] = 0 if term.op == "variable" else term.data
             else:
-                args = (*((inner if each.free else known)[each] for each in term.args),)
+                args = tuple((inner if each.free else known)[each] for each in term.args)
                 compute = _OPERATORS.get(term.op) or term.data.compute
                 into[term] = compute(*args) if compute else self.columns[term.data][args]
             if not term.low <= into[term] <= term.high:
@@ -90,10 +90,9 @@ def _flatten_tables(model: Model, state: plain.State) -> dict[str | int, dict[Ro
     tables: dict[str | int, dict[Row, Row]] = {name: {} for name in model.empty}
     for (name, declaration), content in zip(model.maps.items(), state.maps, strict=True):
         for key, row in content.items():
-            tables[name][*stored.flat(declaration.keys, key),] = (
-                1,
-                *stored.flat(declaration.values, row),
-            )
+            cells = (1, *stored.flat(declaration.values, row))  # 1 marks the key as present
+            flat_key = tuple(stored.flat(declaration.keys, key))
+            tables[name][flat_key] = cells
     for coin in state.coins:
         tables[coin.kind][model.chain.serial(coin),] = 1, *_flatten_coin(model, coin)
     tables[GOT] = {(int(owner),): (1, *got) for owner, got in state.got.items()}
@@ -103,7 +102,7 @@ def _flatten_tables(model: Model, state: plain.State) -> dict[str | int, dict[Ro
 def build_evaluator(
     proof: Induction, was: plain.State, step: plain.Deed, *later: plain.State
 ) -> TermEvaluator:
-    """Return the unknowns of a real step. Loops also know the keys of the `later` states."""
+    """Return an evaluator for a concrete step. Loops also cover the keys of `later` states."""
     model = proof.model
     values = TermEvaluator()
     values.assign(proof.state.pool.cells, _flatten_coin(model, was.pool))
@@ -111,16 +110,15 @@ def build_evaluator(
     for state in (*later, was):
         for name, rows in _flatten_tables(model, state).items():
             table = proof.state.tables[name]
-            for sort, number in (
-                pair for key in rows for pair in zip(table.sorts, key, strict=True)
-            ):
-                values.keys[sort].add(number)
+            for key in rows:
+                for sort, number in zip(table.sorts, key, strict=True):
+                    values.keys[sort].add(number)
             for index, missing in enumerate((t.ZERO, *table.missing)):
                 cells = {key: row[index] for key, row in rows.items()}
                 values.columns[table.columns[index]] = defaultdict(missing.data.__int__, cells)
-    for name, parameter in (
-        build_parameters(model.chain, step.action).items() if step.action else ()
-    ):
+    if not step.action:
+        return values
+    for name, parameter in build_parameters(model.chain, step.action).items():
         numbers = stored.flat(parameter.types, parameter.to_numbers(step.given[name], was.height))
         values.assign((term for row in parameter.make_variables(name) for term in row), numbers)
     return values
@@ -129,15 +127,17 @@ def build_evaluator(
 def _matches_state(
     model: Model, values: TermEvaluator, state: SymbolicState, real: plain.State
 ) -> bool:
-    if (*map(values, state.pool.cells),) != _flatten_coin(model, real.pool):
+    if tuple(map(values, state.pool.cells)) != _flatten_coin(model, real.pool):
         return False
     for name, rows in _flatten_tables(model, real).items():
         table = state.tables[name]
         columns = [values.columns[each] for each in table.columns]
-        keys = [key for key, there in columns[0].items() if there] if columns else []
-        own = {key: (*(each[key] for each in columns),) for key in keys}
-        own |= {(*map(values, key),): (*map(values, row),) for key, row in table.writes}
-        if {key: row for key, row in own.items() if row[0]} != rows:
+        keys = [key for key, is_present in columns[0].items() if is_present] if columns else []
+        model_rows = {key: tuple(column[key] for column in columns) for key in keys}
+        for key_terms, row_terms in table.writes:
+            written_key = tuple(map(values, key_terms))
+            model_rows[written_key] = tuple(map(values, row_terms))
+        if {key: row for key, row in model_rows.items() if row[0]} != rows:
             return False
     return True
 

@@ -42,8 +42,8 @@ def range_of(leaf: Any) -> range:
 
 
 def make_variables(type_: Any, name: str) -> Terms:
-    """Return any value of a type."""
-    return (*(t.variable(path, range_of(leaf)) for path, leaf in leaves(type_, name).items()),)
+    """Return the solver variables that stand for an arbitrary value of a type."""
+    return tuple(t.variable(path, range_of(leaf)) for path, leaf in leaves(type_, name).items())
 
 
 def flat(types: Iterable[Any], stored: Iterable[int]) -> Iterator[int]:
@@ -65,13 +65,13 @@ def unflatten(type_: Any, row: Iterator[int]) -> int:
 
 def constant(type_: Any, stored: int) -> Terms:
     """Return the terms for a number that a chain stores."""
-    return (*map(t.integer, flat([type_], [stored])),)
+    return tuple(map(t.integer, flat([type_], [stored])))
 
 
 def split(types: Iterable[Any], row: Iterable[Term]) -> list[Terms]:
     """Return the terms of each value in a row."""
     rest = iter(row)
-    return [(*(next(rest) for _ in leaves(each)),) for each in types]
+    return [tuple(next(rest) for _ in leaves(each)) for each in types]
 
 
 def build_record(kind: Any, parts: dict[str, Any]) -> Any:
@@ -92,7 +92,7 @@ def decode_value(type_: Any, row: Terms) -> Any:
     first = row[0]
     is_plain = current().in_invariant
     if issubclass(type_, Packed):
-        types = [*type_.PARTS.values()]
+        types = list(type_.PARTS.values())
         if type_.RECORD is None:
             return decode_value(types[1], row[1:]) if decide(t.equal(first, t.ONE)) else None
         parts = map(decode_value, types, split(types, row))
@@ -135,7 +135,10 @@ def encode_value(type_: Any, value: Any) -> Terms:
 
 def encode_row(types: Iterable[Any], parts: Iterable[Any]) -> Terms:
     """Return what is stored for several values."""
-    return (*(term for pair in zip(types, parts, strict=True) for term in encode_value(*pair)),)
+    row: list[Term] = []
+    for type_, part in zip(types, parts, strict=True):
+        row.extend(encode_value(type_, part))
+    return tuple(row)
 
 
 @dataclass(frozen=True, eq=False)
@@ -154,13 +157,13 @@ class SymbolicTable:
     @property
     def sorts(self) -> tuple[str, ...]:
         """The names of the types of a key's terms."""
-        return (*(get_stored_type_name(each) for each in self.keys),)
+        return tuple(get_stored_type_name(each) for each in self.keys)
 
     def with_any_rows(self, name: str, last_serial: Term | None = None) -> SymbolicTable:
         """Return a table like this, with unknown rows."""
 
         def of_key(there: Term, *key: Term) -> Term:
-            fits = [*map(t.within, key, map(range_of, self.keys))]
+            fits = list(map(t.within, key, map(range_of, self.keys)))
             if last_serial is not None:
                 fits = [t.less(t.ZERO, key[0]), t.at_most(key[0], last_serial)]
             return t.implies(t.equal(there, t.ONE), t.and_(*fits))
@@ -177,9 +180,10 @@ class SymbolicTable:
 
     def row(self, key: Terms) -> Terms:
         """Return the row of a key."""
-        row = (*(column(*key) for column in self.columns),) or (t.ZERO, *self.missing)
-        for written_key, new in self.writes:
-            row = (*map(partial(t.choice, t.rows_equal(written_key, key)), new, row),)
+        row = tuple(column(*key) for column in self.columns) or (t.ZERO, *self.missing)
+        for written_key, written_row in self.writes:
+            is_same_key = t.rows_equal(written_key, key)
+            row = tuple(map(partial(t.choice, is_same_key), written_row, row))
         return row
 
     def has(self, key: Terms) -> Term:
@@ -189,7 +193,8 @@ class SymbolicTable:
     def put(self, key: Terms, cells: Sequence[Term] | None) -> SymbolicTable:
         """Return the table with a new row; or for None, without the key."""
         row = (t.ZERO, *self.missing) if cells is None else (t.ONE, *cells)
-        return replace(self, writes=(*(w for w in self.writes if w[0] != key), (key, row)))
+        other_writes = [write for write in self.writes if write[0] != key]
+        return replace(self, writes=(*other_writes, (key, row)))
 
 
 class StorageSlot(NamedTuple):
@@ -202,7 +207,7 @@ class StorageSlot(NamedTuple):
 
 
 class RecordReferences:
-    """The dataclasses that a call has read or stored. A change reaches their places."""
+    """Tracks the dataclasses that a call has read or stored, to write changes back to storage."""
 
     def __init__(self) -> None:
         self._places: list[tuple[StorageSlot, Any]] = []
@@ -245,9 +250,8 @@ class RecordReferences:
             check_owned(value)
             self.is_shared |= any(each is value for _, each in self._places)
             for name, type_ in form.PARTS.items():
-                object.__setattr__(
-                    value, name, decode_value(type_, encode_value(type_, getattr(value, name)))
-                )
+                row = encode_value(type_, getattr(value, name))
+                object.__setattr__(value, name, decode_value(type_, row))
             self._keep(place, value)
 
     def change(self, record: object, name: str, value: object) -> None:
@@ -256,5 +260,6 @@ class RecordReferences:
         if form := self._forms.get(id(record)):
             value = decode_value(form.PARTS[name], encode_value(form.PARTS[name], value))
         object.__setattr__(record, name, value)
-        for place in (place for place, each in self._places if each is record):
-            place.write(encode_value(place.type, record))
+        for place, stored_record in self._places:
+            if stored_record is record:
+                place.write(encode_value(place.type, record))

@@ -37,11 +37,15 @@ from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.steps import SymbolicStep, translate_invariant
 
-MAX_QUERIES, HARD = 150, 15
-"""The queries for one invariant with an effort of 1. One without an answer counts as `HARD`."""
+MAX_QUERIES = 150
+"""The budget of solver queries for one invariant, with an effort of 1."""
 
-MAX_SATS, MAX_UNITS = 10**14, 1 << 62
-"""What one user may have paid in a story, so that the wallets of a simulation can pay it."""
+HARD = 15
+"""The cost, in queries, of one that the solver does not refute."""
+
+# The most that one user may pay in a counterexample, so that a simulation's wallets can pay it.
+MAX_SATS = 10**14
+MAX_UNITS = 1 << 62
 
 
 def build_plain_step(chain: Chain, was: State, step: Deed, outcome: Done) -> invariant.Step:
@@ -60,7 +64,8 @@ def find_violation(
     try:
         outcome = chain.act(steps[0], None)
         for step in steps[1:]:
-            was, outcome = outcome.state, chain.act(step, outcome.state)
+            was = outcome.state
+            outcome = chain.act(step, was)
     except Refusal:
         return None
     return rule.broken(build_plain_step(chain, was, steps[-1], outcome))
@@ -74,7 +79,8 @@ def shrink_counterexample(
     if not find_violation(chain, rule, sequence):
         return None
     for index in range(len(sequence) - 2, 0, -1):
-        if find_violation(chain, rule, shorter := [*sequence[:index], *sequence[index + 1 :]]):
+        shorter = [*sequence[:index], *sequence[index + 1 :]]
+        if find_violation(chain, rule, shorter):
             sequence = shorter
     at_once = [*sequence[:-1], replace(sequence[-1], blocks=0)]
     return at_once if find_violation(chain, rule, at_once) else sequence
@@ -109,7 +115,8 @@ def _run_sequence(proof: Induction, actions: Sequence[str]) -> tuple[list[TermCa
                 now = proof.compute_visible_state(state, height)
                 return calls, SymbolicStep(now, was, height, blocks=_make_wait_variable(index))
             state = TermCall(model, STATE, state, height).state
-        calls.append(tx := TermCall(model, action, state, height, f"{index}: "))
+        tx = TermCall(model, action, state, height, f"{index}: ")
+        calls.append(tx)
         state = tx.state
         _restrict_to_known_ids(chain, Owner, (tx.by,))
         for name, parameter in tx.parameters.items():
@@ -126,7 +133,8 @@ def _run_sequence(proof: Induction, actions: Sequence[str]) -> tuple[list[TermCa
 
 def stored_number(type_: Any, row: Terms, example: Mapping[Term, int]) -> int:
     """Return the stored number that an example gives to some variables and constants."""
-    return stored.unflatten(type_, (e.data if e.op == "int" else example.get(e, 0) for e in row))
+    numbers = (term.data if term.op == "int" else example.get(term, 0) for term in row)
+    return stored.unflatten(type_, numbers)
 
 
 def concretize_call(tx: TermCall, example: Mapping[Term, int], height: int) -> Deed:
@@ -135,19 +143,16 @@ def concretize_call(tx: TermCall, example: Mapping[Term, int], height: int) -> D
     chain = tx.model.chain
     arguments = {}
     if tx.name == DEPLOY:
-        for name in (name for name in model.types[0] if name not in model.defaults(0)):
-            type_ = model.types[0][name]
-            arguments[name] = to_step_argument(
-                chain, type_, stored_number(type_, tx.was.pool.fields[name], example)
-            )
-        arguments |= {
-            name: FirstEntries({}, "{}")
-            for name, declaration in model.maps.items()
-            if declaration.is_given
-        }
+        for name, type_ in model.types[0].items():
+            if name not in model.defaults(0):
+                number = stored_number(type_, tx.was.pool.fields[name], example)
+                arguments[name] = to_step_argument(chain, type_, number)
+        for name, declaration in model.maps.items():
+            if declaration.is_given:
+                arguments[name] = FirstEntries({}, "{}")
     for name, parameter in tx.parameters.items():
         numbers = map(partial(stored_number, example=example), parameter.types, tx.rows[name])
-        arguments[name] = parameter.from_numbers([*numbers], height)
+        arguments[name] = parameter.from_numbers(list(numbers), height)
     return Deed(chain.shown(Owner, example.get(tx.by, OWNERS[0])), tx.name, arguments)
 
 
@@ -158,7 +163,8 @@ def _concretize_steps(
     for index, tx in enumerate(calls):
         yield concretize_call(tx, example, height)
         if tx is not step.tx:
-            yield Deed(None, blocks=(blocks := example.get(_make_wait_variable(index + 1), 0)))
+            blocks = example.get(_make_wait_variable(index + 1), 0)
+            yield Deed(None, blocks=blocks)
             height += blocks
 
 
@@ -171,7 +177,7 @@ def _iter_action_sequences(
     for length in range(depth):
         lasts = [action for action in failing if action != DEPLOY]
         orders = islice(product(*[actions] * length, lasts), 10_000)
-        yield from sorted(orders, key=lambda order: -len({*order}))
+        yield from sorted(orders, key=lambda order: -len(set(order)))
 
 
 def solve_counterexamples(
@@ -181,22 +187,25 @@ def solve_counterexamples(
     budget = MAX_QUERIES * proof.effort
     readable = [action for action in proof.actions if action not in proof.unreadable]
     for order in _iter_action_sequences(readable, failing, depth):
-        if (budget := budget - 1) < 0:
+        budget -= 1
+        if budget < 0:
             return
         with suppress(Unreadable, OverflowError, RecursionError):
-            for index, (path, (calls, step)) in enumerate(
-                explore(partial(_run_sequence, proof, order))
-            ):
-                facts = [
-                    *path.facts,
-                    t.not_(translate_invariant(proof.model, name, step, path.known)),
-                ]
+            explored = explore(partial(_run_sequence, proof, order))
+            for index, (path, (calls, step)) in enumerate(explored):
+                facts = list(path.facts)
+                holds = translate_invariant(proof.model, name, step, path.known)
+                facts.append(t.not_(holds))
                 answer = solver.solve(facts)
                 if answer.example is not None:
                     for example in solver.shrink_example(facts, answer.example), answer.example:
                         with suppress(InvalidInput, ValueError):  # such as a number that is no text
-                            yield [*_concretize_steps(calls, step, example)]
-                if (budget := budget - (bool(index) if answer.is_impossible else HARD)) < 0:
+                            yield list(_concretize_steps(calls, step, example))
+                if not answer.is_impossible:
+                    budget -= HARD
+                elif index > 0:  # the first path was counted with its sequence
+                    budget -= 1
+                if budget < 0:
                     return
 
 

@@ -56,7 +56,7 @@ def _compile_module(text: str) -> tuple[ast.Module, list[CodeType]]:
     try:
         with warnings.catch_warnings(action="ignore"):  # Python has warned of this text before
             module = ast.parse(text)
-            return module, [*iter_code_objects(compile(module, "", "exec", dont_inherit=True))]
+            return module, list(iter_code_objects(compile(module, "", "exec", dont_inherit=True)))
     except (SyntaxError, ValueError):
         return ast.Module([], []), []
 
@@ -65,11 +65,10 @@ def _is_source(tree: Definition, code: CodeType, text: str, compiled: list[CodeT
     if getattr(tree, "name", "<lambda>") != code.co_name:
         return False
     place = code.co_name, code.co_firstlineno
-    if any(
-        (c.co_name, c.co_firstlineno) == place and normalize_bytecode(c) == normalize_bytecode(code)
-        for c in compiled
-    ):
-        return True
+    for candidate in compiled:
+        is_same_place = (candidate.co_name, candidate.co_firstlineno) == place
+        if is_same_place and normalize_bytecode(candidate) == normalize_bytecode(code):
+            return True
     dumps: list[str] = []  # notebooks and pytest compile in their own ways
     recompile_function(code, text, lambda node: dumps.append(ast.dump(node)), None)
     return dumps == [ast.dump(tree)]
@@ -78,7 +77,7 @@ def _is_source(tree: Definition, code: CodeType, text: str, compiled: list[CodeT
 def _walk_scope(node: ast.AST) -> Iterator[ast.AST]:
     """Yield a node and those inside it, apart from what belongs to an inner scope."""
     yield node
-    inner: list[ast.AST] = [*ast.iter_child_nodes(node)]
+    inner: list[ast.AST] = list(ast.iter_child_nodes(node))
     if isinstance(node, Definition):
         inner = [*node.args.defaults, *filter(None, node.args.kw_defaults)]
     elif isinstance(node, ast.comprehension):
@@ -88,8 +87,16 @@ def _walk_scope(node: ast.AST) -> Iterator[ast.AST]:
 
 
 _UNSUPPORTED_NODES = (
-    *(ast.Yield, ast.YieldFrom, ast.Global, ast.Import, ast.ImportFrom, ast.ClassDef),
-    *(ast.Try, ast.TryStar, ast.AsyncFunctionDef, ast.MatchMapping),
+    ast.Yield,
+    ast.YieldFrom,
+    ast.Global,
+    ast.Import,
+    ast.ImportFrom,
+    ast.ClassDef,
+    ast.Try,
+    ast.TryStar,
+    ast.AsyncFunctionDef,
+    ast.MatchMapping,
 )
 """Forms that change the meaning of a function even where they do not run."""
 

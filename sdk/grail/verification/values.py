@@ -50,7 +50,10 @@ class Modelled:
 
     def attribute(self, name: str) -> Any:
         """`self.name`. The author's `self.get(..)` is the subclass's `do_get`."""
-        return Builtin(getattr(self, f"do_{name}", None) or self.raise_unsupported(f"`.{name}`"))
+        method = getattr(self, f"do_{name}", None)
+        if not method:
+            self.raise_unsupported(f"`.{name}`")
+        return Builtin(method)
 
     def item(self, _key: Any, /) -> Any:
         """`self[key]`."""

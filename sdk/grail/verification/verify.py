@@ -34,7 +34,7 @@ SAMPLES = 12
 """The number of calls of each action on which the model is checked."""
 
 MAX_COUNTEREXAMPLES = 8
-"""The number of the games' stories that are tried for one broken invariant."""
+"""The number of sampled call sequences that are tried for one broken invariant."""
 
 AcceptedCalls = Mapping[str, Sequence[tuple[Moment, Deed]]]
 """The calls that have succeeded, by action."""
@@ -83,26 +83,26 @@ def verify(
         try:
             proof = Induction(Model(chain), names, effort)
             search = Search(app, 1)
-            games = sample_calls(search)
-            count = check_model(proof, invariants, games)
+            accepted = sample_calls(search)
+            count = check_model(proof, invariants, accepted)
         except (Unreadable, samples.Differs) as error:
             return make_undecided_report(str(error))
-        breaches, outcomes, verdicts = (
-            _find_violations(chain, invariants, games),
-            proof.prove(step),
-            {},
-        )
+        violations = _find_violations(chain, invariants, accepted)
+        outcomes = proof.prove(step)
+        verdicts = {}
         for name in names:
             step(name)
-            if breaches[name] and not any(outcomes[name].values()):
+            if violations[name] and not any(outcomes[name].values()):
                 return make_undecided_report(
                     f"a fault of Grail Pro: a sample call contradicts a proof of {name}"
                 )
             verdicts[name] = _decide_verdict(
-                proof, invariants[name], outcomes[name], breaches[name], depth
+                proof, invariants[name], outcomes[name], violations[name], depth
             )
-        idle = [each for each in proof.actions if not games.get(each)] + [DEPLOY] * (not games)
-        unused = (*(each for each in idle if not proof.can_succeed(each)),)
+        unsampled = [action for action in proof.actions if not accepted.get(action)]
+        if not accepted:
+            unsampled.append(DEPLOY)
+        unused = tuple(action for action in unsampled if not proof.can_succeed(action))
     return Verdicts(app.__name__, verdicts, unused, count, ignored + _check_vacuity(search, proof))
 
 
@@ -130,14 +130,22 @@ def sample_calls(search: Search) -> AcceptedCalls:
     return {action: calls for action, calls in search.accepted.items() if calls}
 
 
-def check_model(proof: Induction, invariants: Mapping[str, Promise], games: AcceptedCalls) -> int:
+def check_model(
+    proof: Induction, invariants: Mapping[str, Promise], accepted: AcceptedCalls
+) -> int:
     """Return the number of steps on which the model agrees. Raises `Differs`."""
     chain = proof.model.chain
     count = 0
-    calls = [each for known in games.values() for each in known[:: -(-len(known) // SAMPLES)]]
-    firsts = [moment.story()[0] for moment, _ in calls[:SAMPLES]]
-    steps = [(chain.build_initial_state(call), call) for call in firsts]
-    steps += [(m.state.at(m.state.height - call.late), replace(call, late=0)) for m, call in calls]
+    calls: list[tuple[Moment, Deed]] = []
+    for action_calls in accepted.values():
+        stride = -(-len(action_calls) // SAMPLES)  # rounded up, to take at most SAMPLES calls
+        calls.extend(action_calls[::stride])
+    deploys = [moment.story()[0] for moment, _ in calls[:SAMPLES]]
+    steps = [(chain.build_initial_state(call), call) for call in deploys]
+    for moment, call in calls:
+        # The model has no delays, so a late call runs at the height that the app saw.
+        state = moment.state.at(moment.state.height - call.late)
+        steps.append((state, replace(call, late=0)))
     for state, call in steps:
         try:
             outcome = chain.act(call, state)
@@ -155,26 +163,25 @@ def check_model(proof: Induction, invariants: Mapping[str, Promise], games: Acce
 
 
 def _find_violations(
-    chain: Chain, invariants: Mapping[str, Promise], games: AcceptedCalls
+    chain: Chain, invariants: Mapping[str, Promise], accepted: AcceptedCalls
 ) -> dict[str, list[list[Deed]]]:
     """Return the shortest sampled call sequences that break each invariant."""
-    breaches: dict[str, list[list[Deed]]] = {name: [] for name in invariants}
-    for moment, call in sorted(chained(*games.values()), key=lambda each: each[0].steps):
+    violations: dict[str, list[list[Deed]]] = {name: [] for name in invariants}
+    for moment, call in sorted(chained(*accepted.values()), key=lambda each: each[0].steps):
         with suppress(Refusal):
-            step = stories.build_plain_step(
-                chain, moment.state, call, chain.act(call, moment.state)
-            )
+            outcome = chain.act(call, moment.state)
+            step = stories.build_plain_step(chain, moment.state, call, outcome)
             for name, invariant in invariants.items():
-                if len(breaches[name]) < MAX_COUNTEREXAMPLES and invariant.broken(step):
-                    breaches[name].append([*moment.story(), call])
-    return breaches
+                if len(violations[name]) < MAX_COUNTEREXAMPLES and invariant.broken(step):
+                    violations[name].append([*moment.story(), call])
+    return violations
 
 
 def _decide_verdict(
     proof: Induction,
     invariant: Promise,
     outcome: Outcome,
-    breaches: Sequence[list[Deed]],
+    violations: Sequence[list[Deed]],
     depth: int,
 ) -> Verdict:
     actions = {action: each.reason if each else PROVED for action, each in outcome.items()}
@@ -184,19 +191,18 @@ def _decide_verdict(
     failing = [action for action, why in actions.items() if depth and why in {FAILS, GAVE_UP}]
     solved = stories.solve_counterexamples(proof, invariant.name, failing, depth)
     broken = _confirm_counterexample(
-        proof.model.chain, invariant, verdict, chained(breaches, solved)
+        proof.model.chain, invariant, verdict, chained(violations, solved)
     )
     if broken is not None:
         return broken
-    if breaches:
+    if violations:
         why = "an outdated height, an order or a payment by another app"
         return replace(verdict, note=f"a random call with {why} broke it: run the audit")
     for action, failure in outcome.items():
         if failure and (state := _extract_failing_state(failure)):
-            cure = "if no calls lead here, add an invariant that excludes it"
-            return replace(
-                verdict, state=state, note=f"{action or 'waiting'} fails as below; {cure}"
-            )
+            hint = "if no calls lead here, add an invariant that excludes it"
+            note = f"{action or 'waiting'} fails as below; {hint}"
+            return replace(verdict, state=state, note=note)
     return verdict
 
 
@@ -209,8 +215,8 @@ def _confirm_counterexample(
     )
     refused = None
     for steps in islice(confirmed, MAX_COUNTEREXAMPLES + 2):
-        breach = stories.find_violation(chain, invariant, steps)
-        note = breach.says if breach and breach.raised else ""
+        violation = stories.find_violation(chain, invariant, steps)
+        note = violation.says if violation and violation.raised else ""
         with suppress(Unreadable):
             counterexample = build_counterexample(chain, steps)
             broken = replace(verdict, verdict=BROKEN, story=counterexample, note=note)
@@ -237,5 +243,6 @@ def _extract_failing_state(failure: ProofFailure) -> dict[str, int]:
         if term.op == "variable" and term.data in used:
             state[term.data] = value
         elif term.op == "apply" and term.data.table and term.data in used:
-            state[term.data.name.format(", ".join(str(example[e]) for e in term.args))] = value
+            key = ", ".join(str(example[argument]) for argument in term.args)
+            state[term.data.name.format(key)] = value
     return dict(sorted(state.items()))

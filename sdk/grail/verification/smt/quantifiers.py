@@ -21,9 +21,15 @@ MAX_PRODUCTS = 64
 
 def find_pinned_key(test: Term, keys: Terms) -> Terms | None:
     """Return the only key for which a condition can hold, if the condition names it."""
-    pairs = (each.args for each in t.conjuncts(test) if each.op == "=")
-    values = {a: b for pair in pairs for a, b in (pair, pair[::-1]) if not b.free}
-    return (*(values[key] for key in keys),) if values.keys() >= {*keys} else None
+    values: dict[Term, Term] = {}
+    for condition in t.conjuncts(test):
+        if condition.op == "=":
+            # The key may be on either side of the equation.
+            pairs = (condition.args, condition.args[::-1])
+            values |= {side: other_side for side, other_side in pairs if not other_side.free}
+    if values.keys() >= set(keys):
+        return tuple(values[key] for key in keys)
+    return None
 
 
 @lru_cache(256)
@@ -38,26 +44,34 @@ Pattern = tuple[str, tuple[int, ...]]
 
 @lru_cache(1024)
 def _find_patterns(part: Term, keys: Terms) -> frozenset[Pattern]:
-    reads = (e for e in t.walk([part], lambda term: term.free) if e.op == "apply" and e.data.table)
-    return frozenset(
-        (term.data.table, (*map(term.args.index, keys),))
-        for term in reads
-        if {*keys} <= {*term.args}
-    )
+    patterns: set[Pattern] = set()
+    for term in t.walk([part], lambda subterm: subterm.free):
+        if term.op == "apply" and term.data.table and set(keys) <= set(term.args):
+            positions = tuple(map(term.args.index, keys))
+            patterns.add((term.data.table, positions))
+    return frozenset(patterns)
 
 
 def _find_accessed_keys(loops: Sequence[Term], reads: Sequence[Term]) -> list[Terms]:
     """Return the keys at which the tables of some loops are written or read."""
-    keys = [key for each in loops for key in _find_pins(each).values()]
-    patterns = {p for each in loops for part in each.args for p in _find_patterns(part, each.data)}
-    for table, places in sorted(patterns):
-        keys += [(*(e.args[index] for index in places),) for e in reads if e.data.table == table]
-    return [key for key in dict.fromkeys(keys) if not any(each.free for each in key)][:MAX_KEYS]
+    keys = [key for loop in loops for key in _find_pins(loop).values()]
+    patterns: set[Pattern] = set()
+    for loop in loops:
+        for part in loop.args:
+            patterns.update(_find_patterns(part, loop.data))
+    for table, positions in sorted(patterns):
+        for read in reads:
+            if read.data.table != table:
+                continue
+            keys.append(tuple(read.args[index] for index in positions))
+    closed_keys = [key for key in dict.fromkeys(keys) if not any(term.free for term in key)]
+    return closed_keys[:MAX_KEYS]
 
 
 @lru_cache(1024)
 def _instantiate_loop(loop: Term, key: Terms) -> Terms:
-    return (*(t.substitute(each, dict(zip(loop.data, key, strict=True))) for each in loop.args),)
+    replacements = dict(zip(loop.data, key, strict=True))
+    return tuple(t.substitute(operand, replacements) for operand in loop.args)
 
 
 @lru_cache(1024)
@@ -70,7 +84,7 @@ def _measure_nesting(loop: Term) -> int:
 def loop_facts(query: Sequence[Term]) -> list[Term]:
     """Return facts about the loops in a query, from the outer loops to the inner ones."""
     facts: list[Term] = []
-    assumed = {*query}
+    assumed = set(query)
     has_alls = any(each.op == "all" for each in t.walk(query))
 
     def with_op(op: str) -> list[Term]:
@@ -91,7 +105,7 @@ def loop_facts(query: Sequence[Term]) -> list[Term]:
             facts += [fact for each in sums for fact in _split_sum(each, keys, has_alls)]
         alls = with_op("all")
         for loop in (each for each in alls if each not in assumed):
-            key = (*(t.Function(f"key {len(facts)}.{at}")() for at in range(len(loop.data))),)
+            key = tuple(t.Function(f"key {len(facts)}.{at}")() for at in range(len(loop.data)))
             facts.append(t.or_(loop, t.not_(t.implies(*_instantiate_loop(loop, key)))))
         reads = with_op("apply")
         for loop in alls:
@@ -99,7 +113,7 @@ def loop_facts(query: Sequence[Term]) -> list[Term]:
                 t.implies(loop, t.implies(*_instantiate_loop(loop, key)))
                 for key in _find_accessed_keys([loop], reads)
             ]
-    return [*dict.fromkeys(facts)]
+    return list(dict.fromkeys(facts))
 
 
 def _split_sum(loop: Term, keys: Sequence[Terms], has_alls: bool) -> Iterator[Term]:
@@ -144,10 +158,14 @@ def _expand_products(term: Term) -> list[tuple[Term, Term]]:
             if len(parts) > MAX_PRODUCTS:
                 break
     elif term.op == "ite":
-        parts = [
-            (a, t.choice(test, x, t.ZERO)) if test.free else (t.choice(test, a, t.ZERO), x)
-            for test, side in ((term.args[0], term.args[1]), (t.not_(term.args[0]), term.args[2]))
-            for a, x in _expand_products(side)
-            if a is not t.ZERO
-        ]
+        condition, if_true, if_false = term.args
+        parts = []
+        for test, side in ((condition, if_true), (t.not_(condition), if_false)):
+            for coefficient, keyed_factor in _expand_products(side):
+                if coefficient is t.ZERO:
+                    continue
+                if test.free:  # the test depends on the key, so it cannot leave the sum
+                    parts.append((coefficient, t.choice(test, keyed_factor, t.ZERO)))
+                else:
+                    parts.append((t.choice(test, coefficient, t.ZERO), keyed_factor))
     return parts if len(parts) <= MAX_PRODUCTS else [(t.ONE, term)]

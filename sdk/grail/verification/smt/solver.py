@@ -1,4 +1,4 @@
-"""Asks z3. Each query is a text in SMT-LIB, for a new process with a limit of steps."""
+"""Runs z3. Each query is an SMT-LIB script, solved in a new process with a step limit."""
 
 from __future__ import annotations
 
@@ -52,7 +52,8 @@ def find_z3() -> Path:
 
 @lru_cache(1024)
 def _run_z3(text: str, seconds: int) -> str:
-    """`subprocess.run` ends the solver at Ctrl-C. The CPU limit ends it if Python is killed."""
+    """Run z3 on a query, and return its output."""
+    # `subprocess.run` ends the solver at Ctrl-C. The CPU limit ends it if Python is killed.
     script = f'ulimit -c 0; ulimit -t {seconds}; exec "$0" -in -memory:2048'
     command = ["/bin/sh", "-c", script, str(find_z3())]
     process = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
@@ -69,12 +70,17 @@ def _format_number(value: float) -> str:
 
 def _with_function_facts(facts: Sequence[Term]) -> list[Term]:
     known = dict.fromkeys(facts)
-    new = facts
-    while new:
-        reads = (e for e in t.walk(new, t.is_no_loop) if e.op == "apply" and e.data.facts)
-        new = [fact for e in reads if (fact := e.data.facts(e, *e.args)) not in known]
-        known |= dict.fromkeys(new)
-    return [*known]
+    pending = facts
+    while pending:
+        new_facts: list[Term] = []
+        for term in t.walk(pending, t.is_no_loop):
+            if term.op == "apply" and term.data.facts:
+                fact = term.data.facts(term, *term.args)
+                if fact not in known:
+                    new_facts.append(fact)
+        known |= dict.fromkeys(new_facts)
+        pending = new_facts  # these may apply further functions
+    return list(known)
 
 
 def _format_query(
@@ -89,14 +95,16 @@ def _format_query(
         if op in {"int", "bool"}:
             names[term] = _format_number(term.data) if op == "int" else str(term.data).lower()
             continue
-        name = names[term] = f"t{len(names)}"
+        name = f"t{len(names)}"
+        names[term] = name
         args = [names[each] for each in term.args] if t.is_no_loop(term) else []
         if op in {"//", "%"} and term.args[1].op == "int" and term.args[1].data > 0:
             op = "div" if op == "//" else "mod"
         is_unknown = not args or op in {"apply", "//", "root"}
         head = op
         if args and is_unknown:
-            if (key := (term.data or op, len(args))) not in functions:
+            key = (term.data or op, len(args))
+            if key not in functions:
                 functions[key] = f"f{len(functions)}"
                 yield f"(declare-fun {functions[key]} ({' Int' * len(args)}) Int)"
             head = functions[key]
@@ -111,7 +119,8 @@ def _format_query(
             yield f"(assert (=> (< {b} 0) (and (>= {product} {a}) (> {a} (+ {product} {b})))))"
             yield f"(assert (=> (and (>= {a} 0) (>= {b} 0)) (>= {name} 0)))"
         elif op == "root":
-            [a], square = args, f"(* {name} {name})"
+            [a] = args
+            square = f"(* {name} {name})"
             yield f"(assert (and (>= {name} 0) (<= {a} (+ {square} {name} {name}))))"
             yield f"(assert (=> (>= {a} 0) (<= {square} {a})))"
         elif is_unknown:
@@ -129,11 +138,14 @@ def solve(
         return SolverAnswer(is_impossible=True)
     facts = t.conjuncts(conjunction)
     names = dict[Term, str]()
-    lines = [
-        *_format_query(_with_function_facts([*facts, *loop_facts(facts)]), names, is_loose=is_loose)
-    ]
+    all_facts = _with_function_facts([*facts, *loop_facts(facts)])
+    lines = list(_format_query(all_facts, names, is_loose=is_loose))
     unknowns = [term for term in names if term.op in {"variable", "apply"}]
-    terms_by_name = {names[e]: e for term in unknowns for e in (term, *term.args) if e.op != "int"}
+    terms_by_name: dict[str, Term] = {}
+    for unknown in unknowns:
+        for term in (unknown, *unknown.args):
+            if term.op != "int":
+                terms_by_name[names[term]] = term
     lines = [
         f"(set-option :smt.random_seed {seed})",
         *lines,

@@ -39,7 +39,9 @@ class Term:
         self.depth: int = max((each.depth for each in args), default=0)
         label = f"{data:x}" if op == "int" else getattr(data, "name", data)
         if op in BINDERS:
-            self.free, self.depth, label = self.free.difference(data), self.depth + 1, ""
+            self.free = self.free.difference(data)
+            self.depth += 1
+            label = ""
         elif op == "bound":
             self.free = frozenset([self])
         self.rank: int = hash((zlib.crc32(f"{op} {label}".encode()), *map(_rank, args)))
@@ -128,19 +130,19 @@ def add(*terms: Term) -> Term:
     args = sorted((_build_product(n, factors) for factors, n in scales.items() if n), key=_rank)
     if len(args) < 2:
         return args[0] if args else ZERO
-    return _intern_term("+", (*args,), None, sum(a.low for a in args), sum(a.high for a in args))
+    return _intern_term("+", tuple(args), None, sum(a.low for a in args), sum(a.high for a in args))
 
 
 def mul(*terms: Term) -> Term:
     """Return a product."""
-    parts = [*map(_split_factors, terms)]
+    parts = list(map(_split_factors, terms))
     scale = math.prod(n for n, _ in parts)
     factors = sorted((each for _, several in parts for each in several), key=_rank)
     if len(factors) == 1 and factors[0].op == "+":
         return add(*(mul(integer(scale), each) for each in factors[0].args))
     if len(factors) > 64:
         raise OverflowError("a product of more than 64 unknown numbers")
-    return _build_product(scale, (*factors,))
+    return _build_product(scale, tuple(factors))
 
 
 def neg(a: Term) -> Term:
@@ -157,8 +159,10 @@ def div(a: Term, b: Term) -> Term:
     """Return `a // b`, and 0 if `b` is 0."""
     if a is ZERO or b is ZERO or (a.low >= 0 and a.high < b.low):
         return ZERO
-    if b is ONE or a.op == b.op == "int":
-        return a if b is ONE else integer(a.data // b.data)
+    if b is ONE:
+        return a
+    if a.op == b.op == "int":
+        return integer(a.data // b.data)
     limit = max(-a.low, a.high)
     if b.low > 0 and limit < INFINITY:
         limit = -(-limit // b.low)
@@ -197,7 +201,7 @@ def choice(test: Term, a: Term, b: Term) -> Term:
 def bit(test: Term) -> Term:
     """Return 1 if a condition holds, and else 0."""
     if test.op == "=" and ONE in test.args and all(0 <= a.low <= a.high <= 1 for a in test.args):
-        return test.args[test.args[0] is ONE]
+        return test.args[1] if test.args[0] is ONE else test.args[0]
     return choice(test, ONE, ZERO)
 
 
@@ -212,7 +216,11 @@ def boolean(value: object) -> Term:
 def at_most(a: Term, b: Term) -> Term:
     """Return `a <= b`."""
     gap = sub(b, a)
-    return boolean(gap.low >= 0) if gap.low >= 0 or gap.high < 0 else _intern_term("<=", (a, b))
+    if gap.low >= 0:
+        return TRUE
+    if gap.high < 0:
+        return FALSE
+    return _intern_term("<=", (a, b))
 
 
 def less(a: Term, b: Term) -> Term:
@@ -229,7 +237,7 @@ def equal(a: Term, b: Term) -> Term:
     for one, other in (a, b), (b, a):
         if one.op == "ite" and other.op == one.args[1].op == one.args[2].op == "int":
             return choice(one.args[0], *(equal(each, other) for each in one.args[1:]))
-    return _intern_term("=", (*sorted((a, b), key=_rank),))
+    return _intern_term("=", tuple(sorted((a, b), key=_rank)))
 
 
 def rows_equal(left: Sequence[Term], right: Sequence[Term]) -> Term:
@@ -250,8 +258,10 @@ def not_(a: Term) -> Term:
 
 
 def conjuncts(term: Term) -> Terms:
-    """The reverse of `and_`."""
-    return term.args if term.op == "and" else () if term is TRUE else (term,)
+    """Return the conditions that `and_` joined into this term."""
+    if term.op == "and":
+        return term.args
+    return () if term is TRUE else (term,)
 
 
 def and_(*terms: Term) -> Term:
@@ -259,7 +269,7 @@ def and_(*terms: Term) -> Term:
     args = dict.fromkeys(each for term in terms for each in conjuncts(term))
     if FALSE in args or any(each.op == "not" and each.args[0] in args for each in args):
         return FALSE
-    return _intern_term("and", (*args,)) if len(args) > 1 else next(iter(args), TRUE)
+    return _intern_term("and", tuple(args)) if len(args) > 1 else next(iter(args), TRUE)
 
 
 def or_(*terms: Term) -> Term:
@@ -287,7 +297,7 @@ def _build_canonical_binder(op: str, keys: Terms, *args: Term) -> Term:
     """Name the keys after the depth of the inner loops, so that equal loops are one term."""
     depth = max(arg.depth for arg in args)
     names = {key: bound(key.data[0], (depth, index)) for index, key in enumerate(keys)}
-    return _build_binder(op, (*names.values(),), *(substitute(arg, names) for arg in args))
+    return _build_binder(op, tuple(names.values()), *(substitute(arg, names) for arg in args))
 
 
 def for_all(keys: Terms, guard: Term, body: Term) -> Term:
@@ -326,7 +336,7 @@ def walk(terms: Iterable[Term], enters: Callable[[Term], object] = bool) -> Iter
 
 
 def is_no_loop(term: Term) -> bool:
-    """For a `walk` that stays outside of loops."""
+    """Return whether a term is not a loop, for a `walk` that stays outside of loops."""
     return term.op not in BINDERS
 
 
@@ -361,5 +371,6 @@ def substitute(expression: Term, replacements: Mapping[Term, Term]) -> Term:
                 term.op, term.data, *(substitute(a, outer) for a in term.args)
             )
         else:
-            results[term] = _CONSTRUCTORS.get(term.op, term.data)(*(results[a] for a in term.args))
+            constructor = _CONSTRUCTORS.get(term.op, term.data)
+            results[term] = constructor(*(results[operand] for operand in term.args))
     return results[expression]
