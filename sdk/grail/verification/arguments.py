@@ -109,7 +109,10 @@ class ListParameter(SymbolicParameter):
 
     def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
         *shorter, max_length = self.hint.lengths
-        count = next((n for n in shorter if decide(t.equal(rows[0][0], t.integer(n)))), max_length)
+        count = next(
+            (length for length in shorter if decide(t.equal(rows[0][0], t.integer(length)))),
+            max_length,
+        )
         need(t.equal(rows[0][0], t.integer(count)))
         return _allow_mutation(
             self.hint.build_list(self._split_items(rows, count), _decode_argument)
@@ -243,7 +246,9 @@ def _build_parameter(chain: Chain, hint: Any) -> SymbolicParameter:
         item_types = {f"[{index}]": type_ for index, type_ in cells}
         return ListParameter(chain, hint, {" length": Number} | item_types)
     if isinstance(hint, MessageType):
-        fields = {f".{n}": type_ for n, type_ in zip(hint.shape.names, hint.parts, strict=True)}
+        fields = {
+            f".{name}": type_ for name, type_ in zip(hint.shape.names, hint.parts, strict=True)
+        }
         return MessageParameter(chain, hint, fields | {" signer": PublicKey})
     if escrows_of(hint):
         raise Unreadable("an action that takes orders")

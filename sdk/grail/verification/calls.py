@@ -71,13 +71,15 @@ class TermCall(Call):
         self.collected: dict[int, Term] = {}
         self.parameters = {} if name == STATE else build_parameters(model.chain, name)
         self.rows = {
-            n: parameter.make_variables(prefix + n) for n, parameter in self.parameters.items()
+            key: parameter.make_variables(prefix + key)
+            for key, parameter in self.parameters.items()
         }
         with running(model) as run:
             tables = {**was.tables}
             self.pool = self._add(SymbolicCoin(was.pool, lambda: block, tables))
             arguments = {
-                n: parameter.value(self.rows[n], self) for n, parameter in self.parameters.items()
+                key: parameter.value(self.rows[key], self)
+                for key, parameter in self.parameters.items()
             }
             method = {DEPLOY: "start", STATE: "before"}.get(name, name)
             call(objects.get_attribute(call, self.pool, method), _Tx(self), **arguments)

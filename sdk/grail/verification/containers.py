@@ -65,7 +65,7 @@ class SymbolicSequence(Modelled):
         raise Refused
 
     def do_count(self, value: object, /) -> Num:
-        return loops.sum_of(Cond(equals(each, value)) for each in loops.iter_items(self._items))
+        return loops.sum_of(Cond(equals(item, value)) for item in loops.iter_items(self._items))
 
     def do_append(self, value: object, /) -> None:
         self._get_mutable_items().append(value)
@@ -87,8 +87,8 @@ def _check_key(key: object) -> None:
     """Raise `Unreadable` if an equal key could have another hash."""
     numbers.check_plain(key)
     if isinstance(key, tuple) and is_sequence(key):
-        for each in key:
-            _check_key(each)
+        for part in key:
+            _check_key(part)
     elif (
         type(key) is bytes
         or (isinstance(key, SymbolicId) and key.is_bytes)
@@ -119,7 +119,7 @@ class SymbolicSet(Modelled):
 
     def contains(self, value: object) -> Term:
         _check_key(value)
-        return t.or_(*(_keys_equal(each, value) for each in self.keys))
+        return t.or_(*(_keys_equal(key, value) for key in self.keys))
 
     def length(self) -> int:
         return len(self.keys)

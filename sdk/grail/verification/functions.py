@@ -59,7 +59,9 @@ _ABSENT: Any = object()
 def _sum(items: object, /, start: object = 0) -> Any:
     if isinstance(start, str | bytes):
         raise Refused
-    parts = (loops.sum_of([n]) if isinstance(n, loops.Spread) else n for n in stream(items))
+    parts = (
+        loops.sum_of([item]) if isinstance(item, loops.Spread) else item for item in stream(items)
+    )
     return reduce(partial(apply_binary, "add"), parts, start)
 
 
@@ -214,7 +216,7 @@ def _iter_hash_elements(part: Any) -> Iterator[tuple[str, Term]]:
 @cache
 def _declare_poseidon(types: tuple[str, ...]) -> t.Function:
     def compute(*elements: int) -> int:
-        return compute_plain_hash([PlainHash(n % MODULUS) for n in elements]).number
+        return compute_plain_hash([PlainHash(element % MODULUS) for element in elements]).number
 
     return t.Function(f"hash{types}", 0, IDS[-1], compute=compute)
 
@@ -240,7 +242,8 @@ def _declare_sha256(sizes: tuple[int, ...]) -> t.Function:
 def _sha256(*parts: object) -> SymbolicId:
     sizes = tuple(len(part) if type(part) is bytes else 32 for part in parts)
     terms = (
-        t.integer(int.from_bytes(p)) if type(p) is bytes else id_term(Bytes32, p) for p in parts
+        t.integer(int.from_bytes(part)) if type(part) is bytes else id_term(Bytes32, part)
+        for part in parts
     )
     return SymbolicId(_declare_sha256(sizes)(*terms), Bytes32)
 

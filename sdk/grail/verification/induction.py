@@ -78,10 +78,10 @@ class Induction:
         self.unreadable: dict[str, str] = {}
         """The actions that the model cannot read, and so takes to change anything."""
         befores = [state for _, state in self._befores(self.state, HEIGHT)]
-        self._only_checks = all(_is_unchanged(self.state, each) is t.TRUE for each in befores)
+        self._only_checks = all(_is_unchanged(self.state, state) is t.TRUE for state in befores)
         self.present = self.state
         """Any state in which `before` has just run."""
-        if befores and all(each.pool.fields["last_block"] == (HEIGHT,) for each in befores):
+        if befores and all(state.pool.fields["last_block"] == (HEIGHT,) for state in befores):
             fields = {**self.state.pool.fields, "last_block": (HEIGHT,)}
             self.present = SymbolicState(self.state.pool._replace(fields=fields), self.state.tables)
         self.state_invariants: list[str] = []
@@ -292,8 +292,10 @@ class Induction:
                 [*step_path.path.facts, *self.list_assumptions(step_path)]
                 for step_path in self.step_paths(action, True)
             )
-            examples = (solver.solve(each, self.effort).example for each in queries)
-            return action not in self.unreadable and any(each is not None for each in examples)
+            examples = (solver.solve(query, self.effort).example for query in queries)
+            return action not in self.unreadable and any(
+                example is not None for example in examples
+            )
         return False
 
 
@@ -326,8 +328,8 @@ def _split_cases(condition: Term) -> list[Term]:
     def split(term: Term) -> Iterator[Term]:
         *first, last = t.conjuncts(term) or (term,)
         if last.op == "not" and last.args[0].op == "and":
-            for each in last.args[0].args:
-                yield from (t.and_(*first, case) for case in split(t.not_(each)))
+            for operand in last.args[0].args:
+                yield from (t.and_(*first, case) for case in split(t.not_(operand)))
         else:
             yield term
 

@@ -354,7 +354,7 @@ class InterpreterScope:
             case ast.MatchSingleton(value=None):
                 return value is None
             case ast.MatchOr():
-                return any(self._matches(each, value, names) for each in pattern.patterns)
+                return any(self._matches(option, value, names) for option in pattern.patterns)
             case ast.MatchAs():
                 if pattern.name:
                     names[pattern.name] = value
@@ -362,7 +362,7 @@ class InterpreterScope:
             case ast.MatchSequence(parts) if is_sequence(value) or isinstance(
                 value, SymbolicListField
             ):
-                if not any(isinstance(each, ast.MatchStar) for each in parts):
+                if not any(isinstance(part, ast.MatchStar) for part in parts):
                     items = list(loops.iter_items(value))
                     tests = map(partial(self._matches, names=names), parts, items)
                     return len(items) == len(parts) and all(tests)
@@ -509,7 +509,11 @@ class InterpreterScope:
     ) -> Iterator[Any]:
         """Return a comprehension's items lazily. Only its first iterable is evaluated at once."""
         targets = (node for clause in clauses for node in ast.walk(clause.target))
-        names = {n.id for n in targets if isinstance(n, ast.Name) and type(n.ctx) is ast.Store}
+        names = {
+            node.id
+            for node in targets
+            if isinstance(node, ast.Name) and type(node.ctx) is ast.Store
+        }
 
         def run_iteration(scope: InterpreterScope, depth: int, value: object) -> Iterator[Any]:
             if scope.path is not paths.current():  # a round for any key of a map
@@ -517,7 +521,7 @@ class InterpreterScope:
                 scope = InterpreterScope(self.source, names, self)
                 later = (node for clause in clauses[depth:] for node in ast.walk(clause.target))
                 changing = {node.id for node in later if isinstance(node, ast.Name)}
-                scope.variables |= {n: v for n, v in earlier.items() if n not in changing}
+                scope.variables |= {name: v for name, v in earlier.items() if name not in changing}
                 if changing & earlier.keys():
                     raise Unreadable("a variable that two loops of one comprehension assign")
             scope.assign(clauses[depth].target, value)

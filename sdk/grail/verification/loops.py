@@ -147,7 +147,7 @@ class Bag(Modelled):
 
     def length(self) -> Num | int:
         items = list(flat_map(lambda _: [1], self.stream()))
-        return sum_of(items) if any(isinstance(n, Spread) for n in items) else len(items)
+        return sum_of(items) if any(isinstance(item, Spread) for item in items) else len(items)
 
 
 def collect_stream(items: Iterable[Any], kind: type = list) -> Any:

@@ -113,7 +113,7 @@ class SymbolicMap(Modelled):
             self.do_discard(key)
 
     def contains(self, value: object) -> Term:
-        if value is None and all(len(stored.leaves(each)) == 1 for each in self._types):
+        if value is None and all(len(stored.leaves(type_)) == 1 for type_ in self._types):
             self._check_can_iterate()
             return t.FALSE
         return self._has(self._encode_key(value))
@@ -168,8 +168,8 @@ class SymbolicMap(Modelled):
         self._check_can_iterate()
         sorts = [
             get_stored_type_name(leaf)
-            for each in self._types
-            for leaf in stored.leaves(each).values()
+            for type_ in self._types
+            for leaf in stored.leaves(type_).values()
         ]
         outer = self._outer
         return loops.Bag(
@@ -202,7 +202,7 @@ class SymbolicMap(Modelled):
         if not self._is_set:
 
             def is_equal(key: object) -> Term:
-                return equals(*(each._read_value(each._encode_key(key)) for each in (self, other)))  # noqa: SLF001
+                return equals(*(side._read_value(side._encode_key(key)) for side in (self, other)))  # noqa: SLF001
 
             tests.append(loops.all_of(is_equal, self.stream()))
         return t.and_(*tests)

@@ -62,15 +62,17 @@ class Model:
             raise Unreadable("an app that takes any token")
         for coin_class in self.classes:
             check_ordinary(coin_class)
-        self.maps: dict[str, Declared] = {each.name: each.of for each in chain.plain.maps}
+        self.maps: dict[str, Declared] = {
+            map_field.name: map_field.of for map_field in chain.plain.maps
+        }
         hidden = {name for of in self.maps.values() for name in of.fields}
-        self.types: list[dict[str, Any]] = [{**each} for each in chain.types]
-        self.types[0] = {n: type_ for n, type_ in self.types[0].items() if n not in hidden}
+        self.types: list[dict[str, Any]] = [{**field_types} for field_types in chain.types]
+        self.types[0] = {name: type_ for name, type_ in self.types[0].items() if name not in hidden}
         self.nothing = (t.ZERO,) * len(chain.units)
         tokens = "shares", *(f"self.{name}" for name in chain.units[1:-1]), "SATS"
         self._holds = [f".holds({name})" for name in tokens]
         self.empty: dict[str | int, SymbolicTable] = {
-            n: _build_empty_table(of) for n, of in self.maps.items()
+            name: _build_empty_table(of) for name, of in self.maps.items()
         }
         self.empty[GOT] = SymbolicTable((Owner,), dict.fromkeys(self._holds, _ANY), self.nothing)
         for kind, types in enumerate(self.types[1:], 1):
@@ -112,7 +114,7 @@ class Model:
                 tables[key] = table.with_any_rows(GOT)
             else:
                 tables[key] = table.with_any_rows(f"{name}.{key}")
-        holds = tuple(t.variable(name + each, AMOUNTS) for each in self._holds)
+        holds = tuple(t.variable(name + suffix, AMOUNTS) for suffix in self._holds)
         return SymbolicState(CoinRecord(0, fields, holds), tables)
 
     def undeployed(self, chosen: SymbolicState, height: Term) -> SymbolicState:
@@ -120,7 +122,8 @@ class Model:
         fields = {**chosen.pool.fields, **self.defaults(0), "last_block": (height,)}
         initial_maps = [name for name, declaration in self.maps.items() if declaration.is_given]
         tables = {
-            n: chosen.tables[n] if n in initial_maps else table for n, table in self.empty.items()
+            name: chosen.tables[name] if name in initial_maps else table
+            for name, table in self.empty.items()
         }
         return SymbolicState(CoinRecord(0, fields, self.nothing), tables)
 
@@ -146,12 +149,12 @@ class Model:
 
 def _compute_ranges(types: Mapping[str, Any]) -> dict[str, range]:
     parts = (stored.leaves(type_, name) for name, type_ in types.items())
-    return {name: stored.range_of(leaf) for each in parts for name, leaf in each.items()}
+    return {name: stored.range_of(leaf) for leaves in parts for name, leaf in leaves.items()}
 
 
 def _build_empty_table(declaration: Declared) -> SymbolicTable:
-    keys = tuple(leaf for each in declaration.keys for leaf in stored.leaves(each).values())
-    names = [f".{each.name}" if declaration.record else "" for each in declaration.shape.values]
+    keys = tuple(leaf for key_type in declaration.keys for leaf in stored.leaves(key_type).values())
+    names = [f".{column.name}" if declaration.record else "" for column in declaration.shape.values]
     missing = tuple(map(t.integer, stored.flat(declaration.values, declaration.shape.zeros)))
     ranges = _compute_ranges(dict(zip(names, declaration.values, strict=True)))
     return SymbolicTable(keys, ranges, missing)

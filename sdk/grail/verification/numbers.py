@@ -77,7 +77,7 @@ def check_ordinary(kind: type, *allowed: str) -> None:
     """Raise `Unreadable` if the author has given a class its own meaning for an operator."""
     if issubclass(kind, Enum):
         allowed += ("__init__", "__new_member__")
-    if issubclass(kind, IntEnum) and any(int.__int__(each) != each._value_ for each in kind):
+    if issubclass(kind, IntEnum) and any(int.__int__(member) != member._value_ for member in kind):
         raise Unreadable(f"{kind.__name__}, whose members differ from their values")
     for base in (*getmro(kind), *getmro(type(kind))):
         if base.__module__.startswith("grail.contract.") or not base.__flags__ & HEAP_TYPE:
@@ -140,7 +140,7 @@ def check_plain(value: object) -> None:
 
 def check_no_bool(*operands: object) -> None:
     """Raise `Unreadable` for a `bool` operand in an invariant: SDK functions may reject one."""
-    if current().in_invariant and any(isinstance(each, Cond | bool) for each in operands):
+    if current().in_invariant and any(isinstance(operand, Cond | bool) for operand in operands):
         raise Unreadable("a bool as a number of the app: write int(..)")
 
 
@@ -215,8 +215,8 @@ def _quotient(a: Term, b: Term, kind: NumberKind) -> Num:
 
 
 def _and_facts(result: Term, *sides: Term) -> Term:
-    fits = (t.and_(t.at_most(t.ZERO, result), t.at_most(result, each)) for each in sides)
-    return t.and_(*map(t.implies, (t.at_most(t.ZERO, each) for each in sides), fits))
+    fits = (t.and_(t.at_most(t.ZERO, result), t.at_most(result, side)) for side in sides)
+    return t.and_(*map(t.implies, (t.at_most(t.ZERO, side) for side in sides), fits))
 
 
 _AND = t.Function("&", facts=_and_facts, compute=operator.and_)
@@ -281,7 +281,7 @@ def apply_comparison(op: str, left: object, right: object) -> Cond:
     if op in {"ge", "lt"}:
         a, b = b, a
     test = t.equal(a, b) if op in {"eq", "ne"} else t.at_most(a, b)
-    is_of_app = any(isinstance(each, Cond) and not each.is_plain for each in (left, right))
+    is_of_app = any(isinstance(side, Cond) and not side.is_plain for side in (left, right))
     is_plain = kind is NumberKind.PLAIN and not is_of_app
     return Cond(t.not_(test) if op in {"ne", "lt", "gt"} else test, is_plain)
 

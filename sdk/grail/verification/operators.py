@@ -47,13 +47,13 @@ def apply_binary(op: str, a: Any, b: Any, /) -> Any:
         x = numbers.condition(a)
         y = numbers.condition(b)
         term = t.choice(x, t.not_(y), y) if op == "xor" else getattr(t, op)(x, y)
-        return Cond(term, all(getattr(each, "is_plain", True) for each in (a, b)))
-    if op in {"add", "mul"} and all(is_sequence(each) or type(each) is int for each in (a, b)):
+        return Cond(term, all(getattr(side, "is_plain", True) for side in (a, b)))
+    if op in {"add", "mul"} and all(is_sequence(side) or type(side) is int for side in (a, b)):
         return mark_owned(getattr(operator, op)(a, b))
     if type(a) is type(b) is SymbolicSet and op in {"sub", "and_", "or_"}:
         if op == "or_":
             return build_set([*a.keys, *b.keys])
-        return SymbolicSet(each for each in a.keys if decide(b.contains(each)) == (op == "and_"))
+        return SymbolicSet(key for key in a.keys if decide(b.contains(key)) == (op == "and_"))
     return numbers.apply_arithmetic(op, a, b)
 
 
@@ -108,7 +108,7 @@ def _is_circuit_value(value: object) -> bool:
 
 def is_same(a: object, b: object) -> bool:
     """Return `a is b`."""
-    if not any(each is None or each is SATS or isinstance(each, Enum) for each in (a, b)):
+    if not any(side is None or side is SATS or isinstance(side, Enum) for side in (a, b)):
         raise Unreadable("`is` without None or a member of an enum")
     if a is b:
         check_not_copied(type(a), "`is`")
@@ -129,7 +129,7 @@ def unpack_only_item(spread: loops.Spread) -> Any:
     """Return the item of `[item] = ..`, for a list of coins whose condition names one serial."""
     for test, items in (case for case in spread.cases if case[1]):
         key = find_pinned_key(test, spread.keys)
-        others = sum(len(each) for _, each in spread.cases) - 1
+        others = sum(len(case_items) for _, case_items in spread.cases) - 1
         if key is None or others or not isinstance(coin := items[0], SymbolicCoin) or not coin.kind:
             break
         names = dict(zip(spread.keys, key, strict=True))
@@ -138,7 +138,7 @@ def unpack_only_item(spread: loops.Spread) -> Any:
         fields: dict[str, t.Terms] = {}
         for name, row in record.fields.items():
             fields[name] = tuple(t.substitute(term, names) for term in row)
-        holds = tuple(t.substitute(each, names) for each in record.holds)
+        holds = tuple(t.substitute(amount, names) for amount in record.holds)
         return SymbolicCoin(record._replace(fields=fields, holds=holds), coin.height)
     return loops.require_single(spread)
 

@@ -172,7 +172,9 @@ def check_not_copied(kind: type, operation: str) -> None:
 def any_of(paths: Sequence[Sequence[Term]]) -> Term:
     """Return whether all facts of some path hold. The result branches as the paths do."""
     common = 0
-    while paths and all(common < len(each) and each[common] is paths[0][common] for each in paths):
+    while paths and all(
+        common < len(facts) and facts[common] is paths[0][common] for facts in paths
+    ):
         common += 1
     groups: dict[Term, list[Sequence[Term]]] = {}
     for facts in paths:

@@ -82,7 +82,7 @@ class _ProgramWriter:
         return name
 
     def wallet(self, number: int) -> str:
-        name = next((each.name for each in OWNERS if each == number), f"user{number % 10**6}")
+        name = next((owner.name for owner in OWNERS if owner == number), f"user{number % 10**6}")
         return self._define(name, f"net.wallet({name!r})")
 
     def token(self, number: int) -> str:

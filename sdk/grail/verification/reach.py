@@ -28,7 +28,7 @@ from grail.verification.numbers import HEAP_TYPE, is_user_function
 from grail.verification.paths import Unreadable
 from grail.verification.values import Builtin
 
-_CHANGES = MUTATING_FUNCTIONS | {name for name, each in vars(Call).items() if callable(each)}
+_CHANGES = MUTATING_FUNCTIONS | {name for name, member in vars(Call).items() if callable(member)}
 _CHANGES |= {name for name in vars(set) if name.endswith("update")}
 _READERS = frozenset(
     {"print", "breakpoint", "repr", "str", "format", "hex", "bin", "float", "dict", "isinstance"}
@@ -71,7 +71,7 @@ def _iter_referents(value: Any) -> Iterator[Any]:
 def _iter_members(holder: Any, names: set[str]) -> Iterator[Any]:
     """Yield the members of these names, and the author's own operators."""
     if isinstance(holder, ModuleType):
-        yield from (each for name, each in vars(holder).items() if name in names)
+        yield from (member for name, member in vars(holder).items() if name in names)
         return
     for base in filter(_is_user_class, getmro(holder)):
         is_replaced = get_original_class(holder) is not holder and base is not holder
@@ -99,7 +99,7 @@ def _iter_reachable(roots: Iterable[Any], attributes: Iterable[str] = ()) -> Ite
             elif type(value) is str:  # for `getattr`
                 names.add(value)
         if not waiting:
-            holders = (each for each in seen.values() if isinstance(each, type | ModuleType))
+            holders = (value for value in seen.values() if isinstance(value, type | ModuleType))
             for holder in holders:
                 members = _iter_members(holder, names)
                 waiting.extend(member for member in members if id(member) not in seen)
@@ -107,8 +107,10 @@ def _iter_reachable(roots: Iterable[Any], attributes: Iterable[str] = ()) -> Ite
 
 def list_app_classes(app: PlainApp) -> list[Any]:
     """Return the classes of an app's coins, records and enums."""
-    forms = (getattr(each, "RECORD", getattr(each, "ENUM", None)) for each in app.layout.forms)
-    return list(filter(None, (*app.layout.classes, *forms, *(each.of.record for each in app.maps))))
+    forms = (getattr(form, "RECORD", getattr(form, "ENUM", None)) for form in app.layout.forms)
+    return list(
+        filter(None, (*app.layout.classes, *forms, *(field.of.record for field in app.maps)))
+    )
 
 
 def doubled(app: PlainApp) -> frozenset[type]:
@@ -125,13 +127,15 @@ def doubled(app: PlainApp) -> frozenset[type]:
 def _may_change(tree: ast.AST) -> bool:
     """Return whether code may change a value that it has not made."""
     nodes = list(ast.walk(tree))
-    counters = {n.target for n in nodes if isinstance(n, ast.AugAssign)}
-    constants = (n for n in nodes if isinstance(n, ast.Assign) and type(n.value) is ast.Constant)
-    scalars = {*counters, *(target for each in constants for target in each.targets)}
-    stored = (n for n in nodes if isinstance(n, ast.Name) and type(n.ctx) is ast.Store)
-    may_be_lists = {n.id for n in stored if n not in scalars}
-    may_be_lists |= {n.arg for n in nodes if isinstance(n, ast.arg)}
-    may_be_lists |= {n.name for n in nodes if isinstance(n, ast.MatchAs) and n.name}
+    counters = {node.target for node in nodes if isinstance(node, ast.AugAssign)}
+    constants = (
+        node for node in nodes if isinstance(node, ast.Assign) and type(node.value) is ast.Constant
+    )
+    scalars = {*counters, *(target for node in constants for target in node.targets)}
+    stored = (node for node in nodes if isinstance(node, ast.Name) and type(node.ctx) is ast.Store)
+    may_be_lists = {node.id for node in stored if node not in scalars}
+    may_be_lists |= {node.arg for node in nodes if isinstance(node, ast.arg)}
+    may_be_lists |= {node.name for node in nodes if isinstance(node, ast.MatchAs) and node.name}
     for node in nodes:
         match node:
             case ast.Attribute(attr=name) if name in _CHANGES or name.startswith("__"):

@@ -60,7 +60,7 @@ class TermEvaluator:
             elif term.op in {"int", "bool", "variable"}:
                 into[term] = 0 if term.op == "variable" else term.data
             else:
-                args = tuple((inner if each.free else known)[each] for each in term.args)
+                args = tuple((inner if operand.free else known)[operand] for operand in term.args)
                 compute = _OPERATORS.get(term.op) or term.data.compute
                 into[term] = compute(*args) if compute else self.columns[term.data][args]
             if not term.low <= into[term] <= term.high:
@@ -131,7 +131,7 @@ def _matches_state(
         return False
     for name, rows in _flatten_tables(model, real).items():
         table = state.tables[name]
-        columns = [values.columns[each] for each in table.columns]
+        columns = [values.columns[column] for column in table.columns]
         keys = [key for key, is_present in columns[0].items() if is_present] if columns else []
         model_rows = {key: tuple(column[key] for column in columns) for key in keys}
         for key_terms, row_terms in table.writes:

@@ -29,7 +29,7 @@ def leaves(type_: Any, name: str = "") -> dict[str, Any]:
     if not issubclass(type_, Packed):
         return {name: type_}
     parts = (leaves(inner, f"{name}.{part}") for part, inner in type_.PARTS.items())
-    return {path: leaf for each in parts for path, leaf in each.items()}
+    return {path: leaf for part_leaves in parts for path, leaf in part_leaves.items()}
 
 
 def range_of(leaf: Any) -> range:
@@ -59,7 +59,7 @@ def unflatten(type_: Any, row: Iterator[int]) -> int:
     """The reverse of `flat`, for one value."""
     if not issubclass(type_, Packed):
         return next(row) - range_of(type_).start
-    parts = [unflatten(each, row) for each in type_.PARTS.values()]
+    parts = [unflatten(part_type, row) for part_type in type_.PARTS.values()]
     return int(type_.ABI.joined(parts)) if type_.RECORD or parts[0] else 0
 
 
@@ -71,7 +71,7 @@ def constant(type_: Any, stored: int) -> Terms:
 def split(types: Iterable[Any], row: Iterable[Term]) -> list[Terms]:
     """Return the terms of each value in a row."""
     rest = iter(row)
-    return [tuple(next(rest) for _ in leaves(each)) for each in types]
+    return [tuple(next(rest) for _ in leaves(type_)) for type_ in types]
 
 
 def build_record(kind: Any, parts: dict[str, Any]) -> Any:
@@ -99,7 +99,9 @@ def decode_value(type_: Any, row: Terms) -> Any:
         return build_record(type_.RECORD, dict(zip(type_.PARTS, parts, strict=True)))
     if issubclass(type_, Choice):
         *others, last = type_.stored_numbers()
-        index = next((n for n in others if decide(t.equal(first, t.integer(n)))), last)
+        index = next(
+            (number for number in others if decide(t.equal(first, t.integer(number)))), last
+        )
         return type_.member_at(index)
     if type_ is values.Condition:
         return Cond(t.equal(first, t.ONE), is_plain)
@@ -157,7 +159,7 @@ class SymbolicTable:
     @property
     def sorts(self) -> tuple[str, ...]:
         """The names of the types of a key's terms."""
-        return tuple(get_stored_type_name(each) for each in self.keys)
+        return tuple(get_stored_type_name(type_) for type_ in self.keys)
 
     def with_any_rows(self, name: str, last_serial: Term | None = None) -> SymbolicTable:
         """Return a table like this, with unknown rows."""
@@ -248,7 +250,7 @@ class RecordReferences:
         place.write(encode_value(place.type, value))
         if value is not None and (form := find_mutable_record(place.type)):
             check_owned(value)
-            self.is_shared |= any(each is value for _, each in self._places)
+            self.is_shared |= any(record is value for _, record in self._places)
             for name, type_ in form.PARTS.items():
                 row = encode_value(type_, getattr(value, name))
                 object.__setattr__(value, name, decode_value(type_, row))

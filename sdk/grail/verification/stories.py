@@ -90,7 +90,7 @@ def _restrict_to_known_ids(chain: Chain, type_: Any, row: Terms) -> None:
     ids = {Owner: OWNERS, Token: chain.tokens, OracleKey: chain.keys, PublicKey: KEYS}
     for leaf, term in zip(stored.leaves(type_).values(), row, strict=True):
         if ids.get(leaf) and term.op == "variable":
-            need(t.or_(*(t.equal(term, t.integer(each)) for each in ids[leaf])))
+            need(t.or_(*(t.equal(term, t.integer(known_id)) for known_id in ids[leaf])))
 
 
 def _make_wait_variable(index: int) -> Term:
@@ -124,7 +124,7 @@ def _run_sequence(proof: Induction, actions: Sequence[str]) -> tuple[list[TermCa
                 _restrict_to_known_ids(chain, *pair)
             if isinstance(parameter, PriceParameter):
                 need(t.rows_equal(tx.rows[name][1], [height]))
-        need(t.and_(*(t.equal(each, t.ZERO) for each in tx.collected.values())))
+        need(t.and_(*(t.equal(amount, t.ZERO) for amount in tx.collected.values())))
         limits = 0, *[MAX_UNITS] * len(chain.tokens), MAX_SATS
         for limit, got in zip(limits, state.tables[GOT].row((tx.by,))[1:], strict=True):
             need(t.at_most(t.integer(-limit), got))

@@ -41,8 +41,8 @@ def read_function_source(function: FunctionType, app: type) -> FunctionSource:
     module, compiled = _compile_module(text)
     tree: ast.AST | None = source.parse_function(function)
     if code.co_name == "<lambda>":
-        lambdas = (each for each in ast.walk(module) if isinstance(each, ast.Lambda))
-        on_line = [each for each in lambdas if each.lineno == code.co_firstlineno]
+        lambdas = (node for node in ast.walk(module) if isinstance(node, ast.Lambda))
+        on_line = [node for node in lambdas if node.lineno == code.co_firstlineno]
         tree = on_line[0] if len(on_line) == 1 else None
     if not isinstance(tree, Definition) or not _is_source(tree, code, text, compiled):
         error = Unreadable(f"{code.co_name}, because its source is missing or has been edited")
@@ -106,10 +106,10 @@ def local_names(tree: Definition) -> frozenset[str]:
     """Return the variables of a function."""
     args = tree.args
     parameters = *args.posonlyargs, *args.args, *args.kwonlyargs, args.vararg, args.kwarg
-    names = {each.arg for each in parameters if each}
+    names = {parameter.arg for parameter in parameters if parameter}
     outer = set[str]()
     body = tree.body if isinstance(tree.body, list) else [tree.body]
-    for node in (node for each in body for node in _walk_scope(each)):
+    for node in (node for statement in body for node in _walk_scope(statement)):
         if isinstance(node, _UNSUPPORTED_NODES):
             raise Unreadable(f"`{ast.unparse(node).splitlines()[0]:.40}` in line {node.lineno}")
         if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load):

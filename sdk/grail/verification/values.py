@@ -210,6 +210,6 @@ def equals(a: Any, b: Any) -> Term:
         return t.and_(*map(equals, a, b)) if is_alike else t.FALSE
     if is_dataclass(a) and type(a) is type(b) and "__eq__" in vars(type(a)):
         check_not_copied(type(a), "`==`")
-        names = [each.name for each in dataclasses.fields(a) if each.compare]
+        names = [field.name for field in dataclasses.fields(a) if field.compare]
         return t.and_(*(equals(getattr(a, name), getattr(b, name)) for name in names))
     raise Unreadable("a comparison of these two types")

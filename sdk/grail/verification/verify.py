@@ -71,7 +71,9 @@ def verify(
     if not (names := list_invariant_names(app)):
         return Verdicts(app.__name__, {}, warnings=ignored)
     chain = Chain(app)
-    invariants = {each.name: each for each in promises(app) if each.name in names}
+    invariants = {
+        invariant.name: invariant for invariant in promises(app) if invariant.name in names
+    }
 
     def make_undecided_report(reason: str) -> Verdicts:
         steps = dict.fromkeys((DEPLOY, *actions_of(app), ""), reason)
@@ -184,7 +186,7 @@ def _decide_verdict(
     violations: Sequence[list[Deed]],
     depth: int,
 ) -> Verdict:
-    actions = {action: each.reason if each else PROVED for action, each in outcome.items()}
+    actions = {action: failure.reason if failure else PROVED for action, failure in outcome.items()}
     if not any(outcome.values()):
         return Verdict(invariant.name, PROVED, actions)
     verdict = Verdict(invariant.name, NOT_DECIDED, actions)
@@ -211,7 +213,7 @@ def _confirm_counterexample(
 ) -> Verdict | None:
     """Return a verdict whose counterexample plain Python, and ideally a simulation, confirms."""
     confirmed = filter(
-        None, (stories.shrink_counterexample(chain, invariant, each) for each in candidates)
+        None, (stories.shrink_counterexample(chain, invariant, steps) for steps in candidates)
     )
     refused = None
     for steps in islice(confirmed, MAX_COUNTEREXAMPLES + 2):
@@ -238,7 +240,7 @@ def _extract_failing_state(failure: ProofFailure) -> dict[str, int]:
         return {}
     example = solver.shrink_example(failure.facts, failure.example)
     state = {}
-    used = {each.data for each in t.walk(failure.facts)}
+    used = {term.data for term in t.walk(failure.facts)}
     for term, value in example.items():
         if term.op == "variable" and term.data in used:
             state[term.data] = value

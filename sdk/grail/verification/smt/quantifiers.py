@@ -78,33 +78,35 @@ def _instantiate_loop(loop: Term, key: Terms) -> Terms:
 def _measure_nesting(loop: Term) -> int:
     """Return the depth of a loop, without the inner loops that do not depend on it."""
     inner = t.walk(loop.args, lambda each: each.free and t.is_no_loop(each))
-    return 1 + max((_measure_nesting(e) for e in inner if e.free and e.op in t.BINDERS), default=0)
+    return 1 + max(
+        (_measure_nesting(term) for term in inner if term.free and term.op in t.BINDERS), default=0
+    )
 
 
 def loop_facts(query: Sequence[Term]) -> list[Term]:
     """Return facts about the loops in a query, from the outer loops to the inner ones."""
     facts: list[Term] = []
     assumed = set(query)
-    has_alls = any(each.op == "all" for each in t.walk(query))
+    has_alls = any(term.op == "all" for term in t.walk(query))
 
     def with_op(op: str) -> list[Term]:
-        terms = (each for each in t.walk([*query, *facts]) if each.op == op)
+        terms = (term for term in t.walk([*query, *facts]) if term.op == op)
         return [
-            each
-            for each in terms
-            if op == "apply" or (not each.free and _measure_nesting(each) == depth)
+            term
+            for term in terms
+            if op == "apply" or (not term.free and _measure_nesting(term) == depth)
         ]
 
-    for depth in range(max((each.depth for each in query), default=0), 0, -1):  # noqa: B007
+    for depth in range(max((term.depth for term in query), default=0), 0, -1):  # noqa: B007
         groups: dict[object, list[Term]] = {}
         for loop in with_op("sum"):
             groups.setdefault(_find_patterns(loop.args[0], loop.data) or loop, []).append(loop)
         reads = with_op("apply")
         for sums in groups.values():
             keys = _find_accessed_keys(sums, reads)
-            facts += [fact for each in sums for fact in _split_sum(each, keys, has_alls)]
+            facts += [fact for loop in sums for fact in _split_sum(loop, keys, has_alls)]
         alls = with_op("all")
-        for loop in (each for each in alls if each not in assumed):
+        for loop in (term for term in alls if term not in assumed):
             key = tuple(t.Function(f"key {len(facts)}.{at}")() for at in range(len(loop.data)))
             facts.append(t.or_(loop, t.not_(t.implies(*_instantiate_loop(loop, key)))))
         reads = with_op("apply")
@@ -123,10 +125,15 @@ def _split_sum(loop: Term, keys: Sequence[Terms], has_alls: bool) -> Iterator[Te
         guard, value = _instantiate_loop(loop, key)
         addends.append(t.choice(t.and_(guard, _is_other(key, keys[:index])), value, t.ZERO))
     impossible = {test: t.FALSE for test, key in _find_pins(loop).items() if key in keys}
-    guard, value = (t.substitute(each, impossible) for each in loop.args)
+    guard, value = (t.substitute(operand, impossible) for operand in loop.args)
     guard = t.and_(guard, _is_other(loop.data, keys))
-    rests = {each: t.total(loop.data, guard, each, "rest") for _, each in _expand_products(value)}
-    remainder = t.add(*(t.mul(factor, rests[each]) for factor, each in _expand_products(value)))
+    rests = {
+        product: t.total(loop.data, guard, product, "rest")
+        for _, product in _expand_products(value)
+    }
+    remainder = t.add(
+        *(t.mul(factor, rests[product]) for factor, product in _expand_products(value))
+    )
     yield t.equal(loop, t.add(*addends, remainder))
     for addend, rest in (rests | {value: remainder} if has_alls else rests).items():
         is_natural = t.for_all(loop.data, guard, t.at_most(t.ZERO, addend))
@@ -138,7 +145,7 @@ def _split_sum(loop: Term, keys: Sequence[Terms], has_alls: bool) -> Iterator[Te
 
 
 def _is_other(key: Terms, keys: Sequence[Terms]) -> Term:
-    return t.not_(t.or_(*(t.rows_equal(key, each) for each in keys)))
+    return t.not_(t.or_(*(t.rows_equal(key, other) for other in keys)))
 
 
 @lru_cache(256)

@@ -44,7 +44,7 @@ def find_z3() -> Path:
         files = metadata.files("z3-solver") or []
     except metadata.PackageNotFoundError:
         files = []
-    for path in (Path(each.locate()) for each in files if each.name == "z3"):
+    for path in (Path(file.locate()) for file in files if file.name == "z3"):
         if path.is_file():
             return path
     raise Unavailable("grail.verify needs the package z3-solver", hint=_INSTALL)
@@ -97,7 +97,7 @@ def _format_query(
             continue
         name = f"t{len(names)}"
         names[term] = name
-        args = [names[each] for each in term.args] if t.is_no_loop(term) else []
+        args = [names[operand] for operand in term.args] if t.is_no_loop(term) else []
         if op in {"//", "%"} and term.args[1].op == "int" and term.args[1].data > 0:
             op = "div" if op == "//" else "mod"
         is_unknown = not args or op in {"apply", "//", "root"}
@@ -127,7 +127,7 @@ def _format_query(
             for sign, limit in (">=", term.low), ("<=", term.high):
                 if abs(limit) < (SMALL if is_loose else t.INFINITY):
                     yield f"(assert ({sign} {name} {_format_number(limit)}))"
-    yield from (f"(assert {names[each]})" for each in facts)
+    yield from (f"(assert {names[fact]})" for fact in facts)
 
 
 def solve(
@@ -166,7 +166,9 @@ def solve(
 
 def shrink_example(facts: Sequence[Term], example: Mapping[Term, int]) -> Mapping[Term, int]:
     """Return an example with numbers that are easier to read, if the solver finds one."""
-    unknowns = [e for e in example if e.op == "variable" or (e.op == "apply" and e.args)]
+    unknowns = [
+        term for term in example if term.op == "variable" or (term.op == "apply" and term.args)
+    ]
     for limit in 2_000, 10**7:
         if all(abs(example[term]) < limit for term in unknowns):
             break

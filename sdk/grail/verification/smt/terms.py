@@ -35,8 +35,8 @@ class Term:
         self.data = data
         self.low = -INFINITY if low < -_HUGE else min(low, _HUGE)
         self.high = INFINITY if high > _HUGE else max(high, -_HUGE)
-        self.free: frozenset[Term] = frozenset().union(*(each.free for each in args))
-        self.depth: int = max((each.depth for each in args), default=0)
+        self.free: frozenset[Term] = frozenset().union(*(arg.free for arg in args))
+        self.depth: int = max((arg.depth for arg in args), default=0)
         label = f"{data:x}" if op == "int" else getattr(data, "name", data)
         if op in BINDERS:
             self.free = self.free.difference(data)
@@ -127,7 +127,9 @@ def add(*terms: Term) -> Term:
     for term in terms:
         for scale, factors in map(_split_factors, term.args if term.op == "+" else (term,)):
             scales[factors] = scales.get(factors, 0) + scale
-    args = sorted((_build_product(n, factors) for factors, n in scales.items() if n), key=_rank)
+    args = sorted(
+        (_build_product(scale, factors) for factors, scale in scales.items() if scale), key=_rank
+    )
     if len(args) < 2:
         return args[0] if args else ZERO
     return _intern_term("+", tuple(args), None, sum(a.low for a in args), sum(a.high for a in args))
@@ -136,10 +138,10 @@ def add(*terms: Term) -> Term:
 def mul(*terms: Term) -> Term:
     """Return a product."""
     parts = list(map(_split_factors, terms))
-    scale = math.prod(n for n, _ in parts)
-    factors = sorted((each for _, several in parts for each in several), key=_rank)
+    scale = math.prod(coefficient for coefficient, _ in parts)
+    factors = sorted((factor for _, several in parts for factor in several), key=_rank)
     if len(factors) == 1 and factors[0].op == "+":
-        return add(*(mul(integer(scale), each) for each in factors[0].args))
+        return add(*(mul(integer(scale), addend) for addend in factors[0].args))
     if len(factors) > 64:
         raise OverflowError("a product of more than 64 unknown numbers")
     return _build_product(scale, tuple(factors))
@@ -236,7 +238,7 @@ def equal(a: Term, b: Term) -> Term:
         return boolean(gap is ZERO)
     for one, other in (a, b), (b, a):
         if one.op == "ite" and other.op == one.args[1].op == one.args[2].op == "int":
-            return choice(one.args[0], *(equal(each, other) for each in one.args[1:]))
+            return choice(one.args[0], *(equal(branch, other) for branch in one.args[1:]))
     return _intern_term("=", tuple(sorted((a, b), key=_rank)))
 
 
@@ -266,8 +268,8 @@ def conjuncts(term: Term) -> Terms:
 
 def and_(*terms: Term) -> Term:
     """Return whether all conditions hold."""
-    args = dict.fromkeys(each for term in terms for each in conjuncts(term))
-    if FALSE in args or any(each.op == "not" and each.args[0] in args for each in args):
+    args = dict.fromkeys(conjunct for term in terms for conjunct in conjuncts(term))
+    if FALSE in args or any(arg.op == "not" and arg.args[0] in args for arg in args):
         return FALSE
     return _intern_term("and", tuple(args)) if len(args) > 1 else next(iter(args), TRUE)
 
@@ -323,7 +325,7 @@ def total(keys: Terms, guard: Term, body: Term, op: str = "sum") -> Term:
 def walk(terms: Iterable[Term], enters: Callable[[Term], object] = bool) -> Iterator[Term]:
     """Yield each subterm once, after its operands. Operands count only if `enters(term)`."""
     seen = set[Term]()
-    stack = [(each, False) for each in terms][::-1]
+    stack = [(term, False) for term in terms][::-1]
     while stack:
         term, is_ready = stack.pop()
         if is_ready:
@@ -332,7 +334,7 @@ def walk(terms: Iterable[Term], enters: Callable[[Term], object] = bool) -> Iter
             seen.add(term)
             stack.append((term, True))
             if term.args and enters(term):
-                stack += [(each, False) for each in term.args[::-1]]
+                stack += [(operand, False) for operand in term.args[::-1]]
 
 
 def is_no_loop(term: Term) -> bool:
@@ -356,16 +358,16 @@ _CONSTRUCTORS: Mapping[str, Callable[..., Term]] = {
 
 def substitute(expression: Term, replacements: Mapping[Term, Term]) -> Term:
     """Replace bound variables, or terms that have them."""
-    keys = frozenset[Term]().union(*(each.free for each in replacements))
+    keys = frozenset[Term]().union(*(term.free for term in replacements))
     results = dict(replacements)
     for term in walk([expression], lambda each: each.free & keys and is_no_loop(each)):
         if term in results or not term.args or not term.free & keys:
             results.setdefault(term, term)
         elif term.op in BINDERS:
             outer = {
-                old: each for old, each in replacements.items() if old.free.isdisjoint(term.data)
+                old: new for old, new in replacements.items() if old.free.isdisjoint(term.data)
             }
-            if any(each.free.intersection(term.data) for each in outer.values()):
+            if any(new.free.intersection(term.data) for new in outer.values()):
                 raise OverflowError("loops that are nested too deeply")
             results[term] = _build_binder(
                 term.op, term.data, *(substitute(a, outer) for a in term.args)
