@@ -40,12 +40,21 @@ class Amounts(NamedTuple):
     @classmethod
     def of(cls, types: Iterable[Iterable[str]]) -> Amounts:
         """Read the names of each kind's types, as `CoinClass.means` has them."""
-        kinds = [[*enumerate(parse_field_types(tuple(names)))] for names in types]
-        fields = [[index for index, type_ in kind if type_ is TOKEN] for kind in kinds]
-        return cls(2 + len(fields[0]), fields, [index for index, type_ in kinds[0] if type_ is APP])
+        kinds = [parse_field_types(tuple(names)) for names in types]
+        token_fields = []
+        for field_types in kinds:
+            indexes = [index for index, type_ in enumerate(field_types) if type_ is TOKEN]
+            token_fields.append(indexes)
+        app_fields = [index for index, type_ in enumerate(kinds[0]) if type_ is APP]
+        width = 2 + len(token_fields[0])  # shares and sats, and the main UTXO's tokens
+        return cls(width, token_fields, app_fields)
 
     def _get_token_fields(self, kind: int) -> Sequence[int]:
-        return self.token_fields[kind] if kind > 0 else () if kind else self.app_fields
+        if kind > 0:  # a guarded coin
+            return self.token_fields[kind]
+        if kind == 0:  # the main UTXO
+            return self.app_fields
+        return ()
 
     def named(self, kind: int, fields: Numbers) -> list[int]:
         """Return the tokens that a coin's fields name, besides the app's fixed tokens."""
@@ -64,9 +73,11 @@ class Amounts(NamedTuple):
 
     def holding(self, coin: CoinNumbers, others: Mapping[int, int]) -> Numbers:
         """Return a coin's `holds` with these other tokens. Inverts `others`."""
+        kind, fields, holds = coin
         remaining = dict(others)
-        extra = [remaining.pop(token, 0) for token in self.named(*coin[:2])]
-        return insert_before_sats(coin[2], extra) if any(extra) else coin[2]
+        # If two fields name one token, only the first gets its balance.
+        extra = [remaining.pop(token, 0) for token in self.named(kind, fields)]
+        return insert_before_sats(holds, extra) if any(extra) else holds
 
     def build_token_order(
         self,
@@ -110,7 +121,9 @@ class TokenOrder(NamedTuple):
         sats_index = self.amounts.width - 1
         if isinstance(position, Other):
             return sats_index + self.tokens.index(position.token)
-        return position + len(self.tokens) * (position == sats_index)
+        if position == sats_index:
+            return position + len(self.tokens)
+        return position
 
 
 def insert_before_sats(holds: Sequence[int], extra: Iterable[int]) -> Numbers:

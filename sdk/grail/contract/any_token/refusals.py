@@ -10,7 +10,7 @@ from grail.errors import InvalidInput
 UNNAMED_PAYMENT = "this payment is in a token that no coin of the call names"
 
 ADDED_TO_PAYMENT = "a payment holds a token that the action does not pay"
-NO_SUCH_TOKEN = "there is no such token"
+NO_SUCH_TOKEN = "there is no such token"  # noqa: S105 -- a message, not a password
 """For the token as which a map's missing key reads."""
 
 OWN_SHARES = "an app's coins cannot hold the app's own token"

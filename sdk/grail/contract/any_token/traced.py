@@ -42,7 +42,9 @@ class AnyToken(Chosen):
     def equals(self, other: AnyToken) -> Bool:
         """Return whether two tokens are the same. Each pair is compared only once."""
         if other not in self._equal:
-            self._equal[other] = other._equal[self] = is_same_token(self.value, other.value)
+            is_equal = is_same_token(self.value, other.value)
+            self._equal[other] = is_equal
+            other._equal[self] = is_equal
         return self._equal[other]
 
     def get_other_balance(self, units: Units) -> UInt:
@@ -51,7 +53,7 @@ class AnyToken(Chosen):
             return units.others[self].uint
         balance = UInt.constant(0)
         for other, amount in units.others.items():
-            if amount.element.terms:
+            if amount.element.terms:  # the constant 0 needs no comparison
                 balance = select_uint(self.equals(other), amount.uint, balance)
         return balance
 
@@ -59,9 +61,8 @@ class AnyToken(Chosen):
         """Set the units of this token, and of each equal one."""
         for other, previous in units.others.items():
             if other != self:
-                units.others[other] = Number(
-                    select_uint(self.equals(other), amount.uint, previous.uint)
-                )
+                balance = select_uint(self.equals(other), amount.uint, previous.uint)
+                units.others[other] = Number(balance)
         units.others[self] = Number(amount.uint)
         units.lines[self] = location.app_line()
 
@@ -103,7 +104,8 @@ class AnyTokens:
         """Return the one hash of all tokens. A dict then compares them with `==`, a branch."""
         self.is_used = True
         caller_module = sys._getframe(2).f_globals.get("__name__", "")  # noqa: SLF001 -- of `Token.__hash__`
-        self.hashed += not caller_module.startswith("grail.contract.")
+        if not caller_module.startswith("grail.contract."):
+            self.hashed += 1
         return 0
 
     def check_distinct_tokens(self, holding: Iterable[object]) -> None:
@@ -118,6 +120,7 @@ class AnyTokens:
             self._paying.add(id(coin))
 
     def _of(self, token: Token) -> AnyToken:
+        # Tokens with the same wires share one key, so their comparisons are constrained once.
         wires = frozenset(token.field.terms.items())
         if wires not in self._known:
             app_tokens = self._list_app_tokens()
@@ -131,10 +134,10 @@ class AnyTokens:
 
     def _list_app_tokens(self) -> list[Token]:
         own_token = self._own_token()
-        return [
-            *_get_token_fields(self._pool()).values(),
-            *([] if own_token is None else [own_token]),
-        ]
+        tokens = list(_get_token_fields(self._pool()).values())
+        if own_token is not None:
+            tokens.append(own_token)
+        return tokens
 
     def _get_coin_tokens(self, coin: Held) -> dict[int, AnyToken]:
         """Return a guarded coin's tokens, or those of the main UTXO's app values, by field."""
@@ -144,36 +147,32 @@ class AnyTokens:
     def take(self, coin: Held, kind: int, j: int, get_fact: Callable[..., Field]) -> None:
         """Read what a spent coin holds of its own tokens. By the invariant, it holds no others."""
         for index, token in self._get_coin_tokens(coin).items():
-            self.named[ref := FieldRef(kind, j, index)] = token
+            ref = FieldRef(kind, j, index)
+            self.named[ref] = token
             name = f"{token.value.name} in the {type(coin).__name__.lower()}"
-            units_of(coin).others[token] = Number.read(
-                get_fact(Name.UNITS, IN, kind, j, ref).named(name)
-            )
-        self._taken.append({**units_of(coin).others})
+            balance = get_fact(Name.UNITS, IN, kind, j, ref).named(name)
+            units_of(coin).others[token] = Number.read(balance)
+        # A copy, because the method goes on to change the coin's balances.
+        self._taken.append(dict(units_of(coin).others))
 
     def iter_sender_amounts(
         self, live: Iterable[Held], paid: Iterable[Units]
     ) -> Iterator[tuple[Field, Field]]:
         """Yield (token, amount) pairs whose sums the sender gets, besides the app's tokens."""
         yield from self.gained
-        remaining = [
-            {
-                token: Number(token.get_other_balance(units_of(coin)))
-                for token in self._get_coin_tokens(coin).values()
-            }
-            for coin in (live if self._layout.any_token else ())
-        ]
-        for sign, holders in (
-            (1, self._taken),
-            (-1, [*remaining, *(payment.others for payment in paid)]),
-        ):
-            for balances in holders:
-                for index, (token, amount) in enumerate(balances.items()):
-                    delta = amount.element * sign
-                    earlier = (token.equals(other) for other in [*balances][:index])
-                    for is_counted in (*(is_match for _, is_match in token.among), *earlier):
-                        delta *= 1 - is_counted.field
-                    yield token.value, delta
+        outputs: list[Mapping[AnyToken, Number]] = []
+        if self._layout.any_token:
+            outputs.extend(self._compute_coin_balances(coin) for coin in live)
+        outputs.extend(payment.others for payment in paid)
+        for input_balances in self._taken:
+            yield from _iter_distinct_amounts(input_balances, sign=1)
+        for output_balances in outputs:
+            yield from _iter_distinct_amounts(output_balances, sign=-1)
+
+    def _compute_coin_balances(self, coin: Held) -> dict[AnyToken, Number]:
+        """Return a coin's balance of each token that its fields name."""
+        tokens = self._get_coin_tokens(coin).values()
+        return {token: Number(token.get_other_balance(units_of(coin))) for token in tokens}
 
     def finish(
         self,
@@ -182,6 +181,14 @@ class AnyTokens:
         paid: Iterable[Units],
     ) -> None:
         """Add the rules that keep the invariant, and that let the operators count each amount."""
+        self._name_output_tokens(live)
+        for coin in (*live, *escrows):
+            self._constrain_final_balances(coin)
+        for units in paid:
+            self._constrain_payment(units)
+
+    def _name_output_tokens(self, live: Sequence[Held]) -> None:
+        """Add the token fields of the coins that stay on chain to `named`, and sort it."""
         count: Counter[int] = Counter()
         for coin in live:
             kind = self._layout.number(type(coin))
@@ -191,27 +198,25 @@ class AnyTokens:
                 if not kind and spent != token:
                     self.named[NextRef(0, 0, index)] = token
             count[kind] += 1
-        self.named = dict(
-            sorted(
-                self.named.items(), key=lambda entry: (entry[0].kind, entry[0].j, entry[0].field)
+        refs = sorted(self.named, key=lambda ref: (ref.kind, ref.j, ref.field))
+        self.named = {ref: self.named[ref] for ref in refs}
+
+    def _constrain_payment(self, units: Units) -> None:
+        """Require that a field names each paid token, since operators count no others."""
+        for token, amount in units.others.items():
+            line = units.lines[token]
+            if not self.named and not self._list_app_tokens():
+                _reject_unnamed_token(refusals.UNNAMED_PAYMENT, line)
+            self._require_named_or_zero(
+                amount.uint, token, self.named.values(), refusals.UNNAMED_PAYMENT, line
             )
-        )
-        for coin in (*live, *escrows):
-            self._constrain_final_balances(coin)
-        for units in paid:
-            for token, amount in units.others.items():
-                line = units.lines[token]
-                if not self.named and not self._list_app_tokens():
-                    _reject_unnamed_token(refusals.UNNAMED_PAYMENT, line)
-                self._require_named_or_zero(
-                    amount.uint, token, self.named.values(), refusals.UNNAMED_PAYMENT, line
-                )
 
     def _constrain_final_balances(self, coin: Held) -> None:
         units = units_of(coin)
-        coin_tokens = [*dict.fromkeys(self._get_coin_tokens(coin).values())]
+        coin_tokens = list(dict.fromkeys(self._get_coin_tokens(coin).values()))
         holder = refusals.format_holder(type(coin).__name__, is_main_utxo=coin is self._pool())
-        last_line = [("", 0), *units.lines.values()][-1]
+        lines = list(units.lines.values())
+        last_line = lines[-1] if lines else ("", 0)
         if units.lines and not (coin_tokens or self._list_app_tokens() or id(coin) in self._paying):
             _reject_unnamed_token(refusals.format_unnamed_token(holder), last_line)
         for token, amount in units.others.items():
@@ -243,6 +248,7 @@ class AnyTokens:
         values += [candidate.field for candidate in self._list_app_tokens()]
         circuit = circuit_of(amount.field, token.value, *values)
         with nullcontext() if circuit is None else circuit.statement_at(line, message):
+            # The product is 0 exactly if the amount is 0 or the token equals one of the values.
             product = amount.field
             for value in values:
                 product *= token.value - value
@@ -284,20 +290,35 @@ class AnyTokens:
                 if OWN in units and not knows_own:
                     yield amount * (amount - units[OWN].element), zero
                 else:
-                    matches = (
-                        (is_match, units[app_ref])
-                        for app_ref, is_match in self.named[ref].among
-                        if app_ref in units
-                    )
-                    yield (
-                        amount,
-                        sum((is_match.field * paid.element for is_match, paid in matches), zero),
-                    )
+                    expected = zero
+                    for app_ref, is_match in self.named[ref].among:
+                        if app_ref in units:
+                            paid = units[app_ref]
+                            expected = expected + is_match.field * paid.element
+                    yield amount, expected
+
+
+def _iter_distinct_amounts(
+    balances: Mapping[AnyToken, Number], sign: int
+) -> Iterator[tuple[Field, Field]]:
+    """Yield each token with its signed amount, or with 0 if the amount is counted elsewhere.
+
+    Equal tokens share one balance, so only the first counts. The app's tokens are counted apart.
+    """
+    for index, (token, amount) in enumerate(balances.items()):
+        delta = amount.element * sign
+        app_matches = [is_match for _, is_match in token.among]
+        earlier_tokens = list(balances)[:index]
+        earlier_matches = [token.equals(other) for other in earlier_tokens]
+        for is_counted in (*app_matches, *earlier_matches):
+            delta *= 1 - is_counted.field
+        yield token.value, delta
 
 
 def is_same_token(left: Field, right: Field) -> Bool:
     """Compare two tokens. The author has not written this comparison, so it may have no effect."""
-    mark_used((is_equal := equal(left, right)).field)
+    is_equal = equal(left, right)
+    mark_used(is_equal.field)
     return is_equal
 
 

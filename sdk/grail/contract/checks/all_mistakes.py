@@ -105,21 +105,17 @@ class _MistakeCollector:
         for utxo_class in (app, *classes_in(app, Held)):
             if utxo_class is not app and issubclass(utxo_class, Pooled):
                 continue
-            for base, name, error in (
-                *_find_field_errors(utxo_class),
-                *find_reserved_names(utxo_class),
-            ):
+            errors = [*_find_field_errors(utxo_class), *find_reserved_names(utxo_class)]
+            for base, name, error in errors:
                 self._add_error(error, class_lines.find_member_line(base, name))
-                if utxo_class is app:
-                    (
-                        self._fields if name in get_own_annotations(base) else self._invalid_members
-                    ).add(name)
+                if utxo_class is not app:  # one invalid member makes the whole coin unusable
+                    for attribute, value in attributes_of(app).items():
+                        if value is utxo_class:
+                            self._invalid_members.add(attribute)
+                elif name in get_own_annotations(base):
+                    self._fields.add(name)
                 else:
-                    self._invalid_members |= {
-                        attribute
-                        for attribute, value in attributes_of(app).items()
-                        if value is utxo_class
-                    }
+                    self._invalid_members.add(name)
 
     def _check_parameters(self, app: type[Pooled]) -> None:
         for name, method in _collect_methods(app).items():
@@ -133,18 +129,19 @@ class _MistakeCollector:
 
         def can_trace(*methods: str) -> bool:
             callees = code.find_called_functions(*methods)
-            used_names = {*methods}.union(
-                *(summarize_bytecode(callee.__code__).attributes for callee in callees)
-            )
-            return self._invalid_functions.isdisjoint(callees) and invalid_names.isdisjoint(
-                used_names
-            )
+            used_names = set(methods)
+            for callee in callees:
+                used_names.update(summarize_bytecode(callee.__code__).attributes)
+            has_valid_syntax = self._invalid_functions.isdisjoint(callees)
+            return has_valid_syntax and invalid_names.isdisjoint(used_names)
 
         app = self._build_valid_subclass() if invalid_names else self._app
         names = {*actions_of(app), *questions_of(app)}
         pending = {name for name in names if can_trace(name, "before")}
-        pending |= {DEPLOY} if app.start in code.named and can_trace("start") else set()
+        if app.start in code.named and can_trace("start"):
+            pending.add(DEPLOY)
         pending.discard(self._get_failed_method(self._first_error))
+        # A trace stops at its first error, so repeat it without each method that has failed.
         while pending:
             try:
                 trace(app, {*names, DEPLOY, STATE} - pending)
@@ -163,11 +160,12 @@ class _MistakeCollector:
     def _build_valid_subclass(self) -> Any:
         """Return a subclass without the invalid members, in which invalid fields are `int`."""
         members: dict[str, object] = dict.fromkeys(self._fields, 0)
-        members |= {"__annotations__": dict.fromkeys(self._fields, int)}
-        app: Any = type(
-            self._app.__name__, (self._app,), members | dict.fromkeys(self._invalid_members)
-        )
-        app.__module__, app.start = self._app.__module__, app.start or _empty_start
+        members["__annotations__"] = dict.fromkeys(self._fields, int)
+        for name in self._invalid_members:
+            members[name] = None
+        app: Any = type(self._app.__name__, (self._app,), members)
+        app.__module__ = self._app.__module__
+        app.start = app.start or _empty_start
         for name, method in _collect_methods(app).items():  # it may take a coin that is gone now
             if any(_find_parameter_errors(method, app)):
                 setattr(app, name, _empty_start if name == "start" else None)
@@ -193,7 +191,7 @@ def _find_field_errors(utxo_class: type[Held]) -> Iterator[tuple[type, str, Inva
         members = {n: v for n, v in values.items() if n not in declaring_classes and n in str(hint)}
         if name in values:
             value = values[name]
-            members[name] = [*value.start[:1]] if isinstance(value, Several) else value
+            members[name] = list(value.start[:1]) if isinstance(value, Several) else value
         members |= {"__annotations__": {name: hint}, "__module__": base.__module__}
         try:
             sdk_base = Pooled if issubclass(utxo_class, Pooled) else Guarded

@@ -31,9 +31,8 @@ def _format_condition(test: ast.expr) -> str:
             symbol = "&" if isinstance(op, ast.And) else "|"
             text = f"({_format_condition(first)})"
             for next_operand in rest:  # Python skips a part if the parts before it decide
-                part = _format_guarded_expression(
-                    _parse_expression(_format_condition(next_operand)), text, used_if=symbol == "&"
-                )
+                condition = _parse_expression(_format_condition(next_operand))
+                part = _format_guarded_expression(condition, text, used_if=symbol == "&")
                 text += f" {symbol} ({part})"
             return text
     return ast.unparse(test)
@@ -43,19 +42,18 @@ def _format_guarded_expression(node: ast.expr, condition: str, *, used_if: bool)
     """Return an expression that subtracts 0 and divides by 1 unless `condition` is `used_if`."""
 
     def guard_operand(operand: ast.expr, neutral_value: int) -> ast.expr:
-        sides = [ast.unparse(operand), str(neutral_value)]
-        return _parse_expression(
-            f"where({condition}, {', '.join(sides if used_if else sides[::-1])})"
-        )
+        operand_text = ast.unparse(operand)
+        if used_if:
+            return _parse_expression(f"where({condition}, {operand_text}, {neutral_value})")
+        return _parse_expression(f"where({condition}, {neutral_value}, {operand_text})")
 
     class Guard(ast.NodeTransformer):
         def visit_BinOp(self, node: ast.BinOp) -> ast.BinOp:
             self.generic_visit(node)
+            is_division = isinstance(node.op, _DIVISION_OPERATORS)
             if isinstance(node.op, ast.Sub):
                 node.right = guard_operand(node.right, 0)
-            elif isinstance(node.op, _DIVISION_OPERATORS) and not isinstance(
-                node.right, ast.Constant
-            ):
+            elif is_division and not isinstance(node.right, ast.Constant):
                 node.right = guard_operand(node.right, 1)
             return node
 
@@ -84,7 +82,8 @@ def find_unguarded_wheres(tree: ast.AST) -> Iterator[tuple[int, str]]:
                     if part := _find_failing_subexpression(side, left, op, right, holds=holds):
                         text = (
                             f"`where` computes both sides, so `{part}` refuses the call even if "
-                            f"the other side is chosen. Write `{format_safe_where(test, if_true, if_false)}`"
+                            "the other side is chosen. "
+                            f"Write `{format_safe_where(test, if_true, if_false)}`"
                         )
                         yield node.lineno, text
 
@@ -100,19 +99,19 @@ def _find_failing_subexpression(
         return ""
     if not is_equality and not holds:
         a, b = b, a
-    larger, smaller = ast.unparse(a), ast.unparse(b)  # where this side is chosen
+    # The operands are now in the order that holds where this side is chosen.
+    larger = ast.unparse(a)
+    smaller = ast.unparse(b)
     for part in ast.walk(side):
         if isinstance(part, ast.BinOp):
             left = ast.unparse(part.left)
             right = ast.unparse(part.right)
-            is_zero_tested = smaller == "0" and larger == (
-                left if isinstance(part.op, ast.Sub) else right
-            )
             if isinstance(part.op, ast.Sub):
-                can_fail = is_zero_tested or (
-                    not is_equality and (left, right) == (larger, smaller)
-                )
+                is_zero_tested = smaller == "0" and larger == left
+                is_order_tested = not is_equality and (left, right) == (larger, smaller)
+                can_fail = is_zero_tested or is_order_tested
             else:
+                is_zero_tested = smaller == "0" and larger == right
                 can_fail = is_zero_tested and isinstance(part.op, _DIVISION_OPERATORS)
             if can_fail:
                 return ast.unparse(part)

@@ -31,24 +31,29 @@ def record_subtractions(app: type, circuits: Iterable[Circuit]) -> None:
 def find_underflowing_sign_tests(code: AppCode) -> Iterator[Doubt]:
     """Yield a warning for each unsigned difference whose use expects a negative result."""
     lines = _subtraction_lines.get(code.app, set())
-    for function in code.functions if lines else ():
+    if not lines:
+        return
+    for function in code.functions:
         tree = source.parse_function(function)
-        for node in ast.walk(tree) if tree else ():
+        if not tree:
+            continue
+        for node in ast.walk(tree):
             match _get_sign_test_operand(node):
-                case ast.BinOp(left, ast.Sub(), right) as difference:
+                case ast.BinOp(op=ast.Sub()) as difference:
                     source_line = (function.__code__.co_filename, difference.lineno)
                     text = ast.unparse(node)
                     if source_line in lines and "I64(" not in text:
-                        difference_text = ast.unparse(difference)
-                        signed_difference = ast.BinOp(
-                            ast.Call(ast.Name(Signed.__name__), [left], []), ast.Sub(), right
-                        )
-                        problem = f"`{difference_text}` is unsigned, so it refuses the call if it is below zero"
-                        yield Doubt(
-                            source_line,
-                            problem,
-                            f"write `{text.replace(difference_text, ast.unparse(signed_difference), 1)}`",
-                        )
+                        yield _build_warning(source_line, text, difference)
+
+
+def _build_warning(source_line: tuple[str, int], sign_test: str, difference: ast.BinOp) -> Doubt:
+    """Suggest the same sign test, with a signed left operand."""
+    difference_text = ast.unparse(difference)
+    signed_left = ast.Call(ast.Name(Signed.__name__), [difference.left], [])
+    signed_difference = ast.BinOp(signed_left, ast.Sub(), difference.right)
+    suggestion = sign_test.replace(difference_text, ast.unparse(signed_difference), 1)
+    problem = f"`{difference_text}` is unsigned, so it refuses the call if it is below zero"
+    return Doubt(source_line, problem, f"write `{suggestion}`")
 
 
 def _get_sign_test_operand(node: ast.AST) -> ast.expr | None:

@@ -44,18 +44,18 @@ class ValueGenerator:
         self.genes: Genes = {}
         self._fixed_genes: Genes = {}
         self._numbers: Sequence[int] = _NUMBERS
-        literals = [
-            n
-            for constant in constants
-            for n in (constant if type(constant) is tuple else [constant])
-        ]
+        literals: list[object] = []
+        for constant in constants:
+            if type(constant) is tuple:
+                literals.extend(constant)
+            else:
+                literals.append(constant)
         self.strings = {literal for literal in literals if type(literal) is str}
-        boundary_values = {
-            n + offset
-            for n in literals
-            if type(n) is int and 0 < n < 1 << 62
-            for offset in (-1, 0, 1)
-        }
+        # A comparison with a literal changes its result next to that literal.
+        boundary_values: set[int] = set()
+        for literal in literals:
+            if type(literal) is int and 0 < literal < 1 << 62:
+                boundary_values.update((literal - 1, literal, literal + 1))
         self._limits = sorted(boundary_values) or [1]
         self._encoded_strings = [values.text_number("")]
         for text in sorted(string for string in self.strings if " " not in string):
@@ -78,14 +78,14 @@ class ValueGenerator:
 
     def value(self, name: Hashable, class_: Any) -> int:
         """Return a random value of a class, as its stored number. Raises `NoSample`."""
-        if class_ is values.Condition or class_ is values.Text:
-            return self.draw_choice(
-                name, self._encoded_strings if class_ is values.Text else (0, 1)
-            )
-        gene = self.genes[name] = self._fixed_genes.get(name) or (
-            class_,
-            self._generate_value(class_),
-        )
+        if class_ is values.Condition:
+            return self.draw_choice(name, (0, 1))
+        if class_ is values.Text:
+            return self.draw_choice(name, self._encoded_strings)
+        gene = self._fixed_genes.get(name)
+        if gene is None:
+            gene = class_, self._generate_value(class_)
+        self.genes[name] = gene
         return gene[1]
 
     def _pick_option(self, options: Sequence[int]) -> int:
@@ -98,12 +98,9 @@ class ValueGenerator:
         if class_ is values.Signed:
             return values.BIAS + pick((1, -1)) * self._generate_value(values.Number)
         if size := getattr(class_, "SIZE", 0):
-            return pick(
-                [
-                    *(n for n in self._encoded_strings if not n >> 8 * size),
-                    int.from_bytes(b"x" * size),
-                ]
-            )
+            fitting_strings = [number for number in self._encoded_strings if not number >> 8 * size]
+            longest_string = int.from_bytes(b"x" * size)
+            return pick([*fitting_strings, longest_string])
         if class_ is Hash or class_ is values.OracleKey:
             return FIRST_ID + pick((0, 0, 1))
         if class_ is Bytes32:
@@ -122,55 +119,64 @@ class ValueGenerator:
         new_genes = dict(genes)
         hash_names = [name for name, gene in genes.items() if gene[0] is Hash] if hashes else []
         if hash_names and random.random() < 0.3:
-            return new_genes | {
-                n: (Hash, random.choice(hashes)) for n in random.choices(hash_names, k=2)
-            }
+            # A random value never matches a commitment, so try the hashes that the call computed.
+            for name in random.choices(hash_names, k=2):
+                new_genes[name] = (Hash, random.choice(hashes))
+            return new_genes
         hint = random.choice(hints) if hints else (0, 0)
         is_numeric_hint = bool(hints) and max(map(abs, hint)) < FIRST_ID // 2
-        if (
-            is_numeric_hint
-            and random.random() < 0.5
-            and (shifted_gene := self._shift_number(genes, hint))
-        ):
-            return new_genes | shifted_gene
-        if random.random() < (0.3 if is_numeric_hint else 0.7):
+        if is_numeric_hint and random.random() < 0.5:
+            shifted_gene = self._shift_number(genes, hint)
+            if shifted_gene:
+                return new_genes | shifted_gene
+        switch_rate = 0.3 if is_numeric_hint else 0.7
+        if random.random() < switch_rate:
             return new_genes | self._switch_choice(genes, hint)
         drop_rate = random.choice((0.05, 0.15, 0.4))
-        del new_genes[random.choice([*new_genes])]
+        del new_genes[random.choice(list(new_genes))]  # so that at least one value is redrawn
         return {name: gene for name, gene in new_genes.items() if random.random() > drop_rate}
 
     def _switch_choice(self, genes: Genes, hint: ComparisonHint) -> Genes:
         """Give one value another of its options: if possible, an id that the hint has."""
         names = [
             name
-            for name, (domain, n) in genes.items()
-            if type(domain) is tuple and {*domain} != {n}
+            for name, (domain, value) in genes.items()
+            if type(domain) is tuple and set(domain) != {value}
         ]
         ids = {abs(operand) for operand in hint if abs(operand) > FIRST_ID // 2}
-        name = self.random.choice([n for n in names if genes[n][1] in ids] or names)
+        hinted_names = [name for name in names if genes[name][1] in ids]
+        name = self.random.choice(hinted_names or names)
         options, old_value = genes[name]
-        return {name: (options, self._pick_option(sorted({*options} - {old_value})))}
+        other_options = sorted(set(options) - {old_value})
+        return {name: (options, self._pick_option(other_options))}
 
     def _shift_number(self, genes: Genes, hint: ComparisonHint) -> Genes:
         """Move one number by the distance of a hint: if possible, one that the hint has."""
         random = self.random
-        numbers = {
-            n: v + domain.RANGE.start for n, (domain, v) in genes.items() if domain in _UPPER_BOUNDS
-        }
-        if not (names := [name for name, number in numbers.items() if number in hint]):
-            names = [*numbers] if random.random() < 0.5 else []
+        numbers: dict[Hashable, int] = {}
+        for name, (domain, stored_number) in genes.items():
+            if domain in _UPPER_BOUNDS:
+                numbers[name] = stored_number + domain.RANGE.start
+        names = [name for name, number in numbers.items() if number in hint]
+        if not names and random.random() < 0.5:
+            names = list(numbers)
         if not names:
             return {}
         name = random.choice(names)
-        step = hint[1] - hint[0]
-        is_left_operand = (
-            numbers[name] == hint[0] if numbers[name] in hint else random.random() < 0.5
-        )
-        step = step if is_left_operand else -step
-        overshoot = random.choice((0, 1, 1)) * (
-            1 if step > 0 else -1 if step else random.choice((1, -1))
-        )
+        step = self._draw_step(numbers[name], hint)
         class_, stored_number = genes[name]
-        return {
-            name: (class_, min(max(stored_number + step + overshoot, 0), _UPPER_BOUNDS[class_] - 1))
-        }
+        shifted_number = max(stored_number + step, 0)
+        return {name: (class_, min(shifted_number, _UPPER_BOUNDS[class_] - 1))}
+
+    def _draw_step(self, number: int, hint: ComparisonHint) -> int:
+        """Return the distance from one operand of a hint to the other, or to just past it."""
+        random = self.random
+        left, right = hint
+        is_left_operand = number == left if number in hint else random.random() < 0.5
+        distance = right - left if is_left_operand else left - right
+        overshoot = random.choice((0, 1, 1))  # equal operands do not satisfy `<` or `>`
+        if distance > 0:
+            return distance + overshoot
+        if distance < 0:
+            return distance - overshoot
+        return overshoot * random.choice((1, -1))

@@ -41,12 +41,11 @@ def find_mistakes(code: AppCode) -> Iterator[InvalidInput]:
                     hint=f"name the mixin first: ({base.__name__}, PooledApp)",
                 )
     for utxo_class in code.classes:
-        for name in (
-            sorted(getattr(utxo_class, "__abstractmethods__", ())) if utxo_class is code.app else ()
-        ):
-            if method := source.unwrap_function(source.get_static_attribute(utxo_class, name)):
-                problem = f"{place(method)}: {name} is abstract"
-                yield InvalidInput(problem, hint=f"write it in {utxo_class.__name__}")
+        if utxo_class is code.app:
+            for name in sorted(getattr(utxo_class, "__abstractmethods__", ())):
+                if method := source.unwrap_function(source.get_static_attribute(utxo_class, name)):
+                    problem = f"{place(method)}: {name} is abstract"
+                    yield InvalidInput(problem, hint=f"write it in {utxo_class.__name__}")
         hook = getattr(utxo_class, "__post_init__", None)
         if (
             _is_nonempty_user_function(hook)
@@ -77,9 +76,8 @@ def warn_about_suspect_code(code: AppCode) -> None:
         removing.find_soft_deletes,
         differences.find_underflowing_sign_tests,
     )
-    for (file, line), problem, hint in dict.fromkeys(
-        finding for find in checks for finding in find(code)
-    ):
+    findings = [finding for check in checks for finding in check(code)]
+    for (file, line), problem, hint in dict.fromkeys(findings):
         text = f"{location.place(file, line)}: {problem}. Hint: {hint}"
         warnings.warn_explicit(text, UserWarning, file, line)
 
@@ -129,7 +127,10 @@ def _calls_super(method: FunctionType, name: str) -> bool:
 def _find_shadowed_hooks(code: AppCode) -> Iterator[Doubt]:
     for name in (*source.APP_HOOKS, "__init__", "__setattr__", "__getattr__"):
         for base, hook, shadowing_class in _find_shadowed_methods(code, name):
-            problem = f"{base.__name__}.{name} never runs, because {shadowing_class.__name__}.{name} hides it"
+            problem = (
+                f"{base.__name__}.{name} never runs, "
+                f"because {shadowing_class.__name__}.{name} hides it"
+            )
             if not source.is_foreign(shadowing_class.__module__, ""):
                 yield Doubt(
                     _get_definition_line(hook),
@@ -205,26 +206,13 @@ def _find_ignored_coin_methods(code: AppCode) -> Iterator[Doubt]:
 
 def _find_decorators_ignoring_kwargs(code: AppCode) -> Iterator[Doubt]:
     """Find a decorator that looks for an action's arguments only in its `*args`."""
-    for function in (f for f in code.named if is_action(f) and hasattr(f, "__wrapped__")):
+    for function in code.named:
+        if not (is_action(function) and hasattr(function, "__wrapped__")):
+            continue
         tree = source.parse_function(function)
         if tree is None or not (tree.args.vararg and tree.args.kwarg):
             continue
-        wrapped = vars(function)["__wrapped__"]
-        ignored_nodes = printing.find_skipped_nodes(function, tree)
-        for call in (node for node in ast.walk(tree) if isinstance(node, ast.Call)):
-            if source.resolve_name(function, getattr(call.func, "id", "")) is wrapped:
-                ignored_nodes |= {
-                    getattr(argument, "value", argument)
-                    for argument in (*call.args, *call.keywords)
-                }
-        for node in ast.walk(tree):
-            match node:  # `self` and `tx` do come by position
-                case ast.Subscript(
-                    value, ast.Constant(0 | 1) | ast.Slice(upper=ast.Constant(2))
-                ) | ast.Assign([ast.Tuple([ast.Name(), ast.Name()])], value) if not tree.args.args[
-                    1:
-                ]:
-                    ignored_nodes.add(value)
+        ignored_nodes = _find_harmless_uses(function, tree)
         name_nodes = {
             n.id: n for n in ast.walk(tree) if isinstance(n, ast.Name) and n not in ignored_nodes
         }
@@ -234,6 +222,25 @@ def _find_decorators_ignoring_kwargs(code: AppCode) -> Iterator[Doubt]:
             problem = f"`{args}` lacks the caller's arguments, because an action gets them by name"
             source_line = function.__code__.co_filename, name_nodes[args].lineno
             yield Doubt(source_line, problem, f"read {kwargs}.values() too")
+
+
+def _find_harmless_uses(wrapper: FunctionType, tree: source.FunctionNode) -> set[ast.AST]:
+    """Return the nodes that only print or forward arguments, or read `self` and `tx`."""
+    wrapped = vars(wrapper)["__wrapped__"]
+    nodes: set[ast.AST] = set(printing.find_skipped_nodes(wrapper, tree))
+    calls = (node for node in ast.walk(tree) if isinstance(node, ast.Call))
+    for call in calls:
+        if source.resolve_name(wrapper, getattr(call.func, "id", "")) is wrapped:
+            for argument in (*call.args, *call.keywords):
+                nodes.add(getattr(argument, "value", argument))
+    if len(tree.args.args) < 2:  # `self` and `tx` do come by position
+        for node in ast.walk(tree):
+            match node:
+                case ast.Subscript(value, ast.Constant(0 | 1) | ast.Slice(upper=ast.Constant(2))):
+                    nodes.add(value)
+                case ast.Assign([ast.Tuple([ast.Name(), ast.Name()])], value):
+                    nodes.add(value)
+    return nodes
 
 
 def _find_unchecked_handlers(code: AppCode) -> Iterator[Doubt]:
@@ -246,10 +253,12 @@ def _find_unchecked_handlers(code: AppCode) -> Iterator[Doubt]:
         if function in code.named:
             is_unchecked = source.parse_function(function) is None
         else:
-            is_unchecked = ("tx",) in code_summary.paths or not _RULE_METHODS.isdisjoint(
-                code_summary.attributes
-            )
+            uses_rule_method = not _RULE_METHODS.isdisjoint(code_summary.attributes)
+            is_unchecked = ("tx",) in code_summary.paths or uses_rule_method
         if is_unchecked:
-            problem = f"{code_object.co_name} has a `try` or a `with`, which catches no refusal on a chain"
+            problem = (
+                f"{code_object.co_name} has a `try` or a `with`, "
+                "which catches no refusal on a chain"
+            )
             source_line = code_object.co_filename, code_object.co_firstlineno
             yield Doubt(source_line, problem, "test the case first: if amount > 0: ..")

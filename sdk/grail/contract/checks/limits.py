@@ -51,6 +51,13 @@ def check_classes(app: type[Pooled]) -> None:
 
 def check_fields(utxo_class: type[Held]) -> None:
     """As `check_classes`, for the fields of one class."""
+    _check_field_count(utxo_class)
+    _check_field_names(utxo_class)
+    if issubclass(utxo_class, Pooled):
+        _check_field_defaults(utxo_class)
+
+
+def _check_field_count(utxo_class: type[Held]) -> None:
     list_lengths = {
         name: len(list_field.start) for name, list_field in several_of(utxo_class).items()
     }
@@ -67,17 +74,24 @@ def check_fields(utxo_class: type[Held]) -> None:
             hint="each item of a list is a field, a Bytes32 two, as are 32 bytes of a long "
             "text; keep more data in guarded coins",
         )
-    fields = fields_of(utxo_class)
-    for name, type_ in fields.items():
-        max_length = MAX_NAME - max(
-            map(len, list_high_field_names("", getattr(type_, "COUNT", 1))), default=0
-        )
+
+
+def _check_field_names(utxo_class: type[Held]) -> None:
+    for name, type_ in fields_of(utxo_class).items():
+        # A long value takes several stored fields, whose longer names must fit too.
+        suffixes = list_high_field_names("", getattr(type_, "COUNT", 1))
+        max_length = MAX_NAME - max(map(len, suffixes), default=0)
         if len(name) > max_length:
             raise InvalidInput(
-                f"{utxo_class.__name__}.{name} has {len(name)} characters, expected at most {max_length}",
+                f"{utxo_class.__name__}.{name} has {len(name)} characters, "
+                f"expected at most {max_length}",
                 hint="choose a shorter name",
             )
-    for name, value in defaults_of(utxo_class).items() if issubclass(utxo_class, Pooled) else ():
+
+
+def _check_field_defaults(utxo_class: type[Pooled]) -> None:
+    fields = fields_of(utxo_class)
+    for name, value in defaults_of(utxo_class).items():
         try:
             fields[name].assigned(value)
         except (InvalidInput, Unsatisfied) as exc:
@@ -88,7 +102,9 @@ def check_fields(utxo_class: type[Held]) -> None:
 
 def check_identity_capacity(layout: Layout) -> None:
     """Raise `InvalidInput` if the app's address and token exceed the main UTXO's field limit."""
-    count = len(layout.kinds[0].fields) - len(layout.journal.fields if layout.journal else ())
+    count = len(layout.kinds[0].fields)
+    if layout.journal:
+        count -= len(layout.journal.fields)
     if layout.identity and count > MAX_FIELDS:
         raise InvalidInput(
             f"{layout.app.__name__} has {count} fields, expected at most {MAX_FIELDS}: "
@@ -136,12 +152,11 @@ def check_read_permissions(
 ) -> None:
     """Raise `InvalidInput` if an action only reads an app that does not allow such reads."""
     for name, calls in runs.items():
-        for field in (
-            field_name
-            for call in calls
-            if call.others
-            for field_name in call.others.list_read_only_fields()
-        ):
+        read_fields: list[str] = []
+        for call in calls:
+            if call.others:
+                read_fields.extend(call.others.list_read_only_fields())
+        for field in read_fields:
             other = other_apps[field].description
             if not other.compiled.bundle.may_be_read:
                 raise InvalidInput(

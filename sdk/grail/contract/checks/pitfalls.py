@@ -53,26 +53,30 @@ def _find_unguarded_wheres(app: type[Pooled]) -> Iterator[Finding]:
     for function in collect_app_code(app).functions:
         if "where" in summarize_bytecode(function.__code__).names:
             tree = source.parse_function(function)
-            for line, text in branch_advice.find_unguarded_wheres(tree) if tree else ():
-                yield (function.__code__.co_filename, line), text
+            if tree:
+                for line, text in branch_advice.find_unguarded_wheres(tree):
+                    yield (function.__code__.co_filename, line), text
 
 
 def _find_cancelled_payments(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
     for name, calls in runs.items():
-        for payment, refund in (
-            pair for call in calls for pair in find_refunded_payments(call.moves)
-        ):
-            text = (
-                f"{name} gives this payment back at {location.place(*refund.line)}. Only the sum is "
-                "paid, so a sender who holds none of it can call the action. To require a holding, "
-                "lock it in a guarded coin with tx.open(..), and return it in another action"
-            )
-            yield payment.line, text
+        for call in calls:
+            for payment, refund in find_refunded_payments(call.moves):
+                text = (
+                    f"{name} gives this payment back at {location.place(*refund.line)}. "
+                    "Only the sum is paid, so a sender who holds none of it can call the action. "
+                    "To require a holding, lock it in a guarded coin with tx.open(..), "
+                    "and return it in another action"
+                )
+                yield payment.line, text
 
 
 def _find_payees_used_as_senders(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
-    for call in (call for calls in runs.values() for call in calls):
-        sender: Any = call.sender if call.payees and Name.SIGNER in call.read_fact_names else None
+    all_calls = (call for calls in runs.values() for call in calls)
+    for call in all_calls:
+        sender: Any = None
+        if call.payees and Name.SIGNER in call.read_fact_names:
+            sender = call.sender
         for owner, line in call.payees:
             if sender is None or owner.terms != sender.field.terms:
                 text = (
@@ -86,18 +90,20 @@ def find_swapped_parameters(app: type[Pooled]) -> Iterator[Finding]:
     """Yield the actions whose parameters are in a different order than in their interface."""
     for name, signature in get_interface_actions(app).items():
         method = getattr(app, name)
-        interface_names = [*signature.parameters]
+        interface_names = list(signature.parameters)
         action_names = [parameter for parameter, _ in parameters(method, app)]
-        if swapped := [
-            (a, b)
-            for a, b in zip(action_names, interface_names, strict=True)
-            if a != b and a in interface_names
-        ]:
+        swapped = [
+            (received, sent)
+            for received, sent in zip(action_names, interface_names, strict=True)
+            if received != sent and received in interface_names
+        ]
+        if swapped:
             code = inspect.unwrap(method).__code__
             received_name, sent_name = swapped[0]
             text = (
-                f"{app.__name__}.{name} takes ({', '.join(action_names)}), but its interface declares "
-                f"({', '.join(interface_names)}). Other apps pass arguments by position, so their {sent_name} "
+                f"{app.__name__}.{name} takes ({', '.join(action_names)}), "
+                f"but its interface declares ({', '.join(interface_names)}). "
+                f"Other apps pass arguments by position, so their {sent_name} "
                 f"arrives as {received_name}. List the parameters in the interface's order"
             )
             yield (code.co_filename, code.co_firstlineno), text

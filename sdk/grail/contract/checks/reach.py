@@ -50,12 +50,13 @@ class SampleCoverage:
         """For each line, how many constraints precede it."""
         self._bits: dict[CoverageGoal, int] = {}
         self._paired_goals: dict[int, int] = {}
-        self.reached = self.branch_goals = 0
+        self.reached = 0
+        self.branch_goals = 0
         """`branch_goals` has the goals that only a circuit shows: branches and paths."""
         self.has_merged_branches = False
         paths = (path for path in method.ways if isinstance(path, ExecutionPath))
         self._points = {
-            path.answers: [*self._find_decision_points(path, log)]
+            path.answers: list(self._find_decision_points(path, log))
             for path, log in zip(paths, logs, strict=True)
         }
 
@@ -66,9 +67,8 @@ class SampleCoverage:
         self.branch_goals |= self._register_goal(CoverageGoal(_ACCEPTED, variant=path.answers))
         branch_counts = Counter[object]()
         request_starts = {request.first for request in path.links.requests}
-        for previous_claim, claim in zip(
-            (*path.claims[:1], *path.claims), path.claims, strict=False
-        ):
+        previous_claims = (*path.claims[:1], *path.claims)
+        for previous_claim, claim in zip(previous_claims, path.claims, strict=False):
             line = (claim.file, claim.line)
             constraint = claim.first
             self.depths.setdefault(line, constraint)
@@ -80,43 +80,45 @@ class SampleCoverage:
                 continue  # a callee has its own comparison
             if claim.message == BRANCH_MESSAGE or constraint in path.questions:
                 branch_counts[line] += 1
-                true_bit, false_bit = (
-                    self._register_goal(CoverageGoal(f"the side {n}", line, branch_counts[line]))
-                    for n in (True, False)
-                )
-                self.branch_goals, self.has_merged_branches = (
-                    self.branch_goals | true_bit | false_bit,
-                    self.has_merged_branches or claim.message == BRANCH_MESSAGE,
-                )
-                is_swapped = (
-                    constraint in path.questions
-                    and not path.answers[path.questions.index(constraint)]
-                )
-                yield _DecisionPoint(
-                    claim,
-                    (false_bit, true_bit) if is_swapped else (true_bit, false_bit),
-                    previous_claim,
-                )
+                sides = self._register_branch(path, claim, branch_counts[line])
+                yield _DecisionPoint(claim, sides, previous_claim)
             elif _is_rule(claim):
-                false_bit = self._register_goal(
-                    CoverageGoal(f"the refusal {claim.message!r}", line)
-                )
-                ends_a_side = (line, claim.message) in log.dead_ends
-                true_bit = (
-                    0
-                    if ends_a_side
-                    else self._register_goal(
-                        CoverageGoal(f"a call that passes {claim.message!r}", line)
-                    )
-                )
-                self._sdk_goals |= (
-                    0 if self._is_user_message(claim.message) else true_bit | false_bit
-                )
-                point = _DecisionPoint(
-                    claim, (true_bit, false_bit), claim if len(claim.sides) == 2 else previous_claim
-                )
-                _, guard = log.entered[bisect_right(log.entered, constraint, key=itemgetter(0)) - 1]
-                yield point._replace(guard=(*guard.field.terms.items(),)) if guard else point
+                sides = self._register_rule(claim, log)
+                comparison = claim if len(claim.sides) == 2 else previous_claim
+                point = _DecisionPoint(claim, sides, comparison)
+                # In a merged branch, a rule applies only if the side entered last is taken.
+                entry_index = bisect_right(log.entered, constraint, key=itemgetter(0)) - 1
+                _, guard = log.entered[entry_index]
+                if guard:
+                    point = point._replace(guard=tuple(guard.field.terms.items()))
+                yield point
+
+    def _register_branch(
+        self, path: ExecutionPath, claim: Claim, occurrence: int
+    ) -> tuple[int, int]:
+        """Add a branch's goals, and return their bits: if its claim holds, and if not."""
+        line = (claim.file, claim.line)
+        true_bit = self._register_goal(CoverageGoal("the side True", line, occurrence))
+        false_bit = self._register_goal(CoverageGoal("the side False", line, occurrence))
+        self.branch_goals |= true_bit | false_bit
+        if claim.message == BRANCH_MESSAGE:
+            self.has_merged_branches = True
+        # On a path that takes the False side, the claim holds if the condition does not.
+        if claim.first in path.questions and not path.answers[path.questions.index(claim.first)]:
+            return false_bit, true_bit
+        return true_bit, false_bit
+
+    def _register_rule(self, claim: Claim, log: Log) -> tuple[int, int]:
+        """Add a rule's goals, and return their bits: if it holds, and if not."""
+        line = (claim.file, claim.line)
+        false_bit = self._register_goal(CoverageGoal(f"the refusal {claim.message!r}", line))
+        true_bit = 0
+        if (line, claim.message) not in log.dead_ends:  # no call can pass a dead end
+            passing_goal = CoverageGoal(f"a call that passes {claim.message!r}", line)
+            true_bit = self._register_goal(passing_goal)
+        if not self._is_user_message(claim.message):
+            self._sdk_goals |= true_bit | false_bit
+        return true_bit, false_bit
 
     def _is_user_message(self, message: str) -> bool:
         """Return whether the app's author wrote this rule. Most SDK rules can never fail."""
@@ -130,21 +132,21 @@ class SampleCoverage:
     @property
     def open(self) -> int:
         """The goals that no sample has reached."""
-        return (1 << len(self._bits)) - 1 & ~self.reached & ~self._sdk_goals
+        all_goals = (1 << len(self._bits)) - 1
+        return all_goals & ~self.reached & ~self._sdk_goals
 
     def note(
         self, run: CircuitRun, *, count_pairs: bool
     ) -> tuple[bool, list[tuple[int, ComparisonHint]]]:
         """Return whether a run has a new goal or pair, and a hint for each side that it missed."""
-        if (outcome := run.outcome) is None:
+        outcome = run.outcome
+        if outcome is None:
             return False, []
         path = outcome.way
         hints = []
-        goals = (
-            []
-            if REJECTED in run.result
-            else [self._bits[CoverageGoal(_ACCEPTED, variant=path.answers)]]
-        )
+        goals: list[int] = []
+        if REJECTED not in run.result:
+            goals.append(self._bits[CoverageGoal(_ACCEPTED, variant=path.answers)])
         for claim, sides, comparison, guard in self._points[path.answers]:
             if run.failed_constraint is not None and claim.first > run.failed_constraint:
                 break
@@ -162,16 +164,20 @@ class SampleCoverage:
             goals.append(sides[fails])
             if self.has_merged_branches or not sides[not fails] & self.reached:
                 hints.append((sides[not fails], _evaluate_comparison_sides(comparison, outcome)))
-        goal_mask = sum({*goals})
+        return self._record_goals(goals, count_pairs=count_pairs), hints
+
+    def _record_goals(self, goals: Sequence[int], *, count_pairs: bool) -> bool:
+        """Mark the goals of one run as reached. Returns whether a goal or a counted pair is new."""
+        goal_mask = sum(set(goals))
         is_new = bool(goal_mask & ~self.reached)
         self.reached |= goal_mask
-        for goal in goals if self.has_merged_branches else ():
-            paired_goals = self._paired_goals.get(goal, 0)
-            self._paired_goals[goal], is_new = (
-                paired_goals | goal_mask,
-                is_new or (count_pairs and bool(goal_mask & ~paired_goals)),
-            )
-        return is_new, hints
+        if self.has_merged_branches:
+            for goal in goals:
+                paired_goals = self._paired_goals.get(goal, 0)
+                self._paired_goals[goal] = paired_goals | goal_mask
+                if count_pairs and goal_mask & ~paired_goals:
+                    is_new = True
+        return is_new
 
     def describe_unreached_goals(self) -> Sequence[str]:
         """Describe the goals that no sample has reached."""
@@ -181,9 +187,8 @@ class SampleCoverage:
         for (label, line), count in missed_counts.items():
             location_text = f" at {location.place(*line)}" if line[0] else ""
             unit = "paths" if label == _ACCEPTED else "branches there"
-            count_text = f" ({count} of {total_counts[label, line]} {unit})" * (
-                count < total_counts[label, line]
-            )
+            total = total_counts[label, line]
+            count_text = f" ({count} of {total} {unit})" if count < total else ""
             descriptions.append(label + location_text + count_text)
         return descriptions
 
@@ -198,6 +203,8 @@ def _evaluate_comparison_sides(claim: Claim, outcome: Outcome) -> ComparisonHint
     """Return the values of a comparison's two sides. An `==` records only their difference."""
     sides = [terms for _, _, terms in claim.sides[:2]] or [()]
     if len(sides) == 1:
-        sides = [sides[0][:1], tuple((wire, -factor) for wire, factor in sides[0][1:])]
+        difference = sides[0]
+        subtracted_terms = tuple((wire, -factor) for wire, factor in difference[1:])
+        sides = [difference[:1], subtracted_terms]
     left, right = (location.centered(outcome.value(terms)) for terms in sides)
     return left, right

@@ -41,7 +41,9 @@ def find_lost_writes(layout: Layout) -> Iterator[tuple[tuple[str, int], str]]:
     These are no errors, because the object may not be a stored one.
     """
     records = _list_dataclasses(layout)
-    for function in layout.code.functions if records else ():
+    if not records:
+        return
+    for function in layout.code.functions:
         code = function.__code__
         tree = source.parse_function(function)
         if tree is not None:
@@ -72,17 +74,22 @@ def _bypasses_assignment(node: ast.AST) -> TypeGuard[ast.expr]:
     return False
 
 
+def _collect_assignments(tree: ast.AST) -> dict[str, ast.expr]:
+    """Map each variable to an expression that is assigned to it."""
+    assignments = {}
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Assign):
+            for target in node.targets:
+                if isinstance(target, ast.Name):
+                    assignments[target.id] = node.value
+    return assignments
+
+
 def _find_writes(
     function: FunctionType, tree: source.FunctionNode, records: list[type]
 ) -> Iterator[ast.expr]:
     """Yield the writes of one function, except those to an object that cannot be stored yet."""
-    assignments = {
-        target.id: node.value
-        for node in ast.walk(tree)
-        if isinstance(node, ast.Assign)
-        for target in node.targets
-        if isinstance(target, ast.Name)
-    }
+    assignments = _collect_assignments(tree)
     unstored_names = {name for name, value in assignments.items() if _is_copy(value)}
     owner = function.__qualname__.rpartition(".")[0]
     is_record_method = any(

@@ -69,7 +69,7 @@ class FuzzResult(NamedTuple):
 
 
 results: WeakKeyDictionary[type, dict[object, Mapping[str, FuzzResult]]] = WeakKeyDictionary()
-"""What `check_circuits_match_python` has found for each class, by the hash of its description and by method."""
+"""The fuzzing results of each class, by the hash of its description and by method."""
 
 
 def check_circuits_match_python(
@@ -81,9 +81,8 @@ def check_circuits_match_python(
     """
     if Correction.SAME_MEANING.applies:
         description_hash = compiled.description.compiled.bundle.about
-        results.setdefault(compiled.layout.app, {})[description_hash] = _fuzz_methods(
-            compiled, runs
-        )
+        method_results = _fuzz_methods(compiled, runs)
+        results.setdefault(compiled.layout.app, {})[description_hash] = method_results
 
 
 def list_unreached_goals(app: type, description: Description) -> list[tuple[str, str]]:
@@ -103,34 +102,33 @@ def _fuzz_methods(
             sampled_app = SampledApp(compiled)
         except Exception as error:  # noqa: BLE001 -- such as a constant that refuses to be copied
             return {app.__name__: FuzzResult(0, [_format_python_failure(error)])}
-        methods = (
-            method
-            for method in description.methods.values()
-            if method.name in sampled_app.plain.methods
-        )
-        fuzzers = {
-            method.name: _MethodFuzzer(sampled_app, method, runs[method.name]) for method in methods
-        }
+        fuzzers: dict[str, _MethodFuzzer] = {}
+        for method in description.methods.values():
+            if method.name in sampled_app.plain.methods:
+                fuzzers[method.name] = _MethodFuzzer(sampled_app, method, runs[method.name])
         # These circuits may have been compared with this code, and these very results, before.
-        initial_results = [
-            [(case.sample[:5], case.python_run.result) for case in fuzzer.first]
-            for fuzzer in fuzzers.values()
-        ]
-        key_parts = (
-            description.compiled.bundle.about,
-            sampled_app.plain.rules.code,
-            initial_results,
-            MAX_SAMPLES,
-            MAX_WORK,
-        )
-        key = f"{hashlib.sha256(repr(key_parts).encode()).hexdigest()}.reach"
-        if (encoded_results := Cache().load(key)) is None:
+        key = _compute_cache_key(sampled_app, fuzzers)
+        encoded_results = Cache().load(key)
+        if encoded_results is None:
             encoded_results = b" ".join(b"%x:%x" % fuzzer.run() for fuzzer in fuzzers.values())
             Cache().store(key, encoded_results)
-    return {
-        name: fuzzer.result(*(int(digits, 16) for digits in numbers.split(b":")))
-        for (name, fuzzer), numbers in zip(fuzzers.items(), encoded_results.split(), strict=True)
-    }
+    method_results = {}
+    for (name, fuzzer), entry in zip(fuzzers.items(), encoded_results.split(), strict=True):
+        numbers = [int(digits, 16) for digits in entry.split(b":")]
+        method_results[name] = fuzzer.result(*numbers)
+    return method_results
+
+
+def _compute_cache_key(app: SampledApp, fuzzers: Mapping[str, _MethodFuzzer]) -> str:
+    """Hash an app's circuits and code, the results of its first samples, and the budgets."""
+    initial_results = []
+    for fuzzer in fuzzers.values():
+        cases = [(case.sample[:5], case.python_run.result) for case in fuzzer.first]
+        initial_results.append(cases)
+    description_hash = app.description.compiled.bundle.about
+    key_parts = (description_hash, app.plain.rules.code, initial_results, MAX_SAMPLES, MAX_WORK)
+    digest = hashlib.sha256(repr(key_parts).encode()).hexdigest()
+    return f"{digest}.reach"
 
 
 def _format_python_failure(error: Exception) -> str:
@@ -170,7 +168,8 @@ class _MethodFuzzer:
         self._coverage = SampleCoverage(
             method, [run.merged for run in runs], self._samples.draws.strings
         )
-        self._budget = MAX_WORK * (1 + self._coverage.has_merged_branches)
+        self._effort_factor = 2 if self._coverage.has_merged_branches else 1
+        self._budget = MAX_WORK * self._effort_factor
         self._seeks_pairs = False
         self._error = ""
         self._sample_count = 0
@@ -179,23 +178,23 @@ class _MethodFuzzer:
         self._idle_counts: dict[object, int] = {}
         """For each way to end, how often its circuit has run since it last reached anything new."""
         self._corpus: list[_FuzzCase] = []
-        self.first = [*filter(None, (self._run_new_sample({}) for _ in range(FIRST_SAMPLES)))]
+        first_cases = [self._run_new_sample({}) for _ in range(FIRST_SAMPLES)]
+        self.first = [case for case in first_cases if case is not None]
 
     def run(self) -> tuple[int, int]:
         """Return the number of compared calls, and the goals that they reached."""
         cases = [*self.first, *self._mutate_until_accepted()]
         coverage = self._coverage
         accepted = [case for case in cases if not case.is_rejected]
-        rejected = sorted(
-            (case for case in cases if case.is_rejected),
-            key=self._measure_rejection_depth,
-            reverse=True,
-        )
+        rejected = [case for case in cases if case.is_rejected]
+        rejected.sort(key=self._measure_rejection_depth, reverse=True)
+        # The budget may run out, so the cases that are likely to cover the most come first.
         for case in (*accepted[:2], *rejected, *accepted[2:]):
             self._compare_with_circuits(case)
         self._fuzz_while(lambda: bool(coverage.open) or self._accepted_count < _MIN_ACCEPTED)
         if coverage.has_merged_branches:
-            self._seeks_pairs, self._budget = True, max(self._budget, 0) + MAX_WORK
+            self._seeks_pairs = True
+            self._budget = max(self._budget, 0) + MAX_WORK
             self._sample_count = 0
             self._fuzz_while(lambda: True)
         return self._call_count, coverage.reached
@@ -206,23 +205,26 @@ class _MethodFuzzer:
             self._corpus and self._has_budget and self._sample_count < MAX_SAMPLES and is_needed()
         ):
             child = self._mutate_case(self._choose_case_to_mutate())
-            idle_count = 0 if child and self._compare_with_circuits(child) else idle_count + 1
-            if idle_count >= _MAX_IDLE_SAMPLES * (1 + self._coverage.has_merged_branches):
+            if child and self._compare_with_circuits(child):
+                idle_count = 0
+            else:
+                idle_count += 1
+            if idle_count >= _MAX_IDLE_SAMPLES * self._effort_factor:
                 return
 
     def result(self, calls: int, reached: int) -> FuzzResult:
         """Describe what `run` has returned."""
         self._coverage.reached = reached
-        return FuzzResult(
-            calls, self._coverage.describe_unreached_goals() if calls else [self._error]
-        )
+        missed = self._coverage.describe_unreached_goals() if calls else [self._error]
+        return FuzzResult(calls, missed)
 
     @property
     def _has_budget(self) -> bool:
         return self._budget > 0 or self._call_count < _MIN_CALLS
 
     def _run_new_sample(self, fixed_genes: Genes) -> _FuzzCase | None:
-        hashes = self._app.plain.preimages = _HashCollector()
+        hashes = _HashCollector()
+        self._app.plain.preimages = hashes
         self._sample_count += 1
         try:
             sample = self._samples.call(fixed_genes)
@@ -230,7 +232,7 @@ class _MethodFuzzer:
         except Exception as error:  # noqa: BLE001 -- only the circuit can run it, so nothing differs
             self._error = _format_python_failure(error)
             return None
-        return _FuzzCase(sample, self._samples.draws.genes, python_run, [*hashes])
+        return _FuzzCase(sample, self._samples.draws.genes, python_run, list(hashes))
 
     def _measure_rejection_depth(self, case: _FuzzCase) -> int:
         """Return how far into the method a rejected call got, in constraints."""
@@ -240,13 +242,12 @@ class _MethodFuzzer:
         """Mutate the sample that gets furthest, until Python accepts one."""
         if not self.first or not all(case.is_rejected for case in self.first):
             return
-        best = max(self.first, key=self._measure_rejection_depth)
+        measure_depth = self._measure_rejection_depth
+        best = max(self.first, key=measure_depth)
         while best.is_rejected and self._sample_count < MAX_SAMPLES * 3 // 4:
             if child := self._mutate_case(best):
                 yield child
-                if not child.is_rejected or self._measure_rejection_depth(
-                    child
-                ) >= self._measure_rejection_depth(best):
+                if not child.is_rejected or measure_depth(child) >= measure_depth(best):
                     best = child
 
     def _choose_case_to_mutate(self) -> _FuzzCase:
@@ -256,9 +257,12 @@ class _MethodFuzzer:
 
         def weigh_case(case: _FuzzCase) -> float:
             is_close = any(goal & unreached_goals for goal, _ in case.hints)
-            return (1 + 8 * is_close) * (1 if case.is_rejected else 3) / (4 + case.mutation_count)
+            closeness_weight = 9 if is_close else 1
+            acceptance_weight = 1 if case.is_rejected else 3
+            return closeness_weight * acceptance_weight / (4 + case.mutation_count)
 
-        return self._samples.draws.random.choices(recent, [*map(weigh_case, recent)])[0]
+        weights = [weigh_case(case) for case in recent]
+        return self._samples.draws.random.choices(recent, weights)[0]
 
     def _mutate_case(self, parent: _FuzzCase) -> _FuzzCase | None:
         parent.mutation_count += 1
@@ -266,10 +270,10 @@ class _MethodFuzzer:
         hints = [hint for goal, hint in parent.hints if goal & unreached_goals]
         hints = hints or [hint for _, hint in parent.hints]
         if parent.python_run.hint is not None:
+            # The comparison that rejected the call outweighs all other hints together.
             hints += [parent.python_run.hint] * (1 + len(hints))
-        return self._run_new_sample(
-            self._samples.draws.mutate_genes(parent.genes, hints, parent.hashes)
-        )
+        genes = self._samples.draws.mutate_genes(parent.genes, hints, parent.hashes)
+        return self._run_new_sample(genes)
 
     def _should_run_circuits(self, case: _FuzzCase) -> bool:
         """Return whether running this sample on the circuits may reach a new goal."""
@@ -279,9 +283,9 @@ class _MethodFuzzer:
             return True
         if self._seeks_pairs:
             return idle_count < 24
-        return bool(coverage.open & coverage.branch_goals) and idle_count < (
-            2 if case.is_rejected else 8
-        ) * (1 + coverage.has_merged_branches)
+        has_unreached_branches = bool(coverage.open & coverage.branch_goals)
+        max_idle_count = 2 if case.is_rejected else 8
+        return has_unreached_branches and idle_count < max_idle_count * self._effort_factor
 
     def _compare_with_circuits(self, case: _FuzzCase) -> bool:
         """Run the circuits too, if that is worthwhile. Returns whether coverage grew."""
@@ -295,42 +299,48 @@ class _MethodFuzzer:
             raise _make_mismatch_error(
                 self._app.plain, self._method, case.sample, python_run.result, circuit_run.result
             )
-        self._budget -= _RUN_OVERHEAD + (circuit_run.outcome.way.own if circuit_run.outcome else 0)
-        self._call_count, self._accepted_count = (
-            self._call_count + 1,
-            self._accepted_count + (not case.is_rejected),
-        )
+        self._budget -= _RUN_OVERHEAD
+        if circuit_run.outcome:
+            self._budget -= circuit_run.outcome.way.own
+        self._call_count += 1
+        if not case.is_rejected:
+            self._accepted_count += 1
         is_new, case.hints = self._coverage.note(circuit_run, count_pairs=self._seeks_pairs)
-        self._idle_counts[python_run.shape] = (
-            0 if is_new else self._idle_counts.get(python_run.shape, 0) + 1
-        )
         if is_new:
+            self._idle_counts[python_run.shape] = 0
             self._corpus.append(case)
+        else:
+            self._idle_counts[python_run.shape] = self._idle_counts.get(python_run.shape, 0) + 1
         return is_new
+
+
+def _describe_difference(python: SampleResult, circuit: SampleResult) -> str:
+    if REJECTED in circuit:
+        return "Python accepts a call that its circuit refuses"
+    if REJECTED in python:
+        return "its circuit accepts a call that Python refuses"
+    subject = next(key for key in (*python, *circuit) if python.get(key) != circuit.get(key))
+    python_value = f"{python.get(subject)!r:.80}"
+    circuit_value = f"{circuit.get(subject)!r:.80}"
+    return f"for {subject}, Python computes {python_value}, and its circuit {circuit_value}"
+
+
+def _format_sample_inputs(plain: PlainApp, sample: Sample) -> str:
+    numbers = dict(zip(plain.kinds[0].names, sample.pool.fields, strict=True))
+    numbers |= {name: value for name, value in sample.arguments.items() if isinstance(value, int)}
+    # Larger numbers are mostly made-up ids and hashes, which would not help the author.
+    return ", ".join(
+        f"{name} = {value:,}"
+        for name, value in numbers.items()
+        if value < 1 << 60 and name[0] != "_"
+    )
 
 
 def _make_mismatch_error(
     plain: PlainApp, method: Method, sample: Sample, python: SampleResult, circuit: SampleResult
 ) -> InvalidInput:
-    if REJECTED in python or REJECTED in circuit:
-        accepting_side, rejecting_side = ("Python", "its circuit")[
-            :: 1 if REJECTED in circuit else -1
-        ]
-        difference = f"{accepting_side} accepts a call that {rejecting_side} refuses"
-    else:
-        subject = next(s for s in (*python, *circuit) if python.get(s) != circuit.get(s))
-        python_value, circuit_value = (
-            f"{result.get(subject)!r:.80}" for result in (python, circuit)
-        )
-        difference = (
-            f"for {subject}, Python computes {python_value}, and its circuit {circuit_value}"
-        )
-    numbers = dict(zip(plain.kinds[0].names, sample.pool.fields, strict=True)) | {
-        name: value for name, value in sample.arguments.items() if isinstance(value, int)
-    }
-    inputs_text = ", ".join(
-        f"{n} = {v:,}" for n, v in numbers.items() if v < 1 << 60 and n[0] != "_"
-    )
+    difference = _describe_difference(python, circuit)
+    inputs_text = _format_sample_inputs(plain, sample)
     return MeaningDiffers(
         f"{place(plain.methods[method.name].function)}: {method.name} would not be compiled as it "
         f"is written: {difference}, with {inputs_text:.400}",

@@ -75,67 +75,73 @@ def run_as_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
             method.name, pool, values, maps, height=height, sender=sender, around=context
         )
     except Refusal as rejection:
-        if is_reentry_message(rejection.message) or (
-            rejection.callers and rejection.message in _OUTPUT_REJECTIONS
-        ):
+        is_callee_output_rejected = rejection.callers and rejection.message in _OUTPUT_REJECTIONS
+        if is_reentry_message(rejection.message) or is_callee_output_rejected:
             raise NoSample(rejection.message) from None
         return _summarize_rejection(rejection)
     effects = of_python.record_acceptance(tx).effects
     assert effects is not None
+    shape = _classify_acceptance(pool, tx, effects)
+    result = _summarize_effects(plain, method, effects)
+    result |= _summarize_python_calls(app, sample, tx)
+    return PythonRun(result, shape)
+
+
+def _classify_acceptance(main_utxo: Coin, tx: PlainCall, effects: Effects) -> tuple[int, ...]:
+    """Return what a call changes, without the amounts, so that similar calls compare equal."""
     _, fields, holdings = effects.after[0]
-    pairs = zip((*fields, *holdings), (*pool.fields, *pool.holds), strict=False)
+    new_values = (*fields, *holdings)
+    old_values = (*main_utxo.fields, *main_utxo.holds)
+    changes = [new != old for new, old in zip(new_values, old_values, strict=False)]
     parts = effects.after, effects.paid, effects.events, effects.escrows, tx.called, *effects.writes
-    is_true = effects.answer is not None and bool(effects.answer[1])
-    shape = *(new != old for new, old in pairs), *map(len, parts), is_true
-    return PythonRun(
-        _summarize_effects(plain, method, effects) | _summarize_python_calls(app, sample, tx), shape
-    )
+    returns_nonzero = effects.answer is not None and bool(effects.answer[1])
+    return *changes, *map(len, parts), returns_nonzero
 
 
 def _summarize_rejection(rejection: Refusal) -> PythonRun:
     steps = rejection.steps
     place = rejection.place
-    lines = [place, *((step.tb_frame.f_code.co_filename, step.tb_lineno) for step in steps)]
-    sides = [
-        *map(int, rejection.compared[::2] if rejection.compared else rejection.values.values())
-    ]
-    shape = (
-        place,
-        rejection.message[-12:],
-        *(step.tb_lasti for step in steps),
-    )  # it may begin with an id
-    return PythonRun(
-        {REJECTED: True}, shape, lines, (sides[0], sides[1]) if len(sides) == 2 else None
-    )
+    call_lines = [(step.tb_frame.f_code.co_filename, step.tb_lineno) for step in steps]
+    operands = rejection.compared[::2] if rejection.compared else rejection.values.values()
+    sides = list(map(int, operands))
+    hint = (sides[0], sides[1]) if len(sides) == 2 else None
+    # A message may begin with an id, which differs from sample to sample.
+    message_end = rejection.message[-12:]
+    instruction_offsets = [step.tb_lasti for step in steps]
+    shape = (place, message_end, *instruction_offsets)
+    return PythonRun({REJECTED: True}, shape, [place, *call_lines], hint)
 
 
 def run_on_circuits(app: SampledApp, method: Method, sample: Sample) -> CircuitRun:
     """Run a sample on the circuits, reusing the callees' results from its Python run."""
     inputs = _CircuitInputs(app, method, sample)
     paths = method.ways
-    outcome = failed_constraint = None
-    while path := next(
-        (candidate for candidate in paths if isinstance(candidate, ExecutionPath)), None
-    ):
+    outcome: Outcome | None = None
+    failed_constraint: int | None = None
+    while path := _find_execution_path(paths):
         outcome, failed_constraint = path.run(
             inputs.facts, inputs.private, inputs.trees[()], inputs
         )
         if failed_constraint is None or failed_constraint >= path.own:
             return CircuitRun(inputs.summarize_outcome(outcome), outcome)
         if failed_constraint not in path.questions:
-            return CircuitRun(
-                {REJECTED: True},
-                outcome,
-                failed_constraint,
-                path.claim_at(failed_constraint).message,
-            )
+            message = path.claim_at(failed_constraint).message
+            return CircuitRun({REJECTED: True}, outcome, failed_constraint, message)
+        # A branch condition failed, not a rule: the sample takes the other side of that branch.
         index = path.questions.index(failed_constraint)
         answers = *path.answers[:index], not path.answers[index]
         paths = tuple(candidate for candidate in paths if candidate.answers[: index + 1] == answers)
-    message = next(
-        (candidate.message for candidate in paths if not isinstance(candidate, ExecutionPath)), ""
-    )
-    return CircuitRun({REJECTED: True}, outcome, failed_constraint, message)
+    # Any path that remains always fails, so it has no circuit to run.
+    messages = (failing.message for failing in paths if not isinstance(failing, ExecutionPath))
+    return CircuitRun({REJECTED: True}, outcome, failed_constraint, next(messages, ""))
+
+
+def _find_execution_path(paths: Iterable[object]) -> ExecutionPath | None:
+    """Return the first path that has a circuit."""
+    for path in paths:
+        if isinstance(path, ExecutionPath):
+            return path
+    return None
 
 
 class _CircuitInputs:
@@ -152,27 +158,40 @@ class _CircuitInputs:
         }
         for sampled_app in self._apps.values():
             callees = self._resolved_apps[sampled_app.route].around.apps
-            self._resolved_apps |= {
-                other.route: callees[name] for name, other in sampled_app.apps.items()
-            }
+            for name, other in sampled_app.apps.items():
+                self._resolved_apps[other.route] = callees[name]
         self.trees = {route: self._build_trees(route) for route in ((), *method.routes)}
         self.private: dict[str, int] = {}
         self._other_app_inputs: dict[
             tuple[bool, ...], tuple[dict[FactKey, int], list[OtherAppAccesses]]
         ] = {}
-        coins = [coin for pair in sample.arguments.items() for coin in self._add_argument(*pair)]
-        self.facts = self._build_facts((), [coin for coin in coins if coin.kind != ESCROW])
-        if orders := [coin for coin in coins if coin.kind == ESCROW]:
-            row = [len(orders)]
-            for _, terms, (_, *units, sats) in orders:
-                row += 1, CARRIER + sats, 0, *(n for amount in units for n in (amount, 0)), *terms
-            rows_fact = Fact(Name.ROWS, app.description.tokens)
-            self.facts |= {(rows_fact, index): number for index, number in enumerate(row)}
+        coins: list[Coin] = []
+        for name, value in sample.arguments.items():
+            coins.extend(self._add_argument(name, value))
+        guarded_coins = [coin for coin in coins if coin.kind != ESCROW]
+        orders = [coin for coin in coins if coin.kind == ESCROW]
+        self.facts = self._build_facts((), guarded_coins)
+        if orders:
+            self._add_order_facts(orders)
+
+    def _add_order_facts(self, orders: Sequence[Coin]) -> None:
+        """Add the `ROWS` fact: the number of orders, then one row for each."""
+        numbers = [len(orders)]
+        for order in orders:
+            _, *units, sats = order.holds
+            numbers.extend((1, CARRIER + sats, 0))
+            for amount in units:
+                numbers.extend((amount, 0))
+            numbers.extend(order.fields)
+        rows_fact = Fact(Name.ROWS, self._app.description.tokens)
+        for index, number in enumerate(numbers):
+            self.facts[rows_fact, index] = number
 
     def _add_argument(self, name: str, value: Any) -> Sequence[Coin]:
         """Add an argument's private inputs, or return its coins."""
         app = self._app
-        if isinstance(hint := app.plain.methods[self._method.name].types.get(name), ListType):
+        hint = app.plain.methods[self._method.name].types.get(name)
+        if isinstance(hint, ListType):
             self.private |= hint.inputs(name, value)
         elif isinstance(value, int):
             self.private[name] = value
@@ -183,64 +202,81 @@ class _CircuitInputs:
             pairs = zip(kind.fields, split_field_values(kind.means, value.fields), strict=True)
             self.private |= {f"{name}.{field}": number for (field, _), number in pairs}
         else:
-            return [value] if isinstance(value, Coin) else [*value]
+            return [value] if isinstance(value, Coin) else list(value)
         return []
 
     def _build_trees(self, route: Route) -> list[Tree]:
-        trees = [*map(Tree, self._apps[route].description.maps)]
+        trees = [Tree(shape) for shape in self._apps[route].description.maps]
         for tree, entries in zip(trees, self._resolved_apps[route].maps, strict=True):
             for key, value in entries.items():
                 tree.put(key, value)
         return trees
 
     def _build_facts(self, route: Route, coins: Sequence[Coin]) -> dict[FactKey, int]:
+        """Return the facts of the app at `route`, in a call that spends these guarded coins."""
         app = self._apps[route]
-        resolved_app = self._resolved_apps[route]
-        sample = self._sample
-        plain = app.plain
-        description = app.description
-        refs = (OWN, *app.description.tokens)
         side = OUT if self._method.name == DEPLOY and not route else IN  # a deploy takes no pool
+        # A callee's sender is the app that calls it.
+        sender = self._apps[route[:-1]].owner if route else self._sample.sender
         facts: dict[FactKey, int] = {
             _make_fact(Name.SELF, ()): 0,
             _make_fact(Name.NET, ()): 0,
             _make_fact(Name.FRESH, ()): 1,
-            _make_fact(Name.HEIGHT, ()): sample.height,
-            _make_fact(Name.SIGNER, (0,)): self._apps[route[:-1]].owner if route else sample.sender,
+            _make_fact(Name.HEIGHT, ()): self._sample.height,
+            _make_fact(Name.SIGNER, (0,)): sender,
         }
-        main_fields = dict(zip(plain.kinds[0].names, resolved_app.pool.fields, strict=True))
-        is_proven = any(getattr(path, "action", "") for path in self._method.ways)
-        for tree in self.trees[route]:  # hashing a root takes longer than a trial
-            main_fields |= {tree.shape.root_field: tree.root if is_proven else 1}
-            main_fields |= {tree.shape.size_field: len(tree.entries)}
         kind_counts = Counter[int]()
-        for coin in (resolved_app.pool._replace(fields=tuple(main_fields.values())), *coins):
-            kind, fields, (*units, sats) = coin
-            position = (side, kind, kind_counts[kind])
-            balances = plain.amounts.others(coin)
-            kind_counts[kind] += 1
-            stored_values = enumerate(split_field_values(description.coins[kind].means, fields))
-            facts |= {_make_fact(Name.STATE, (*position, i)): number for i, number in stored_values}
-            facts |= {
-                _make_fact(Name.UNITS, (*position, r)): n for r, n in zip(refs, units, strict=False)
-            }
-            tokens = app.token, *(resolved_app.pool.fields[i] for i in plain.token_fields)
-            balances |= zip(tokens, units, strict=False)
-            facts |= {
-                f: balances.get(t, 0) for f, t in plain.amounts.facts(*position[1:], fields).items()
-            }
-            facts[_make_fact(Name.SATS, position)] = CARRIER + sats
+        for coin in (self._build_main_utxo(route), *coins):
+            position = (side, coin.kind, kind_counts[coin.kind])
+            kind_counts[coin.kind] += 1
+            facts |= self._build_coin_facts(route, coin, position)
+
         own_ids = {identity.ADDRESS: app.owner, identity.TOKEN: app.token}
-        facts |= {
-            _make_fact(Name.STATE, (side, 0, 0, i)): own_ids[n]
-            for n, i in description.identity.items()
-        }
-        pending_payments = zip(
-            [(), *zip(refs, strict=True)], resolved_app.around.waiting.values(), strict=False
-        )
-        return facts | {
-            _make_fact(Name.RECEIVED, ref): sum(units) for ref, units in pending_payments
-        }
+        for name, index in app.description.identity.items():
+            facts[_make_fact(Name.STATE, (side, 0, 0, index))] = own_ids[name]
+
+        # Payments in sats come first, and their fact names no token.
+        token_arguments = [(ref,) for ref in (OWN, *app.description.tokens)]
+        pending_payments = self._resolved_apps[route].around.waiting.values()
+        for arguments, amounts in zip([(), *token_arguments], pending_payments, strict=False):
+            facts[_make_fact(Name.RECEIVED, arguments)] = sum(amounts)
+        return facts
+
+    def _build_main_utxo(self, route: Route) -> Coin:
+        """Return an app's main UTXO, with the root and size of each map filled in."""
+        main_utxo: Coin = self._resolved_apps[route].pool
+        names = self._apps[route].plain.kinds[0].names
+        fields = dict(zip(names, main_utxo.fields, strict=True))
+        is_proven = any(getattr(path, "action", "") for path in self._method.ways)
+        for tree in self.trees[route]:
+            # Hashing a root takes longer than running a trial, so a trial gets a placeholder.
+            fields[tree.shape.root_field] = tree.root if is_proven else 1
+            fields[tree.shape.size_field] = len(tree.entries)
+        return main_utxo._replace(fields=tuple(fields.values()))
+
+    def _build_coin_facts(
+        self, route: Route, coin: Coin, position: tuple[int, int, int]
+    ) -> dict[FactKey, int]:
+        """Return a coin's fields and balances. `position` is its side, kind and index."""
+        app = self._apps[route]
+        *units, sats = coin.holds
+        balances = app.plain.amounts.others(coin)
+        facts: dict[FactKey, int] = {}
+        stored_values = split_field_values(app.description.coins[coin.kind].means, coin.fields)
+        for index, number in enumerate(stored_values):
+            facts[_make_fact(Name.STATE, (*position, index))] = number
+        refs = (OWN, *app.description.tokens)
+        for ref, amount in zip(refs, units, strict=False):
+            facts[_make_fact(Name.UNITS, (*position, ref))] = amount
+
+        # A token that the coin's own field names may also be one of the app's.
+        main_fields = self._resolved_apps[route].pool.fields
+        field_tokens = [main_fields[index] for index in app.plain.token_fields]
+        balances.update(zip((app.token, *field_tokens), units, strict=False))
+        for fact, token in app.plain.amounts.facts(*position[1:], coin.fields).items():
+            facts[fact] = balances.get(token, 0)
+        facts[_make_fact(Name.SATS, position)] = CARRIER + sats
+        return facts
 
     def __call__(
         self, path: ExecutionPath, /
@@ -255,21 +291,23 @@ class _CircuitInputs:
             for child in children:
                 trees = [Tree(child_map.shape) for child_map in self._resolve_child(child).app.maps]
                 maps.append(OtherAppAccesses(child.prefix, child.accesses, trees))
-            facts = {key: n for use in uses for key, n in self._build_other_app_facts(use).items()}
+            facts: dict[FactKey, int] = {}
+            for use in uses:
+                facts |= self._build_other_app_facts(use)
             self._other_app_inputs[path.answers] = facts, maps
         return self._other_app_inputs[path.answers]
 
     def _build_other_app_facts(self, use: Use) -> dict[FactKey, int]:
-        facts = self._build_facts(use.route, [self._sample.arguments[name] for name in use.coins])
+        coins = [self._sample.arguments[name] for name in use.coins]
+        facts = self._build_facts(use.route, coins)
         if use.method:
             return {
                 (_qualify_callee_fact(use.route, fact), 0): number for fact, number in facts.items()
             }
         bundle = self._apps[use.route].description.compiled.bundle
         read_facts = pool_facts(bundle.kinds[0])
-        link = _qualify_callee_fact(
-            use.route[:-1], Fact(Name.READ, (use.route[-1], bundle.class_id, len(read_facts)))
-        )
+        read = Fact(Name.READ, (use.route[-1], bundle.class_id, len(read_facts)))
+        link = _qualify_callee_fact(use.route[:-1], read)
         return {(link, index): facts.get(fact, 0) for index, fact in enumerate(read_facts)}
 
     def _resolve_child(self, request: Child) -> ResolvedApp:
@@ -285,22 +323,24 @@ class _CircuitInputs:
     def answer(self, request: Invoke | Child, outcome: Outcome, /) -> Mapping[str, int]:
         """Return the private inputs that answer a request as it was answered in Python."""
         if isinstance(request, Child):
-            inputs = dict(
-                zip(("token", "owner"), self._resolve_child(request).around[:2], strict=True)
-            )
-        elif (number := _list_interface_calls(outcome.way).index(request)) < len(
-            self._mock_resolver.calls
-        ):
-            results, received_amounts = self._mock_resolver.calls[number][-1]
-            tokens = enumerate(map(outcome.value, request.tokens))
-            inputs = {
-                "sats": received_amounts.get(None, 0),
-                **{f"units{i}": received_amounts.get(t, 0) for i, t in tokens},
-            }
-            inputs |= {f"result{index}": number for index, number in enumerate(results)}
+            token, owner = self._resolve_child(request).around[:2]
+            inputs = {"token": token, "owner": owner}
         else:
-            inputs = {}
+            inputs = self._replay_interface_call(request, outcome)
         return {request.prefix + name: number % MODULUS for name, number in inputs.items()}
+
+    def _replay_interface_call(self, request: Invoke, outcome: Outcome) -> dict[str, int]:
+        """Return the mock callee's reply as inputs, or none if Python did not make this call."""
+        call_index = _list_interface_calls(outcome.way).index(request)
+        if call_index >= len(self._mock_resolver.calls):
+            return {}
+        _, _, reply = self._mock_resolver.calls[call_index]
+        inputs = {"sats": reply.gets.get(None, 0)}
+        for index, token in enumerate(request.tokens):
+            inputs[f"units{index}"] = reply.gets.get(outcome.value(token), 0)
+        for index, number in enumerate(reply.results):
+            inputs[f"result{index}"] = number
+        return inputs
 
     def summarize_outcome(self, outcome: Outcome) -> SampleResult:
         """Return the comparable result of a call that has passed all rules."""
@@ -318,24 +358,28 @@ class _CircuitInputs:
             return {REJECTED: True}
         assert effects is not None
         result = _summarize_effects(app.plain, method, effects)
-        for name, other in app.apps.items():
-            for use in (
-                candidate for candidate in outcome.way.calls if candidate.route == other.route
-            ):
-                result |= _summarize_app_call(
-                    app, name, use.method, _evaluate_arguments(outcome, use)
-                )
-        for request in outcome.way.links.requests:
-            if isinstance(request, Child) and not request.route:
-                result[f"the new {app.description.children[request.child][0]}"] = (
-                    _evaluate_arguments(outcome, request)
-                )
-        interface_calls = _list_interface_calls(outcome.way)
-        calls = [
-            (outcome.value(request.app), *_evaluate_arguments(outcome, request).values())
-            for request in interface_calls
-        ]
-        return result | {"the calls through interfaces": calls}
+        return result | _summarize_circuit_calls(app, outcome)
+
+
+def _summarize_circuit_calls(app: SampledApp, outcome: Outcome) -> SampleResult:
+    """Describe the calls of other apps, under the same subjects as `_summarize_python_calls`."""
+    result: SampleResult = {}
+    for name, other in app.apps.items():
+        for use in outcome.way.calls:
+            if use.route == other.route:
+                arguments = _evaluate_arguments(outcome, use)
+                result |= _summarize_app_call(app, name, use.method, arguments)
+    for request in outcome.way.links.requests:
+        if isinstance(request, Child) and not request.route:
+            class_name, _ = app.description.children[request.child]
+            result[f"the new {class_name}"] = _evaluate_arguments(outcome, request)
+    interface_calls = []
+    for call in _list_interface_calls(outcome.way):
+        callee = outcome.value(call.app)
+        arguments = _evaluate_arguments(outcome, call)
+        interface_calls.append((callee, *arguments.values()))
+    result["the calls through interfaces"] = interface_calls
+    return result
 
 
 @lru_cache(4096)
@@ -390,7 +434,9 @@ def _summarize_python_calls(app: SampledApp, sample: Sample, tx: PlainCall) -> S
             inputs |= {name: n for name, n in fields if name not in plain.kinds[0].defaults}
             result[f"the new {plain.layout.app.__name__}"] = inputs
     calls = cast(MockAppResolver, sample.context.resolver).calls
-    return result | {"the calls through interfaces": [(n, *r.arguments) for n, r, _ in calls]}
+    interface_calls = [(callee, *request.arguments) for callee, request, _ in calls]
+    result["the calls through interfaces"] = interface_calls
+    return result
 
 
 def _summarize_effects(plain: PlainApp, method: Method, effects: Effects) -> SampleResult:
@@ -399,20 +445,20 @@ def _summarize_effects(plain: PlainApp, method: Method, effects: Effects) -> Sam
         return result
     map_fields = {name for map_field in plain.maps for name in map_field.of.fields}
     for index, (kind, fields, holdings) in enumerate(effects.after):
-        suffix = f" of coin {index}" * bool(index)
+        suffix = f" of coin {index}" if index else ""
         names = plain.kinds[kind].names
         pairs = zip(names, fields, strict=False)  # the circuit's pool also has the journal
-        result |= {f"the field {name}{suffix}": n for name, n in pairs if name not in map_fields}
+        for name, number in pairs:
+            if name not in map_fields:
+                result[f"the field {name}{suffix}"] = number
         result[f"the holdings{suffix}"] = tuple(holdings)
     for map_field, writes in zip(plain.maps, effects.writes, strict=True):
         result[f"the writes to {map_field.name}"] = dict(writes)
     result["the payouts"] = [tuple(payout[2]) for _, payout in effects.escrows]
-    events = [(shape.name, tuple(row)) for shape, row in effects.events]
-    return result | {
-        "the payments": [*effects.paid],
-        "the supply": effects.minted,
-        "events": events,
-    }
+    result["the payments"] = list(effects.paid)
+    result["the supply"] = effects.minted
+    result["events"] = [(shape.name, tuple(row)) for shape, row in effects.events]
+    return result
 
 
 def _decode_result(type_name: str, number: int) -> object:
@@ -421,4 +467,8 @@ def _decode_result(type_name: str, number: int) -> object:
     pairs: Iterable[tuple[object, int]] = [(type_, number)]
     if isinstance(type_, Results):
         pairs = zip(iter_leaves(type_.parts), type_.numbers(number), strict=True)
-    return [(n - BIAS * (leaf_type is I64)) % MODULUS for leaf_type, n in pairs]
+    values = []
+    for leaf_type, stored_number in pairs:
+        bias = BIAS if leaf_type is I64 else 0
+        values.append((stored_number - bias) % MODULUS)
+    return values

@@ -92,12 +92,14 @@ class SampledApp:
         self, compiled: CompiledClass, route: Route = (), app_counter: Iterator[int] | None = None
     ) -> None:
         self.plain = PlainApp(compiled.layout.app, prices=_Price, messages=_SampleMessage)
-        self.description = description = compiled.description
+        description = compiled.description
+        self.description = description
         self.any_token = compiled.layout.any_token
         self.plain.divisions.described = description
         self.route = route
         app_counter = app_counter or count(1)
-        self.owner = FIRST_ID + (number := next(app_counter))
+        number = next(app_counter)
+        self.owner = FIRST_ID + number
         self.token = FIRST_TOKEN + (number << 16)
         self.apps: dict[str, SampledApp] = {}
         for name, other in compiled.others.items():
@@ -127,8 +129,9 @@ class MockAppResolver:
         """Return a mock callee for any token, because a circuit cannot know which apps exist."""
 
         def answer_request(request: InterfaceRequest) -> InterfaceReply:
-            self.calls.append((token, request, self.reply(len(self.calls), request)))
-            return self.calls[-1][-1]
+            reply = self.reply(len(self.calls), request)
+            self.calls.append((token, request, reply))
+            return reply
 
         return answer_request
 
@@ -167,18 +170,7 @@ class SampleGenerator:
         self._app = app
         self._method = method
         self._is_deploy = method.name == DEPLOY
-        functions = (
-            function for sampled_app in app.all() for function in sampled_app.plain.code.functions
-        )
-        constants = [
-            n for function in functions for n in summarize_bytecode(function.__code__).constants
-        ]
-        if Correction.CAUGHT_ERRORS.applies:  # an earlier edition must still compile its callees
-            enums = (
-                enum for sampled_app in app.all() for enum in sampled_app.plain.layout.code.enums
-            )
-            constants += [member._value_ for enum in enums for member in enum.__members__.values()]
-        self.draws = ValueGenerator([*constants, *app.plain.rules.constants.values()])
+        self.draws = ValueGenerator(_collect_constants(app))
         self._names: dict[Route, _IdChoices] = {}
         self._unused_apps: dict[Route, ResolvedApp] = {}
         self._height = 0
@@ -189,10 +181,10 @@ class SampleGenerator:
         plain = self._app.plain
         draws = self.draws
         draws.begin(fixed_genes or {})
-        height = self._height = draws.draw_choice("height", (2, 1_000, 2 * 10**6))
-        _, main_utxo, maps, _, context, _ = self._draw_app_state(
-            app, None, MockAppResolver(self._draw_reply)
-        )
+        height = draws.draw_choice("height", (2, 1_000, 2 * 10**6))
+        self._height = height
+        resolver = MockAppResolver(self._draw_reply)
+        _, main_utxo, maps, _, context, _ = self._draw_app_state(app, None, resolver)
         types = plain.methods[self._method.name].types
         arguments = {name: self._draw_argument(name, hint) for name, hint in types.items()}
         if self._is_deploy:
@@ -224,24 +216,19 @@ class SampleGenerator:
         ]
         for name, other in app.apps.items():
             if name in get_own_tokens(plain.layout.app):
-                supply = main_utxo.fields[plain.kinds[0].names.index(make_supply_field_name(name))]
+                supply_index = plain.kinds[0].names.index(make_supply_field_name(name))
+                supply = main_utxo.fields[supply_index]
                 apps[name] = _build_minter_state(other, {"owner": app.owner, "shares": supply})
             else:
                 apps[name] = self._draw_app_state(other, choices, resolver)
-        tokens = (
-            (0, app.token, *choices.main_utxo_tokens)
-            if app.collects_payments and not self._is_deploy
-            else ()
-        )
+        tokens: tuple[int, ...] = ()
+        if app.collects_payments and not self._is_deploy:
+            tokens = (0, app.token, *choices.main_utxo_tokens)
         amounts = self._draw_row((app.route, "@waiting"), [values.Number] * len(tokens), choices)
         pending_payments = {token: [n] for token, n in zip(tokens, amounts, strict=True)}
-        resolved_app = ResolvedApp(
-            plain,
-            main_utxo,
-            maps,
-            (0, 0),
-            CallContext(app.token, app.owner, pending_payments, apps, resolver),
-        )
+        context = CallContext(app.token, app.owner, pending_payments, apps, resolver)
+        resolved_app = ResolvedApp(plain, main_utxo, maps, (0, 0), context)
+        # The method never reads such an app, so one state serves all samples.
         if app.route and app.route not in self._method.routes:
             self._unused_apps[app.route] = resolved_app
         return resolved_app
@@ -254,38 +241,34 @@ class SampleGenerator:
             if other := app.apps.get(kind.names[index]):
                 main_utxo_tokens.append(other.token)
                 continue
-            candidates = (
-                sorted({*caller.tokens} - {app.token, *main_utxo_tokens}, key=_rank_token)
-                if caller
-                else []
-            )
+            candidates: list[int] = []
+            if caller:
+                unused_tokens = set(caller.tokens) - {app.token, *main_utxo_tokens}
+                candidates = sorted(unused_tokens, key=_rank_token)
             candidates.append(app.token + 1 + index)
-            main_utxo_tokens.append(
-                self.draws.draw_choice(
-                    (app.route, "@token", index), candidates[:1] * 6 + candidates
-                )
-            )
-        tokens = [*main_utxo_tokens, *[app.token] * app.description.holds_own]
-        tokens += [FIRST_TOKEN - 1, FIRST_TOKEN - 2] * app.any_token
-        first, second = (caller.app.owner, FIRST_ID) if caller else (FIRST_ID, app.owner)
-        return _IdChoices(
-            app,
-            main_utxo_tokens,
-            tokens * 3 + [FIRST_TOKEN - 1],
-            (first, first, first, first, second, FIRST_ID - 1),
-        )
+            # Repeating an option makes it more likely.
+            options = candidates[:1] * 6 + candidates
+            main_utxo_tokens.append(self.draws.draw_choice((app.route, "@token", index), options))
+        tokens = list(main_utxo_tokens)
+        if app.description.holds_own:
+            tokens.append(app.token)
+        if app.any_token:
+            tokens += [FIRST_TOKEN - 1, FIRST_TOKEN - 2]
+        # Most owners are equal, so that most samples pass a check of the sender.
+        usual_owner = caller.app.owner if caller else FIRST_ID
+        rare_owner = FIRST_ID if caller else app.owner
+        owners = (usual_owner,) * 4 + (rare_owner, FIRST_ID - 1)
+        return _IdChoices(app, main_utxo_tokens, tokens * 3 + [FIRST_TOKEN - 1], owners)
 
     def _draw_reply(self, call_index: int, request: InterfaceRequest) -> InterfaceReply:
         """Draw a mock callee's reply, which usually respects the caller's bounds."""
-        received_amounts = {
-            token: minimum
-            + self.draws.draw_choice(("@gets", call_index, index), (0, 0, 0, 1, 100, -1))
-            for index, (token, minimum) in enumerate(request.least.items())
-        }
+        received_amounts: dict[int | None, int] = {}
+        for index, (token, minimum) in enumerate(request.least.items()):
+            surplus = self.draws.draw_choice(("@gets", call_index, index), (0, 0, 0, 1, 100, -1))
+            received_amounts[token] = minimum + surplus
         name = "@reply", call_index, request.signature.text
-        return InterfaceReply(
-            self._draw_row(name, request.signature.results, self._names[()]), received_amounts
-        )
+        results = self._draw_row(name, request.signature.results, self._names[()])
+        return InterfaceReply(results, received_amounts)
 
     def _draw_map_entries(
         self, name: Hashable, declaration: Declared, choices: _IdChoices
@@ -293,51 +276,55 @@ class SampleGenerator:
         """Return up to three entries. The smallest maps are sometimes full."""
         entries = dict[Numbers, Numbers]()
         capacity = declaration.shape.capacity
-        for index in range(
-            self.draws.draw_choice(
-                name, (1, 3, 3, 3 * capacity if capacity <= _SMALL_MAP_CAPACITY else 3)
-            )
-        ):
+        # Keys may repeat, so filling a map takes more attempts than it has entries.
+        max_attempts = 3 * capacity if capacity <= _SMALL_MAP_CAPACITY else 3
+        attempts = self.draws.draw_choice(name, (1, 3, 3, max_attempts))
+        for index in range(attempts):
             if len(entries) < capacity:
-                key_choices = (
-                    choices._replace(owners=[FIRST_ID - 99 - index]) if index >= 3 else choices
-                )
+                key_choices = choices
+                if index >= 3:
+                    key_choices = choices._replace(owners=[FIRST_ID - 99 - index])
                 key = self._draw_row((name, index, "key"), declaration.keys, key_choices)
                 entries[key] = self._draw_row((name, index), declaration.values, choices)
         return entries
 
-    def _draw_coin(self, name: Hashable, kind: Kind, choices: _IdChoices) -> Coin:
+    def _draw_fields(self, name: Hashable, kind: Kind, choices: _IdChoices) -> list[int]:
         plain = choices.app.plain
-        description = choices.app.description
-        classes = kind.classes.values()
-        fields = [
-            0
-            if class_ is values.Token and not kind.number
-            else self._draw_value((name, index), class_, choices)
-            for index, class_ in enumerate(classes)
-        ]
+        fields: list[int] = []
+        for index, class_ in enumerate(kind.classes.values()):
+            if class_ is values.Token and kind.number == 0:
+                fields.append(0)  # the main UTXO's tokens are already drawn, and are set below
+            else:
+                fields.append(self._draw_value((name, index), class_, choices))
         if kind.number == 0:  # its last call is not in the future
             for index, token in zip(plain.token_fields, choices.main_utxo_tokens, strict=True):
                 fields[index] = token
             index = kind.names.index("last_block")
             fields[index] = min(fields[index], self._height)
+        return fields
+
+    def _draw_coin(self, name: Hashable, kind: Kind, choices: _IdChoices) -> Coin:
+        plain = choices.app.plain
+        description = choices.app.description
+        fields = self._draw_fields(name, kind, choices)
         shares, *holdings = self._draw_row(
             (name, "@holds"), [values.Number] * plain.amounts.width, choices
         )
         if kind.number == ESCROW:
             mark = compute_escrow_mark(self.draws.draw_choice((name, "@owner"), choices.owners))
             return Coin(ESCROW, (mark, *fields[1:]), (0, *holdings))
-        coin = Coin(kind.number, tuple(fields), (shares * description.holds_own, *holdings))
-        other_balances = {
-            token: self.draws.value((name, "@other", index), values.Number)
-            for index, token in enumerate(plain.amounts.named(*coin[:2]) * description.any_token)
-            if token not in (0, choices.app.token, *choices.main_utxo_tokens)
-        }
-        return (
-            coin._replace(holds=plain.amounts.holding(coin, other_balances))
-            if other_balances
-            else coin
-        )
+        if not description.holds_own:
+            shares = 0
+        coin = Coin(kind.number, tuple(fields), (shares, *holdings))
+        named_tokens = plain.amounts.named(coin.kind, coin.fields)
+        other_balances: dict[int, int] = {}
+        if description.any_token:
+            for index, token in enumerate(named_tokens):
+                if token not in (0, choices.app.token, *choices.main_utxo_tokens):
+                    other_balances[token] = self.draws.value((name, "@other", index), values.Number)
+        if other_balances:
+            return coin._replace(holds=plain.amounts.holding(coin, other_balances))
+        return coin
 
     # ---- arguments
 
@@ -353,38 +340,40 @@ class SampleGenerator:
         if isinstance(hint, MessageType):
             return self._build_message_inputs(hint, self._draw_row(key, hint.parts, choices))
         if (escrow_classes := escrows_of(hint)) and (kind := self._app.plain.escrow):
-            max_payouts = max(
-                len(path.payouts) for path in self._method.ways if isinstance(path, ExecutionPath)
-            )
-            counts = [n for n in (1, 1, 2, 2, *range(1, 1 + _MAX_ORDERS)) if n <= max_payouts]
-            orders = [
-                self._draw_coin((key, index), kind, choices)
-                for index in range(draw_choice(key, counts))
-            ]
+            orders = self._draw_orders(key, kind, choices)
             return orders[0] if hint is escrow_classes[0] else orders
         if coin_classes := coins_of(hint):
-            if app_field := self._app.apps and find_app_field_for_coin(
-                self._app.plain.layout.app, hint
-            ):
-                choices = self._names[self._app.apps[app_field].route]
-            kinds = (
-                choices.app.plain.kinds[choices.app.plain.layout.number(n)] for n in coin_classes
-            )
+            app = self._app
+            app_field = app.apps and find_app_field_for_coin(app.plain.layout.app, hint)
+            if app_field:  # the coins belong to another app
+                choices = self._names[app.apps[app_field].route]
+            plain = choices.app.plain
+            kinds = (plain.kinds[plain.layout.number(coin_class)] for coin_class in coin_classes)
             coins = [
                 self._draw_coin((key, index), kind, choices) for index, kind in enumerate(kinds)
             ]
             return coins[0] if hint in coin_classes else coins
         return self._draw_composite_argument(key, hint)
 
+    def _draw_orders(self, name: Hashable, kind: Kind, choices: _IdChoices) -> list[Coin]:
+        """Draw no more orders than some path of the method can pay out."""
+        paths = [path for path in self._method.ways if isinstance(path, ExecutionPath)]
+        max_payouts = max(len(path.payouts) for path in paths)
+        counts = [n for n in (1, 1, 2, 2, *range(1, 1 + _MAX_ORDERS)) if n <= max_payouts]
+        order_count = self.draws.draw_choice(name, counts)
+        return [self._draw_coin((name, index), kind, choices) for index in range(order_count)]
+
     def _draw_composite_argument(self, name: Hashable, hint: type) -> dict[str, int]:
         draw_choice = self.draws.draw_choice
-        number_class = values.Number
         if issubclass(hint, Price):
-            value = self.draws.value(name, number_class)
+            value = self.draws.value(name, values.Number)
+            spread = draw_choice((name, "apart"), (0, 0, 0, 0, 1, -1))
+            age = draw_choice((name, "age"), (0, 0, 0, 0, 1, 10**6, -1))
             parts = {
-                **dict.fromkeys(("value", "one"), value),
-                "other": value + draw_choice((name, "apart"), (0, 0, 0, 0, 1, -1)) * bool(value),
-                "at": max(self._height - draw_choice((name, "age"), (0, 0, 0, 0, 1, 10**6, -1)), 0),
+                "value": value,
+                "one": value,
+                "other": value + spread if value else 0,
+                "at": max(self._height - age, 0),
                 "s": int(not self._method.is_action),
             }
             return {part: parts.get(part, 0) for part in hint.PARTS}
@@ -408,12 +397,10 @@ class SampleGenerator:
         return dict(zip(message_type.shape.inputs, (*fields, *signature), strict=True))
 
     def _draw_row(self, name: Hashable, classes: Iterable[Any], choices: _IdChoices) -> Numbers:
-        return tuple(
-            [
-                self._draw_value((name, index), class_, choices)
-                for index, class_ in enumerate(classes)
-            ]
-        )
+        row = [
+            self._draw_value((name, index), class_, choices) for index, class_ in enumerate(classes)
+        ]
+        return tuple(row)
 
     def _draw_value(self, name: Hashable, class_: Any, choices: _IdChoices) -> int:
         draws = self.draws
@@ -430,24 +417,34 @@ class SampleGenerator:
         if issubclass(class_, Packed):
             parts = self._draw_row(name, class_.PARTS.values(), choices)
             return int(class_.ABI.joined(parts)) if class_.RECORD or parts[0] else 0
-        may_be_empty = class_ is Hash or issubclass(class_, AppId)
-        if (
-            may_be_empty
-            and not self._is_deploy
-            and draws.draw_choice((name, "empty"), (0,) * 7 + (1,))
-        ):
+        may_be_empty = (class_ is Hash or issubclass(class_, AppId)) and not self._is_deploy
+        if may_be_empty and draws.draw_choice((name, "empty"), (0,) * 7 + (1,)):
             return 0
         if class_ is values.Owner:
-            return draws.draw_choice(
-                name, _MANY_OWNERS if self._is_deploy else (*choices.owners, 0)
-            )
+            owners: Sequence[int] = _MANY_OWNERS if self._is_deploy else (*choices.owners, 0)
+            return draws.draw_choice(name, owners)
         if class_ is PublicKey:
             return draws.draw_choice(name, _list_encoded_public_keys())
         if class_ is values.Seal:
-            return _make_sealed_secret(
-                self._draw_secret_number() + draws.draw_choice(name, (0, 0, 0, 1))
-            )[1]
+            secret_number = self._draw_secret_number()
+            offset = draws.draw_choice(name, (0, 0, 0, 1))  # 1 gives a seal that does not match
+            _, seal = _make_sealed_secret(secret_number + offset)
+            return seal
         return draws.value(name, class_)
+
+
+def _collect_constants(app: SampledApp) -> list[object]:
+    """Return the constants in the code of an app and of its callees."""
+    constants: list[object] = []
+    for sampled_app in app.all():
+        for function in sampled_app.plain.code.functions:
+            constants.extend(summarize_bytecode(function.__code__).constants)
+    if Correction.CAUGHT_ERRORS.applies:  # an earlier edition must still compile its callees
+        for sampled_app in app.all():
+            for enum in sampled_app.plain.layout.code.enums:
+                constants.extend(member._value_ for member in enum.__members__.values())
+    constants.extend(app.plain.rules.constants.values())
+    return constants
 
 
 def _rank_token(token: int) -> tuple[bool, bool, int]:

@@ -20,41 +20,56 @@ from grail.zk import location
 
 def check_list_aliasing(layout: Layout, runs: Mapping[str, Sequence[TracedCall]]) -> None:
     """Raise `InvalidInput` with the line that shares a list. `runs` has all actions' paths."""
+    mutating_actions = _find_mutating_actions(runs)
+    outside = ExternalContainers(layout)
+    for calls in runs.values():
+        for call in calls:
+            _check_stored_lists(call, mutating_actions, outside)
+
+
+def _find_mutating_actions(runs: Mapping[str, Sequence[TracedCall]]) -> dict[str, str]:
+    """Map each field whose list may be changed in place to an action that changes it."""
     mutating_actions: dict[str, str] = {}
     moves: set[tuple[str, str]] = set()
     for action, calls in runs.items():
-        for call in calls if action != DEPLOY else ():
+        if action == DEPLOY:
+            continue
+        for call in calls:
             for coin in call.ever:
-                for name, (items, initial_items) in [*get_loaded_lists(coin).items()]:
-                    if [*map(id, items)] != [*map(id, initial_items)]:
-                        mutating_actions.setdefault(_qualify_field_name(coin, name), action)
+                # A copy, because reading the list fields below may load more lists.
+                for name, (items, initial_items) in list(get_loaded_lists(coin).items()):
+                    field = _qualify_field_name(coin, name)
+                    if list(map(id, items)) != list(map(id, initial_items)):
+                        mutating_actions.setdefault(field, action)
                     targets = [
                         target for target, cells in _iter_list_fields(call) if cells.items is items
                     ]
-                    moves |= {(_qualify_field_name(coin, name), target) for target in targets}
-    for _ in moves:  # a list that moves to a field may be changed there
-        mutating_actions = {
+                    moves |= {(field, target) for target in targets}
+    # A list that moves to a field may be changed there. Each round follows one more move.
+    for _ in moves:
+        inherited = {
             field: mutating_actions[target] for field, target in moves if target in mutating_actions
-        } | mutating_actions
-    outside = ExternalContainers(layout)
-    for call in (call for calls in runs.values() for call in calls):
-        lists = [*_iter_list_fields(call)]
-        for field, cells in lists:
-            aliases = [
-                (name, other_cells)
-                for name, other_cells in lists
-                if other_cells.items is cells.items
-            ]
-            if field in mutating_actions and (len(aliases) > 1 or cells.items in outside):
-                others = [name for name, other_cells in aliases if other_cells is not cells]
-                other = others[0] if others else "a list outside the app"
-                line = max(other_cells.assigned_at for _, other_cells in aliases)
-                raise InvalidInput(
-                    f"{location.place(*line)}: {field} and {other} stay one list after this call, "
-                    f"and {mutating_actions[field]} changes its items, but the chain stores a copy in each "
-                    "field",
-                    hint="assign a copy: list(..)",
-                )
+        }
+        mutating_actions = inherited | mutating_actions
+    return mutating_actions
+
+
+def _check_stored_lists(
+    call: TracedCall, mutating_actions: Mapping[str, str], outside: ExternalContainers
+) -> None:
+    lists = list(_iter_list_fields(call))
+    for field, cells in lists:
+        aliases = [(name, alias) for name, alias in lists if alias.items is cells.items]
+        if field in mutating_actions and (len(aliases) > 1 or cells.items in outside):
+            others = [name for name, alias in aliases if alias is not cells]
+            other = others[0] if others else "a list outside the app"
+            line = max(alias.assigned_at for _, alias in aliases)
+            raise InvalidInput(
+                f"{location.place(*line)}: {field} and {other} stay one list after this call, "
+                f"and {mutating_actions[field]} changes its items, but the chain stores a copy "
+                "in each field",
+                hint="assign a copy: list(..)",
+            )
 
 
 def _qualify_field_name(coin: Held, field: str) -> str:

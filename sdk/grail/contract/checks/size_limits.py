@@ -24,7 +24,8 @@ from grail.errors import TooLarge
 from grail.zk import location
 from grail.zk.circuit import Circuit, size_check
 
-MERGE_BYTES, MERGE_CONSTRAINTS = 512_000_000, 1_000_000
+MERGE_BYTES = 512_000_000
+MERGE_CONSTRAINTS = 1_000_000
 """Beyond these sizes, all methods of a class merge. Ids depend on them, so they never change."""
 
 SHOWN_LINES = 3
@@ -40,17 +41,18 @@ _CLAIM_ITEMS = 4
 
 def count_cbor_items(parts: Iterable[bytes]) -> int:
     """Count the items of valid CBOR at all depths. Only a string's content may span parts."""
-    count = offset = 0
+    count = 0
+    offset = 0
     for part in parts:
         while offset < len(part):
             major, argument = divmod(part[offset], 32)
-            width = 1 << argument - 24 if argument > 23 else 0
+            # An argument above 23 means that the real one follows, in 1, 2, 4 or 8 bytes.
+            width = 1 << (argument - 24) if argument > 23 else 0
             if major in (2, 3):  # bytes and text
-                offset += (
-                    int.from_bytes(part[offset + 1 : offset + 1 + width]) if width else argument
-                )
-            count = count + 1
-            offset = offset + 1 + width
+                length_bytes = part[offset + 1 : offset + 1 + width]
+                offset += int.from_bytes(length_bytes) if width else argument
+            count += 1
+            offset += 1 + width
         offset -= len(part)
     return count
 
@@ -123,7 +125,8 @@ class CircuitSizeLimiter:
 
     def check_item_count(self, description: Iterable[bytes]) -> None:
         """Warn if these parts of a description have more values than wallets accept."""
-        if (count := count_cbor_items(description)) > codec.MAX_ITEMS:
+        count = count_cbor_items(description)
+        if count > codec.MAX_ITEMS:
             self._warn_too_many_values(f"it has {count:,}")
 
     def _warn_too_many_values(self, reason: str) -> None:
@@ -152,29 +155,26 @@ class CircuitSizeLimiter:
         counts = Counter[tuple[str, str]]()
         sizes = Counter[tuple[str, str]]()
         format_location = cache(location.place)
-        loop_lines = {
-            format_location(file, line)
-            for (file, _), loops in self._loops.items()
-            for loop in loops
-            for line in loop.lines
-        }
+        loop_lines: set[str] = set()
+        for (file, _), loops in self._loops.items():
+            for loop in loops:
+                loop_lines.update(format_location(file, line) for line in loop.lines)
         for method, trace_circuit in self._circuits:
             circuit = trace_circuit()
             statements = circuit.stated()
             offsets = circuit.constraints.sizes_before()
-            bounds = pairwise([*(first for first, _ in statements), len(circuit.constraints)])
+            starts = [first for first, _ in statements]
+            bounds = pairwise([*starts, len(circuit.constraints)])
             for (first, end), (_, statement) in zip(bounds, statements, strict=True):
-                source_line = statement.file, statement.line
-                key = (
-                    method,
-                    format_location(*source_line)
-                    if statement.file in files
-                    else "inputs and outputs",
-                )
+                if statement.file in files:
+                    key = method, format_location(statement.file, statement.line)
+                else:
+                    key = method, "inputs and outputs"
                 counts[key] += end - first
                 sizes[key] += offsets[end] - offsets[first]
         lines = [
-            f"{source_line} in {method} ({counts[method, source_line]:,} constraints, {size / 1e6:,.1f} MB)"
+            f"{source_line} in {method} "
+            f"({counts[method, source_line]:,} constraints, {size / 1e6:,.1f} MB)"
             for (method, source_line), size in sizes.most_common(SHOWN_LINES)
             if 100 * size >= max(sizes.values())
         ]
