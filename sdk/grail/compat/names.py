@@ -471,14 +471,17 @@ MEMBERS: dict[str, str | tuple[str, str]] = {
         "Outbox.status",
     ),
     "grail.submission.records:OutgoingFolder.keep": "save",
-    "grail.submission.records:OutgoingFolder.of": ("grail.compat.payments:of", "Outbox.find"),
+    "grail.submission.records:OutgoingFolder.of": (
+        "grail.compat.payments:of",
+        "Outbox.find_pending",
+    ),
     "grail.submission.session:Session.claims": (
         "grail.compat.payments:OldSession.claims",
         "Session.outbox.locks",
     ),
     "grail.submission.session:Session.once": (
         "grail.compat.payments:OldSession.once",
-        "Outbox.under_key",
+        "Outbox.get_by_key",
     ),
     "grail.submission.session:Session.reserved": (
         "grail.compat.payments:OldSession.reserved",
@@ -486,11 +489,11 @@ MEMBERS: dict[str, str | tuple[str, str]] = {
     ),
     "grail.submission.session:Session.finish_earlier": (
         "grail.compat.payments:OldSession.finish_earlier",
-        "recovery.resume",
+        "recovery.resume_call",
     ),
     "grail.submission.session:Session.take_key": (
         "grail.compat.payments:OldSession.take_key",
-        "send.lock_key",
+        "send.lock_idempotency_key",
     ),
     "grail.submission.session:Session.earlier": (
         "grail.compat.payments:OldSession.earlier",
@@ -502,15 +505,15 @@ MEMBERS: dict[str, str | tuple[str, str]] = {
     ),
     "grail.submission.session:Session.retry": (
         "grail.compat.payments:OldSession.retry",
-        "recovery.retry",
+        "recovery.finish_pending",
     ),
     "grail.submission.session:Session.retry_while_busy": (
         "grail.compat.payments:OldSession.retry_while_busy",
-        "send.waiting_for_coins",
+        "send.retry_while_coins_locked",
     ),
     "grail.submission.session:Session.in_names": (
         "grail.compat.payments:OldSession.in_names",
-        "signing.in_names",
+        "signing.add_operator_names",
     ),
     "grail.submission.session:Session.named": (
         "grail.compat.payments:OldSession.named",
@@ -518,7 +521,7 @@ MEMBERS: dict[str, str | tuple[str, str]] = {
     ),
     "grail.submission.session:Session._prepared": (
         "grail.compat.payments:OldSession.prepared",
-        "signing.prepared",
+        "signing.prepare_request",
     ),
     "grail.connection.async_app:AsyncDeployedApp.carry_out": (
         "grail.compat.payments:carry_out",

@@ -384,7 +384,7 @@ def _explore_paths(
         call = TracedCall(layout, inputs, decisions, trial=trial, places=places)
         try:
             call.run(name)
-            call.check_arguments_verified()
+            call.check_signed()
             paths.append((call, inputs))
         except (RefusedHere, AssertionError, Unsatisfied) as exc:
             paths.append(_make_failing_path(exc, tuple(call.went)))

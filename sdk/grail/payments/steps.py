@@ -113,7 +113,7 @@ async def prove_transaction(
     Missing proving keys are fetched first, with a progress bar if `show_progress` is set.
     """
     step("prove")
-    await files.load_proving_keys(session, assembled.acts, show_progress=show_progress)
+    await files.load(session, assembled.acts, show_progress=show_progress)
     proven = await anyio.to_thread.run_sync(assembled.prove)
     if proven.spell is not None and proven.check().quorum_inputs:
         request = await session.request(proven, *accounts)

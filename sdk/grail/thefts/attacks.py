@@ -57,7 +57,7 @@ async def _build_honest_swap(
 
 
 async def _prove_transaction(session: Session, assembled: Assembled) -> Assembled:
-    await files.load_proving_keys(session, assembled.acts)
+    await files.load(session, assembled.acts)
     return await anyio.to_thread.run_sync(assembled.prove)
 
 

@@ -131,7 +131,7 @@ async def spend_twice(session: Session, account: Account, pending: PendingDeposi
     app = session.apps.zkbtc
     rate = session.rate
     drafts = [draft_peg_in(context, app, pending.deposit, coin, rate + extra) for extra in (0, 1)]
-    await files.load_proving_keys(session, drafts[0].acts)
+    await files.load(session, drafts[0].acts)
     peg_ins = [await anyio.to_thread.run_sync(draft.prove) for draft in drafts]
     requests = [await session.request(peg_in) for peg_in in peg_ins]
     frames = [vote_frame(request) for request in requests]

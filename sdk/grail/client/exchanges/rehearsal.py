@@ -106,7 +106,7 @@ class DryRuns:
         keys = tuple((act.contract.vk, act.action) for act in built.acts)
         if keys not in results:
             try:
-                await files.load_proving_keys(self._session, built.acts)
+                await files.load(self._session, built.acts)
                 await anyio.to_thread.run_sync(lambda: built.prove().check())
             except GrailError as exc:
                 self._constraints_left -= max(built.constraints, MIN_CONSTRAINTS)

@@ -75,7 +75,7 @@ def _find_payees_used_as_senders(runs: Mapping[str, Sequence[TracedCall]]) -> It
     all_calls = (call for calls in runs.values() for call in calls)
     for call in all_calls:
         sender: Any = None
-        if call.payees and Name.SIGNER in call.read_fact_names:
+        if call.payees and Name.SIGNER in call.known:
             sender = call.sender
         for owner, line in call.payees:
             if sender is None or owner.terms != sender.field.terms:

@@ -125,7 +125,7 @@ class TxSizeEstimator:
         )
         spent_tokens = [self._tokens[ref] for kind, ref in self._held_tokens if call.taken[kind]]
         spent_tokens += [self._tokens[ref] for ref in self._description.tokens if rows]
-        signers = (sender_index,) if Name.SIGNER in call.read_fact_names else ()
+        signers = (sender_index,) if Name.SIGNER in call.known else ()
         public_inputs[PLACEHOLDER_CONTRACT] = Inputs((), tuple(rows), payment_indexes, signers)
         spell = Spell.build(outs, spent=spent_tokens, x=public_inputs)
         proofs.append(
@@ -180,7 +180,7 @@ class TxSizeEstimator:
             ]
             if path is not None:
                 public_inputs[other._contract] = Inputs(
-                    (), (), payment_indexes, (0,) * (Name.SIGNER in run.read_fact_names)
+                    (), (), payment_indexes, (0,) * (Name.SIGNER in run.known)
                 )
                 proofs += [
                     (other._contract, description.compiled.bundle.action(path.action).number)
@@ -207,9 +207,7 @@ class TxSizeEstimator:
 
     def _build_coin_charms(self, call: TracedCall, coin: Held) -> dict[App, Data]:
         kind = self._get_coin_kind(coin)
-        fields = zip(
-            self._description.coins[kind].fields, call.get_output_fields(coin), strict=True
-        )
+        fields = zip(self._description.coins[kind].fields, call.state_of(coin), strict=True)
         state = [kind, *(_get_max_value(type_, value) for (_, type_), value in fields)]
         holdings = [
             (ref, n.element)

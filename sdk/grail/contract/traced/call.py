@@ -1,6 +1,6 @@
 """`TracedCall`: one run of a method on one execution path, which adds constraints to a circuit.
 
-Facts are values of the transaction. After the run, `iter_output_facts` lists everything that the
+Facts are values of the transaction. After the run, `outcome` lists everything that the
 guarded outputs must hold: each field, each token and the sats. The compiler adds a constraint for
 each.
 """
@@ -406,7 +406,7 @@ class TracedCall(Call):
     def _make_map_entries(self, declaration: Declared, *, proven: bool) -> entries.Entries:
         return (Proven if proven else entries.Entries)(declaration, vars(self.pool), self.recorder)
 
-    def check_arguments_verified(self) -> None:
+    def check_signed(self) -> None:
         """Raise `InvalidInput` if the method used a price or a secret without verifying it."""
         for argument in self._brought:
             argument.check_used()
@@ -443,7 +443,7 @@ class TracedCall(Call):
         return cast(U64, self._read_fact_once(Fact(Name.HEIGHT, ()), _read_height))
 
     def _sender(self) -> Owner:
-        if Name.SIGNER not in self.read_fact_names and self._takes_note:
+        if Name.SIGNER not in self.known and self._takes_note:
             require_fork("tx.sender, in an action that takes a note")  # other calls stay unsigned
         return cast(Owner, self._read_fact_once(Fact(Name.SIGNER, (0,)), Owner.read))
 
@@ -569,7 +569,7 @@ class TracedCall(Call):
         self.own(identity.TOKEN)
         return self._own[identity.TOKEN]
 
-    def get_output_fields(self, coin: Held) -> list[Field]:
+    def state_of(self, coin: Held) -> list[Field]:
         """Return a coin's fields after the run. The main UTXO's last fields are hidden ones."""
         if coin is not self.pool:
             return elements_of(coin)
@@ -587,7 +587,7 @@ class TracedCall(Call):
         return self._known[fact]
 
     @property
-    def read_fact_names(self) -> frozenset[Name]:
+    def known(self) -> frozenset[Name]:
         """The names of the facts that the method has read."""
         return frozenset(fact.number for fact in self._known)
 
@@ -831,14 +831,14 @@ class TracedCall(Call):
         enforce_zero(field - int(decision), WRONG_PATH_MESSAGE, **condition.compared)
         return decision
 
-    def iter_output_facts(self) -> Iterator[tuple[Fact, Field]]:
+    def outcome(self) -> Iterator[tuple[Fact, Field]]:
         """Yield everything that the guarded outputs hold: each field, each token and the sats."""
         kind_counts: Counter[int] = Counter()
         for coin in self.live:
             kind = self._layout.number(type(coin))
             coin_index = kind_counts[kind]
             kind_counts[kind] += 1
-            for i, element in enumerate(self.get_output_fields(coin)):
+            for i, element in enumerate(self.state_of(coin)):
                 yield Fact(Name.STATE, (OUT, kind, coin_index, i)), element
             for ref in self._layout.refs:
                 yield Fact(Name.UNITS, (OUT, kind, coin_index, ref)), units_of(coin)[ref].element

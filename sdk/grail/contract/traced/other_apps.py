@@ -869,7 +869,7 @@ class OtherApps:
 
 def iter_callee_equations(run: TracedCall, facts: Any, message: str) -> Iterator[Equation]:
     """Yield the equations between the facts of a callee's action, and a run of that action."""
-    for fact, value in run.iter_output_facts():
+    for fact, value in run.outcome():
         yield facts.fact(fact), value, message
     if run.changes_supply:
         before, after = (facts.fact(Fact(Name.SUPPLY, (side, OWN))) for side in (IN, OUT))

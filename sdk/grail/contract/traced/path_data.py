@@ -40,7 +40,7 @@ def describe_execution_path(
     coins = tuple(
         CoinAfter(
             layout.number(type(coin)),
-            tuple(map(_to_terms, call.get_output_fields(coin))),
+            tuple(map(_to_terms, call.state_of(coin))),
             tuple((ref, _to_terms(units_of(coin)[ref].element)) for ref in layout.refs)
             + _describe_dynamic_amounts(call.tokens.kept(coin)),
             _to_terms(units_of(coin)[SATS].element),
@@ -92,7 +92,7 @@ def describe_execution_path(
         answer=result_terms[0] if result_terms else None,
         more_answers=result_terms[1:],
         answer_type=results.type_of(call.answer),
-        reads=call.read_fact_names,
+        reads=call.known,
         raw=TracedBytes(circuit),
         accesses=tuple(call.recorder.accesses),
         links=call.others.build_links() if call.others else NO_LINKS,

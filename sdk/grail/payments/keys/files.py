@@ -25,9 +25,7 @@ DROPPED_HINT = (
 )
 
 
-async def load_proving_keys(
-    session: SendContext, acts: Iterable[Act], *, show_progress: bool = False
-) -> None:
+async def load(session: SendContext, acts: Iterable[Act], *, show_progress: bool = False) -> None:
     """Load the proving keys of these actions, and fetch those that this machine lacks.
 
     Raises `Unavailable` if no host has a key, and `Incorrect` if a key is not for its circuit.
@@ -39,7 +37,7 @@ async def load_proving_keys(
 async def load_proving_key(
     session: SendContext, app: CompiledApp, action: str, *, show_progress: bool = False
 ) -> None:
-    """Load one action's proving key. See `load_proving_keys`."""
+    """Load one action's proving key. See `load`."""
     circuit = app.circuits[action]
     if circuit.key_file is not None and not circuit.is_loaded:
         raw = await anyio.to_thread.run_sync(circuit.key_file.find)
