@@ -73,7 +73,7 @@ def runs_of(app, monkeypatch):
 
 def limit(monkeypatch, each, all_):
     for module in (budget, paths):
-        monkeypatch.setattr(module, "EACH", each)
+        monkeypatch.setattr(module, "WORK_PER_EXCHANGE", each)
     monkeypatch.setattr(budget, "WORK_PER_SEARCH", all_)
 
 

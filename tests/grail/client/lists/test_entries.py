@@ -103,7 +103,7 @@ def test_each_form_gives_the_same_entries(given):
     found = read(WINNERS, given)
     assert [*found.iter_pairs()] == [((1,), (100,)), ((2,), (200,))]
     assert found.format_summary().startswith("winners: 2 entries, 300 in all")
-    assert not found.doubts
+    assert not found.warnings
 
 
 @pytest.mark.parametrize(
@@ -201,14 +201,14 @@ def test_a_fault_is_refused_with_its_place(of, given, named):
 )
 def test_a_table_that_can_be_right_is_read_with_a_doubt(of, given, expected, named):
     assert cells(of, given) == expected
-    [doubt] = read(of, given).doubts
+    [doubt] = read(of, given).warnings
     assert named in doubt
 
 
 def test_a_first_line_that_could_be_a_header_is_never_read_in_silence():
     assert "'voucher'" in read(CODES, "voucher\nred").format_summary()
-    assert read(CODES, "name\nred").doubts
-    assert read(PRICES, SEATED["price"][1:]).doubts
+    assert read(CODES, "name\nred").warnings
+    assert read(PRICES, SEATED["price"][1:]).warnings
 
 
 def test_a_file_is_named_and_an_endless_one_is_refused(tmp_path, monkeypatch):
