@@ -15,6 +15,7 @@ class PaysItself(Ledger):
         mine, theirs = self.balances[tx.sender], self.balances[to]
         self.balances[tx.sender] = mine - amount
         self.balances[to] = theirs + amount
+        tx.emit("Sent", by=tx.sender, to=to, amount=amount)
 
 
 class Boasts(Ledger):
