@@ -79,7 +79,7 @@ del hashlib.pbkdf2_hmac, os.geteuid, os.link, threading.Thread.start
 
 import grail.browser
 
-grail.browser.HERE = True
+grail.browser.IN_BROWSER = True
 grail.browser.adapt()
 
 from pathlib import Path

@@ -157,7 +157,8 @@ class Notebook:
 
     def heap(self):
         """The kernel's memory in MB."""
-        return int(self.printed("import grail.browser; print(grail.browser.heap() // 10**6)"))
+        code = "import grail.browser; print(grail.browser.get_heap_size() // 10**6)"
+        return int(self.printed(code))
 
 
 def _text(output):

@@ -72,7 +72,7 @@ def held_at(monkeypatch, name, *, after):
 
 
 def test_other_tasks_and_calls_run_while_a_call_waits(run, monkeypatch):
-    there, go = held_at(monkeypatch, "prove", after=False)
+    there, go = held_at(monkeypatch, "prove_transaction", after=False)
 
     async def main(_net, alice, bob):
         before = (await bob.balance()).sats
@@ -87,7 +87,7 @@ def test_other_tasks_and_calls_run_while_a_call_waits(run, monkeypatch):
     run(main)
 
 
-@pytest.mark.parametrize("step", ["prove", "broadcast"])
+@pytest.mark.parametrize("step", ["prove_transaction", "broadcast_transaction"])
 def test_a_cancelled_call_and_its_repeat_pay_once(run, monkeypatch, step):
     there, go = held_at(monkeypatch, step, after=True)
 
@@ -99,7 +99,7 @@ def test_a_cancelled_call_and_its_repeat_pay_once(run, monkeypatch, step):
         with pytest.raises(asyncio.CancelledError) as caught:
             await task
         go.set()
-        is_paid = step == "broadcast"
+        is_paid = step == "broadcast_transaction"
         assert (caught.value.__notes__ == [open_payments.NOTHING_PAID_HINT]) != is_paid
         assert (await bob.balance()).sats == before + 5_000 * is_paid
         assert (await alice.pay(5_000, bob)).earlier == is_paid

@@ -20,7 +20,7 @@ def connection(store: Store) -> Connection:
         zkbtc=Contract(b"\x01" * 32, b"\x02" * 32),
         network=SimpleNamespace(chain=REGTEST),
         labels=SimpleNamespace(owners={}),
-        ledger=SimpleNamespace(watch=lambda _: False),
+        ledger=SimpleNamespace(watch_scripts=lambda _: False),
     )
     return Connection(session, SimpleNamespace(), shown=False)  # type: ignore[arg-type]
 

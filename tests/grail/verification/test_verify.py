@@ -133,7 +133,7 @@ def test_ctrl_c_ends_the_solver(monkeypatch):
 
 @pytest.mark.parametrize(
     ("change", "word"),
-    [((browser, "HERE", True), "browser"), ((metadata, "files", lambda _: None), "z3")],
+    [((browser, "IN_BROWSER", True), "browser"), ((metadata, "files", lambda _: None), "z3")],
 )
 def test_a_missing_solver_is_named(monkeypatch, change, word):
     monkeypatch.setattr(*change)

@@ -115,7 +115,7 @@ def test_P8_P9_an_answer_waits_until_a_store_that_fails_takes_it(operator):
             return again.records.get(b"vote"), again.records.get(b"lock")
 
     with operator.host() as calls:
-        assert asyncio.run(kept(calls._opened())) == (b"F", b"F")
+        assert asyncio.run(kept(calls._get_or_open_store())) == (b"F", b"F")
     assert len(failed) == 2
 
 

@@ -65,7 +65,8 @@ def test_a_write_to_a_map_under_the_wrong_guard_is_found(monkeypatch):
     unguarded = entries._suspend_guard
 
     def faulty():
-        return nullcontext() if sys._getframe(1).f_code.co_name == "_write_back" else unguarded()
+        caller = sys._getframe(1).f_code.co_name
+        return nullcontext() if caller == "_flush_open_entry" else unguarded()
 
     monkeypatch.setattr(entries, "_suspend_guard", faulty)
     [choice] = choices(app_with(*lines, "self.s = 1"), merged=True)
