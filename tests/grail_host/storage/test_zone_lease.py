@@ -189,7 +189,7 @@ def test_K8_after_a_failover_the_working_machine_gets_time_to_reconnect(lease, m
 
     async def main():
         assert await a.acquire()
-        clock = failing_over(monkeypatch, "lease", 120)
+        clock = failing_over(monkeypatch, "read_lease", 120)
         assert await b.acquire()
         assert clock.now == 120 + 20
 
