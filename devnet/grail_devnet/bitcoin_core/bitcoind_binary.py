@@ -29,7 +29,7 @@ from grail_devnet.bitcoin_core import node_build, node_release
 
 Progress = Callable[[str], None]
 
-MIN_VERSION = 30
+OLDEST = 30
 """Oldest suitable version of Bitcoin Core. An app's transaction has an OP_RETURN (its spell) of 300
 to 1,000 bytes, and older versions do not relay such outputs."""
 
@@ -111,9 +111,9 @@ def _check_version(path: Path) -> None:
             f"{path}: `-version` does not say that it is a bitcoind",
             hint="check the environment variable BITCOIND",
         )
-    if int(match[1]) < MIN_VERSION:
+    if int(match[1]) < OLDEST:
         raise NodeUnfit(
-            f"{path}: {first_line}, expected Bitcoin Core {MIN_VERSION} or newer",
+            f"{path}: {first_line}, expected Bitcoin Core {OLDEST} or newer",
             hint="unset BITCOIND, so that a suitable bitcoind is downloaded or built",
         )
 
