@@ -389,6 +389,6 @@ def test_D4_public_settings_that_are_unsafe_or_mistyped_are_refused(world, tmp_p
         (tmp_path / "host.json").write_text(json.dumps(settings))
         return read_settings(tmp_path / "host.json")
 
-    assert read().public.name == NAME
+    assert read().public.hostname == NAME
     with pytest.raises(InvalidInput, match=r"host\.json: public"):
         read(**changes)
