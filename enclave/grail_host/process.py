@@ -158,7 +158,7 @@ class HostProcess:
             if self._cards is not None:
                 public = replace(public, peer=self._cards.identify_caller)
         app = create_asgi_app(
-            (*self.api.build_endpoints(), *endpoints),
+            (*self.api.endpoints(), *endpoints),
             port=settings.port,
             token=settings.token,
             tokens=settings.tokens,

@@ -250,7 +250,7 @@ async def running(
     service = HostService(link, follower, Prechecks(node), finisher, *stored, auditor=auditor)
     api = Api(service, quota or Quota(1_000, 10**9))
     app = create_asgi_app(
-        api.build_endpoints(), port=PORT, token=TOKEN, tokens=[HOSTS_TOKEN], version="0.0.0"
+        api.endpoints(), port=PORT, token=TOKEN, tokens=[HOSTS_TOKEN], version="0.0.0"
     )
     async with served(socket, enclave):
         try:

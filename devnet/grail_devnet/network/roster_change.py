@@ -140,7 +140,7 @@ class RosterChange:
     node: Node
     configuration: Configuration
     progress: Progress
-    _late_keys: set[XOnlyKey] = field(default_factory=set)
+    _late: set[XOnlyKey] = field(default_factory=set)
     """Operators that did not answer in time. Later steps do not wait for them again."""
 
     async def check(self, remove: Collection[str], add: int, quorum: int | None) -> None:
@@ -376,10 +376,8 @@ class RosterChange:
                 len(ready_keys & {*roster.keys}) >= roster.quorum for roster in rosters
             )
             missing = {operator.key for operator in operators} - ready_keys
-            if not missing or (
-                has_quorums and (missing <= self._late_keys or elapsed > LATE_SECONDS)
-            ):
-                self._late_keys |= missing
+            if not missing or (has_quorums and (missing <= self._late or elapsed > LATE_SECONDS)):
+                self._late |= missing
                 return ready
             if elapsed > FOLLOW_SECONDS:
                 late_names = sorted(o.name for o in operators if o.key in missing)

@@ -163,7 +163,7 @@ class Api:
     rations: Quota = field(default_factory=lambda: Quota(SCARCE_FRAME_LIMIT, 1))
     enclave_turns: EnclaveTurns = field(default_factory=EnclaveTurns)
 
-    def build_endpoints(self) -> tuple[HostEndpoint, ...]:
+    def endpoints(self) -> tuple[HostEndpoint, ...]:
         """All endpoints except the one for the OpenAPI description."""
         return (
             HostEndpoint(

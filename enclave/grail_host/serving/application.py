@@ -22,7 +22,7 @@ from grail_host.serving.openapi import build_openapi_document
 
 Lifespan = Callable[[Starlette], AbstractAsyncContextManager[None]]
 
-OPENAPI_PATH = "/openapi.json"
+DESCRIPTION = "/openapi.json"
 
 
 def create_asgi_app(
@@ -47,7 +47,7 @@ def create_asgi_app(
         return encode_openapi()
 
     openapi_endpoint = HostEndpoint(
-        "GET", OPENAPI_PATH, "getDescription", "This description.", serve_openapi
+        "GET", DESCRIPTION, "getDescription", "This description.", serve_openapi
     )
     all_endpoints = (*endpoints, replace(openapi_endpoint, callers=Callers.ANYBODY))
     private_paths = {

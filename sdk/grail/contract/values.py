@@ -825,3 +825,7 @@ def _compare_numbers(left: Number, relation: str, right: object) -> Condition:
 
 
 _described = described  # pickles name it here
+
+# Released names. An `old_names` hook would slow down every attribute read of this module.
+answering = branch_decider
+skipping = probing_empty_slots

@@ -87,7 +87,7 @@ class Operators:
     report: Report = field(default_factory=Report)
     chance: Random = field(default_factory=SystemRandom, repr=False)
     slow: Slow = field(default_factory=Slow, repr=False)
-    _accusers: dict[int, set[int]] = field(default_factory=dict, repr=False)
+    _accused: dict[int, set[int]] = field(default_factory=dict, repr=False)
     """For each operator that others reported as expelled, the operators that reported it."""
     _mempool_conflicts: dict[int, str] = field(default_factory=dict, repr=False)
     """For each host whose last answer named a rival in its mempool, the rival's txid."""
@@ -104,7 +104,7 @@ class Operators:
         return [
             operator
             for operator in range(self.scope.n)
-            if len(self._accusers.get(operator, ())) <= spare
+            if len(self._accused.get(operator, ())) <= spare
         ]
 
     def with_new_report(self) -> Operators:
@@ -181,7 +181,7 @@ class Operators:
                 if reply.refusal.rule == "MemberExpelled":
                     for name in reply.refusal.got.split():
                         if name.isdecimal() and len(name) < 4:
-                            self._accusers.setdefault(int(name), set()).add(operator)
+                            self._accused.setdefault(int(name), set()).add(operator)
             return verdict, text, on_reply(operator, reply)
         except Refused as exc:
             return REFUSED, f"{exc.rule}: {exc.detail}", False

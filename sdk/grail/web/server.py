@@ -33,6 +33,7 @@ from starlette.routing import BaseRoute, Route
 from grail.display import CUT, STYLE, Cell, Renderable
 from grail.display.user_input import as_given
 from grail.errors import GrailError, InvalidInput, Unavailable
+from grail.runtime.old_names import old_names
 from grail.web.access_checks import AccessMiddleware, normalize_origins
 from grail.web.api import MAX_BODY_BYTES, PREFIX, Endpoint, JsonApi, Stream, make_error_response
 from grail.web.jupyter import JupyterSocket
@@ -351,3 +352,6 @@ def _stop_server(
     thread.join(STOP_SECONDS)
     for sock in sockets:
         sock.close()
+
+
+old_names(__name__)

@@ -65,7 +65,7 @@ def _served() -> tuple[asyncio.AbstractEventLoop, Callable[..., Awaitable[None]]
     quota = Quota(1 << 40, 1 << 60)
     stored = stored_apps(world, node, link)
     api = Api(HostService(link, follower, Prechecks(node), finisher, *stored, turns=turns), quota)
-    app = create_asgi_app(api.build_endpoints(), port=PORT, token=TOKEN_TEXT, version="0")
+    app = create_asgi_app(api.endpoints(), port=PORT, token=TOKEN_TEXT, version="0")
     return asyncio.new_event_loop(), app
 
 
