@@ -155,7 +155,7 @@ def test_the_transfers_add_up_to_each_partys_change(spent, made):
     for sign, parts in ((-1, found.spent), (1, found.made)):
         for part in parts:
             for token, units in {SATS: part.sats, **part.charms}.items():
-                change[part.owner, token] += sign * units
+                change[part.whose, token] += sign * units
     for each in found.transfers:
         assert each.units > 0
         assert each.giver != each.taker
