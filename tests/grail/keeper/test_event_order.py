@@ -95,7 +95,7 @@ def test_progress_that_was_stored_handler_by_handler_loses_and_repeats_nothing(s
     cursors = {f"hear {sim.bell.contract} Rang": ahead, f"hear {sim.bell.contract} Pealed": unread}
     stored = {"format": 1, "keeper": "old", "pending": {}, "cursors": cursors}
     with sim.erin.keep() as keeper:
-        keeper._backend._write(json.dumps(stored).encode())
+        keeper._backend._write_progress(json.dumps(stored).encode())
     events = []
     listen(sim, events.append)
     sim.net.mine(2)

@@ -326,7 +326,7 @@ def _look_up_entry(
             column.abi.from_text(part) for column, part in zip(shape.keys, parts, strict=True)
         )
         if key in view:
-            numbers = view._key(key)  # noqa: SLF001 -- private so that a view has only a mapping's names
+            numbers = view._encode_key(key)  # noqa: SLF001 -- private so that a view has only a mapping's names
             value = view[key] if isinstance(view, MapView) else True
             yield shown_key(shape, numbers, app.views(app.now()).part), value
 
