@@ -43,6 +43,7 @@ def any_net(request):
         yield net
 
 
+@pytest.mark.filterwarnings("ignore:least=900 is far below")  # the recorded pickles hold this order
 def test_as_dict_of_every_result_has_only_builtin_types(any_net) -> None:
     dicts = [each for made in on_any_network(any_net) for each in with_dicts(*made)]
     assert len(dicts) > 25
