@@ -61,9 +61,8 @@ def main() -> int:
     start_devnet: Callable[..., Devnet] = (
         Devnet.salvage if salvage else Devnet.start if resume else Devnet
     )
-    new_network_options = (
-        {} if salvage or resume else options
-    )  # the other options are a new network's parameters
+    # the other options are a new network's parameters
+    new_network_options = {} if salvage or resume else options
     signal.signal(signal.SIGTERM, _raise_interrupt)  # at any time, also while the network starts
     try:
         devnet = start_devnet(
@@ -91,9 +90,8 @@ def main() -> int:
         write_to(devnet.folder.path / "logs" / "manager.log")  # nobody reads the pipe any more
         for missing_feature in lacks(devnet.folder.sandbox):
             print(f"enclaves are not isolated from this machine: {missing_feature}", flush=True)  # noqa: T201
-        while (
-            devnet.folder.is_ours and not stop_requested
-        ):  # without its folder, the network is unusable
+        # without its folder, the network is unusable
+        while devnet.folder.is_ours and not stop_requested:
             devnet.processes()  # reaps children that ended
             devnet.serve_requests()
             time.sleep(POLL_SECONDS)

@@ -206,10 +206,11 @@ def _trim_traceback(error: BaseException, project: Path) -> None:
     entry = error.__traceback__
     while entry is not None and entry.tb_next is not None:
         if _get_frame_package(entry.tb_next) in {"grail", "grail_devnet"}:
+            # else our own fixture failed
             if _get_frame_package(entry) not in {
                 "_pytest",
                 "pluggy",
-            }:  # else our own fixture failed
+            }:
                 entry.tb_next = build_traceback(get_app_traceback_entries(error))
             return
         entry = entry.tb_next

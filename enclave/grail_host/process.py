@@ -168,9 +168,8 @@ class HostProcess:
         )
         if self._metrics is not None:
             paths = [route.path for route in app.routes if isinstance(route, Route)]
-            app.add_middleware(
-                self._metrics.make_counting_middleware, paths
-            )  # outside the access checks
+            # outside the access checks
+            app.add_middleware(self._metrics.make_counting_middleware, paths)
         return app
 
     @contextlib.asynccontextmanager

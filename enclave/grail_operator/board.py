@@ -178,9 +178,8 @@ class Board:
                     *(notice for notice in current_notices if notice not in conflicts),
                     new_notice,
                 ]
-        current_notices.sort(
-            key=lambda notice: notice.card.key
-        )  # another order would reopen all connections
+        # another order would reopen all connections
+        current_notices.sort(key=lambda notice: notice.card.key)
         return replace(self, state=replace(self.state, others=tuple(current_notices)))
 
     def list_contacts(self) -> list[Card]:

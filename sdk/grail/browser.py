@@ -150,9 +150,8 @@ class _CryptographyStub(type):
 def _make_cryptography_stub(name: str) -> _CryptographyStub:
     if name.startswith("_"):
         raise AttributeError(name)
-    return _CryptographyStub(
-        name, (Exception,), {}
-    )  # an exception, because `except` names some of them
+    # an exception, because `except` names some of them
+    return _CryptographyStub(name, (Exception,), {})
 
 
 class _CryptographyStubImporter:

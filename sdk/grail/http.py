@@ -165,9 +165,8 @@ async def _send_and_read_response(
         async for chunk in response.stream:
             body += chunk
             chunk_count += 1
-            if (
-                chunk_count > 1_000 + len(body) // 256
-            ):  # parsing tiny chunks would block the event loop
+            # parsing tiny chunks would block the event loop
+            if chunk_count > 1_000 + len(body) // 256:
                 raise TooLarge(
                     f"{server_name}: the answer has {chunk_count} pieces for {len(body)} bytes"
                 )

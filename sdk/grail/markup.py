@@ -174,9 +174,8 @@ def markup(text: str) -> Html:
         return text
     if not isinstance(text, Id):
         return Html(_escape_html(text))
-    identifier, colon, index = str(text).partition(
-        ":"
-    )  # the index of an outpoint is never shortened
+    # the index of an outpoint is never shortened
+    identifier, colon, index = str(text).partition(":")
     return tag("code", tag("span", identifier, style=CUT), colon + index, title=text)
 
 

@@ -310,9 +310,8 @@ class ContainerBackend(ProcessBackend):
         """Create and start a container. This process holds the container's standard input open."""
         self._check_not_running(name)
         self._start_container_remover()
-        remove_containers(
-            self.client, self.folder, [name]
-        )  # an ended container keeps its name and port
+        # an ended container keeps its name and port
+        remove_containers(self.client, self.folder, [name])
         api = self.client.api
         types = importlib.import_module("docker.types")
         bindings = options.get("port_bindings") or {}

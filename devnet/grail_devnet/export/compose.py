@@ -61,9 +61,8 @@ def _build_operator_services(
     host["depends_on"] = _build_depends_on(plan.node, plan.kms)
     enclave["depends_on"] = _build_depends_on(operator.host, operator.module)
     enclave["security_opt"].append(f"seccomp:{SECCOMP_FILE}")
-    module["depends_on"] = _build_depends_on(
-        operator.host
-    )  # the host's container makes the sockets' folder
+    # the host's container makes the sockets' folder
+    module["depends_on"] = _build_depends_on(operator.host)
     return services
 
 
@@ -87,9 +86,8 @@ def _build_service(plan: ExportPlan, container: ContainerSpec, registry: str) ->
         "pids_limit": 256,
         "volumes": [f"{container.name}:/state"] if container.has_volume else [],
     }
-    if (
-        container.healthcheck
-    ):  # never write `disable: true`: `up --wait` treats it as a failed check
+    # never write `disable: true`: `up --wait` treats it as a failed check
+    if container.healthcheck:
         service["healthcheck"] = {
             "test": ["CMD", *map(_escape_dollars, container.healthcheck)],
             **HEALTHCHECK_TIMING,

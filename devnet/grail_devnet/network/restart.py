@@ -70,9 +70,8 @@ async def restart(backend: ProcessBackend, file: NetworkFile, names: Sequence[st
     dead_names = [process.name for process in processes if not process.alive]
     if not dead_names:
         raise InvalidInput(f"{', '.join(names)} is running already")
-    dead_names.sort(
-        key=lambda process_name: process_name.endswith(ENCLAVE)
-    )  # enclaves last: they need their hosts
+    # enclaves last: they need their hosts
+    dead_names.sort(key=lambda process_name: process_name.endswith(ENCLAVE))
     hosts = []
     for process_name in dead_names:
         if process_name == PROCESS:
@@ -87,9 +86,8 @@ async def restart(backend: ProcessBackend, file: NetworkFile, names: Sequence[st
         else:
             backend.start_again(process_name)
             hosts.append(process_name)
-    for (
-        process_name
-    ) in hosts:  # a host with standbys listens only once its enclave is the active one
+    # a host with standbys listens only once its enclave is the active one
+    for process_name in hosts:
         owner = file.operator(operator_of(process_name.partition("/")[0]))
         await _wait_until_listening(backend, process_name, owner.url)
 

@@ -170,9 +170,8 @@ class RosterChange:
             )
         backup_holders = [o for o in leavers if str(o.key) not in self._read_handed_over_keys()]
         offline_names = sorted(o.name for o in backup_holders if not self._is_enclave_running(o))
-        if (
-            len(offline_names) >= self.configuration.quorum
-        ):  # a quorum may be all who stored an entry
+        # a quorum may be all who stored an entry
+        if len(offline_names) >= self.configuration.quorum:
             raise Unavailable(
                 f"{', '.join(offline_names)} are down, and may be the last to hold users' backups",
                 hint="start each, so that its backups are copied: "
@@ -510,16 +509,14 @@ class RosterChange:
         """
         session = await Session.open(self.file, await anyio.to_thread.run_sync(shipped))
         try:
-            if not (
-                faucet := self._open_faucet()
-            ).can_mine:  # the last change may still lack blocks
+            # the last change may still lack blocks
+            if not (faucet := self._open_faucet()).can_mine:
                 await faucet.confirm_tx(session.nft_ports()[-1][0].txid, session.network.k)
             await self._wait_for_key_shares(session.scopes()[-1])
         finally:
             await session.close()
-        if self._list_live_operators(
-            await self._find_pending_leavers()
-        ):  # the last change was interrupted
+        # the last change was interrupted
+        if self._list_live_operators(await self._find_pending_leavers()):
             await self._finish_keystore_handover(await self.newest())
 
     async def _wait_for_key_shares(self, scope: Scope) -> None:

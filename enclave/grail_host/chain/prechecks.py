@@ -128,9 +128,8 @@ class Prechecks:
                     raise _make_input_spent_error(txin.outpoint)
                 unknown.append(txin.outpoint)
                 continue
-            elif not _is_same_family(
-                spender, tx
-            ):  # a version with another fee is no rival (threat G9)
+            elif not _is_same_family(spender, tx):
+                # a version with another fee is no rival (threat G9)
                 raise (
                     _make_input_spent_error(txin.outpoint)
                     if txin.witness

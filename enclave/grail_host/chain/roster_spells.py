@@ -109,9 +109,8 @@ class RosterSpellWatcher:
                 (await self._enclave.ask(Frame(RECORD, record.fields()))).unwrap()
             except Refused as exc:
                 if exc.rule == "RosterInvalid":
-                    self._rejected_outpoint = (
-                        roster_tx.nft_outpoint
-                    )  # a retry would get the same refusal
+                    # a retry would get the same refusal
+                    self._rejected_outpoint = roster_tx.nft_outpoint
                 raise
 
     async def _drop_reorged_txs(self) -> None:

@@ -379,9 +379,8 @@ async def _deal_key_parts(enclave: EnclaveClient, founders: _Founders, own: Stat
             ),
             "the first message is not signed for this key generation",
         )
-    return await _begin_key_generation(
-        enclave, founders, own, own.attempt + 1
-    )  # the enclave is at another step
+    # the enclave is at another step
+    return await _begin_key_generation(enclave, founders, own, own.attempt + 1)
 
 
 async def _finish_key_generation(
@@ -411,17 +410,15 @@ async def _finish_key_generation(
         digest = packet_digest(session, sender, receiver, part[64:])
         return sender != receiver and not _is_valid_signature(statement.seat.key, digest, part[:64])
 
-    if not has_unsigned_part(
-        own, seat % count + 1
-    ):  # so these are the first messages that it dealt for
+    # so these are the first messages that it dealt for
+    if not has_unsigned_part(own, seat % count + 1):
         founders.reject_invalid_statements(
             has_unsigned_part,
             "the part of the key is not signed for the first messages here: it is forged, or "
             "some founder showed different first messages to different founders",
         )
-    return await _begin_key_generation(
-        enclave, founders, own, own.attempt + 1
-    )  # the enclave is at another step
+    # the enclave is at another step
+    return await _begin_key_generation(enclave, founders, own, own.attempt + 1)
 
 
 def _raise_for_invalid_seats(founders: _Founders, rejection: Refused, message: str) -> None:

@@ -231,17 +231,15 @@ async def agree_to_roster(
     if own.agreed != proposed.digest and any(
         newcomer_statements[new_key].restarted for new_key in unlinked_keys
     ):
-        return replace(
-            own, unlinked=unlinked_keys
-        )  # this enclave may never link with that newcomer
+        # this enclave may never link with that newcomer
+        return replace(own, unlinked=unlinked_keys)
     if own.agreed != proposed.digest:  # the enclave stores its operator's choice
         await _send_roster_states(enclave, last, proposed)
         try:
             await _send_member_agreement(enclave, status, proposed, newcomer_statements.values())
         except Refused:
-            if (
-                unlinked_keys
-            ):  # it must reach a quorum of the next roster, which may need the newcomers
+            # it must reach a quorum of the next roster, which may need the newcomers
+            if unlinked_keys:
                 return replace(own, unlinked=unlinked_keys)
             raise
     return replace(own, agreed=proposed.digest, next_signature=b"", unlinked=unlinked_keys)

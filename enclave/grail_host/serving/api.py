@@ -375,9 +375,8 @@ class Api:
                 if received_bytes > max_bytes:
                     raise TooLarge(f"body: more than {max_bytes} bytes")
                 chunks.append(chunk)
-        if (
-            received_bytes > size
-        ):  # a body in chunks announces no length, so it is counted afterwards
+        # a body in chunks announces no length, so it is counted afterwards
+        if received_bytes > size:
             self._charge_request(request, received_bytes - size)
         return b"".join(chunks)
 

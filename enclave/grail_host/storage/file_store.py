@@ -140,9 +140,8 @@ def store_proving_key(apps: AppStore, vk: bytes, digest: bytes, raw: bytes) -> N
     )
     if Zkey(raw).vk not in {bundle.action(action).vk for action in actions}:
         raise InvalidInput("files: the file is not the proving key of its action")
-    if (
-        apps.keys.is_permanent(digest) and apps.keys.read(digest) != raw
-    ):  # the stored one is damaged
+    # the stored one is damaged
+    if apps.keys.is_permanent(digest) and apps.keys.read(digest) != raw:
         apps.keys.remove(digest)
         apps.keys.put(digest, raw, StorageClaim.OWED)
     apps.put_app_file(vk, apps.keys, digest, raw)

@@ -110,9 +110,8 @@ class ZoneLease:
                 not_before = unchanged_since + RECONNECT_WAIT_FACTOR * self._takeover_after
             await asyncio.sleep(PAUSE_SECONDS)
             if time.monotonic() - polled_at > self._takeover_after:
-                unchanged_since = (
-                    time.monotonic()
-                )  # this machine was paused, and may have missed renewals
+                # this machine was paused, and may have missed renewals
+                unchanged_since = time.monotonic()
 
     def _compute_takeover_delay(self, is_own: bool) -> float:
         """Seconds without a renewal after which this machine takes the lease.

@@ -122,9 +122,8 @@ def _derive_scripts_to_gap_limit(
             secrets = derive_secrets(mnemonic, ledger.network.chain, branch, count, passphrase)
             for index in range(next_index, count):
                 script = taproot.output(KeyPair(secrets[index]).public).script_pubkey
-                is_used[script] = script in paid_scripts or bool(
-                    ledger.at([script])
-                )  # no coinbase in `paid`
+                # no coinbase in `paid`
+                is_used[script] = script in paid_scripts or bool(ledger.at([script]))
                 if is_used[script]:
                     end_index = index + 1 + GAP_LIMIT
             next_index = count

@@ -71,9 +71,8 @@ def find_best_trade(
     ):
         amount = find_best_amount(compute_sell_profit, larger_amount)
     best_fill = market.tried(side, amount)
-    if (
-        unit_value > 2 and (compute_profit(best_fill) or 0) < 100 * unit_value
-    ):  # the profit is a saw: search its teeth
+    # the profit is a saw: search its teeth
+    if unit_value > 2 and (compute_profit(best_fill) or 0) < 100 * unit_value:
 
         def quote_buy(amount_out: int) -> Fill | None:
             with suppress(InvalidInput):

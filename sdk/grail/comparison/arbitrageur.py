@@ -45,10 +45,11 @@ class Arbitrageur:
         self._cached_market: Market | None = None
         self._rates: dict[int, MarginalRate] = {}
         self._probes_work = True
+        # the last best trade, for each unit of margin and of size
         self._size_factors = [
             0.25,
             0.25,
-        ]  # the last best trade, for each unit of margin and of size
+        ]
         self._depth_size_factors = [0.25, 0.25]  # the same for `measure_depth`
 
     def measure_depth(self, side: int, price: float) -> int:

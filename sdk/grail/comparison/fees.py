@@ -324,9 +324,8 @@ class MeasuredFee:
             )
             return None
         fee = _fee_share_to_units(share, amount_in, amount_out, on_output=self._on_output)
-        return fee[0] - (amount_in - trade.paid), fee[1] - (
-            trade.taken - amount_out
-        )  # a sender's discount
+        # a sender's discount
+        return fee[0] - (amount_in - trade.paid), fee[1] - (trade.taken - amount_out)
 
     def _measure_product_fee(self, market_after: Market, trade: Trade) -> float | None:
         side = trade.side
@@ -379,9 +378,8 @@ def _bound_fee_by_reversal(venue: Venue, side: int, units: int) -> tuple[float, 
     price_move = abs(forward.taken / forward.paid * repeat.paid / repeat.taken - 1)
     rounding = _estimate_rounding_error(forward)
     max_fee = loss + abs(loss) * price_move  # a price's move refunds some of the fee
-    if (
-        opposite is not None and opposite.paid == forward.taken
-    ):  # before the trade could raise a fee
+    # before the trade could raise a fee
+    if opposite is not None and opposite.paid == forward.taken:
         max_fee = min(max_fee, 1 - math.sqrt(opposite.taken / forward.paid))
     return loss - rounding, max_fee + rounding
 
@@ -445,9 +443,8 @@ def _has_asymmetric_fee(market: Market, size: float) -> bool:
     if not (a and b):
         return False
     net_bps: list[Any] = [market.rate(0) * a / b * 10_000, market.rate(1) * b / a * 10_000]
-    tolerance = (
-        40_000 / math.sqrt(size) if size < MIN_EXACT_RESERVE else 0
-    )  # rounding and price impact of a rate
+    # rounding and price impact of a rate
+    tolerance = 40_000 / math.sqrt(size) if size < MIN_EXACT_RESERVE else 0
     return abs(net_bps[0] - net_bps[1]) > tolerance and all(
         0 < n <= 10_000 and n.denominator == 1 for n in net_bps
     )

@@ -61,9 +61,8 @@ def render_svg(draw: Draw, label: str) -> Html:
         r"(\.\d)\d+(?=[^<>]*>)(?= [-\d]| \n)", r"\1", body
     )  # a tenth of a point is enough
     body = re.sub(r"\s*\n\s*", " ", body).replace(f": {INK}", ": currentColor")
-    return picture(
-        72 * FIGURE_SIZE[0], 72 * FIGURE_SIZE[1], label, Html(body)
-    )  # matplotlib escapes its texts
+    # matplotlib escapes its texts
+    return picture(72 * FIGURE_SIZE[0], 72 * FIGURE_SIZE[1], label, Html(body))
 
 
 def draw_run(

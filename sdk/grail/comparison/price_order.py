@@ -151,9 +151,10 @@ def _find_time_column(table: PriceTable, other_columns: Sequence[int], row: int)
             and cells.are_unix_timestamps([first_cells[index]])
         )
     ]
+    # pandas' 0, 1, ..
     for index in [
         index for index in timestamp_columns if table.labels[index] and not table.name(index)
-    ]:  # pandas' 0, 1, ..
+    ]:
         if not all(
             map(_are_spaced_as_times, cells.parse_time_candidates(table.columns[index][:1_000]))
         ):
@@ -197,9 +198,8 @@ def _sort_by_time_cells(
         return indices
 
     if not (readings := cells.parse_time_candidates(time_cells)):
-        if None not in (
-            counts := cells.parse_numbers(time_cells)
-        ):  # such as a spreadsheet's numbers of days
+        # such as a spreadsheet's numbers of days
+        if None not in (counts := cells.parse_numbers(time_cells)):
             order = sort_and_deduplicate(counts)
             warning = f"the rows are sorted by numbers that may be no times; {_ORDER_HINT} decides"
             is_clear = sorted(order) in (order, order[::-1])

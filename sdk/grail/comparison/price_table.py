@@ -234,9 +234,8 @@ def _split_header(rows: list[InputRow], delimiter: str) -> tuple[list[Label], li
         has_columns = delimiter not in ", " and any(first[1:])
         if len(first) > 1 and (has_columns or cells.parse_time_candidates(first[:1])):
             return [], body  # it was a title
-        return [(head[0],)], [
-            InputRow(location, [",".join(row)]) for location, row in body
-        ]  # 1,234.5
+        # 1,234.5
+        return [(head[0],)], [InputRow(location, [",".join(row)]) for location, row in body]
     # Further rows of the header, such as the tickers of yfinance, tell equal names apart.
     other_rows = [rows[n].cells for n in text_rows if rows[n].cells != head]
     extra_headers = [row for row in other_rows if len(row) == len(head) and sum(map(bool, row)) > 1]

@@ -212,9 +212,8 @@ async def _run_in_thread(call: Callable[[], Any], context_vars: Context) -> Any:
     loop_future = asyncio.wrap_future(thread_future)
     browser.start_background_task(partial(context_vars.run, run_call), "grail-aio")
     try:
-        await asyncio.wait(
-            [loop_future]
-        )  # unlike `await result`, cancelling this leaves `done` alone
+        # unlike `await result`, cancelling this leaves `done` alone
+        await asyncio.wait([loop_future])
     except asyncio.CancelledError as exc:
         context.cancel()
         thread_future.add_done_callback(mark_failed)

@@ -45,9 +45,8 @@ class Secret(Mapping[str, int]):
             raise InvalidInput(f"secret: got {number:,}, expected 0 to 2^64 - 1")
         is_random_salt = salt is None
         self._salt = secrets.randbelow(MODULUS) if salt is None else whole(salt, "")
-        while (
-            is_random_salt and self.seal >> 253
-        ):  # apps store 253 bits; a third of all seals has 254
+        # apps store 253 bits; a third of all seals has 254
+        while is_random_salt and self.seal >> 253:
             self._salt = secrets.randbelow(MODULUS)
         if not 0 <= self._salt < MODULUS or self.seal >> 253:
             raise InvalidInput("secret: the salt was not made for this number")

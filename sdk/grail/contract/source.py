@@ -75,9 +75,8 @@ def iter_referenced_values(function: FunctionType) -> Iterator[object]:
         if isinstance(value, ModuleType):
             paths = (path for path in code.paths if resolve_name(function, path[0]) is value)
             attribute_names = {path[1] if path[1:] else None for path in paths}
-            is_exact = (
-                None not in attribute_names and Correction.WHOLE_CLASS.applies
-            )  # it gets no alias
+            # it gets no alias
+            is_exact = None not in attribute_names and Correction.WHOLE_CLASS.applies
             yield from (
                 vars(value).get(n) for n in code.names if n in attribute_names or not is_exact
             )
@@ -164,9 +163,8 @@ def is_foreign(module: str, file: str) -> bool:
 def get_stdlib_module(callee: object) -> str:
     """Return the name of the standard module that defines a callable, or an empty string."""
     function = getattr(callee, "__func__", callee)
-    if isinstance(
-        function, FunctionType
-    ):  # the app's own file may have the name of a standard module
+    # the app's own file may have the name of a standard module
+    if isinstance(function, FunctionType):
         file = function.__code__.co_filename
         if not file.startswith(STANDARD_LIBRARY) or is_installed(file):
             return ""

@@ -170,9 +170,8 @@ def find_errors(code: AppCode) -> Iterator[tuple[FunctionType, InvalidInput]]:
             yield function, error
         errors = [] if tree is None else _FunctionChecker(function, tree, code).find_errors()
         module = function.__globals__.get("__name__", "")
-        dispatches_on_type = hasattr(
-            function, "dispatch"
-        )  # `singledispatch` would see a placeholder
+        # `singledispatch` would see a placeholder
+        dispatches_on_type = hasattr(function, "dispatch")
         if (errors or dispatches_on_type) and source.is_foreign(
             module, function.__code__.co_filename
         ):

@@ -412,9 +412,8 @@ class Signed(Number):
         """The unsigned integer. Reading it rejects the transaction if the number is negative."""
         if (unsigned := self._unsigned) is None:
             unsigned = self.sint.to_unsigned("the number must not be negative here")
-        self._unsigned = (
-            unsigned if get_branch_guard() is None else self._unsigned
-        )  # a side proves it for itself
+        # a side proves it for itself
+        self._unsigned = unsigned if get_branch_guard() is None else self._unsigned
         return unsigned
 
     @classmethod

@@ -84,9 +84,8 @@ def _read_results_file(path: Path) -> tuple[str, dict[str, Any]]:
     if not path.is_file() or path.stat().st_size > MAX_BYTES:
         raise ValueError(f"{path} is not a file of at most {MAX_BYTES:,} bytes")
     try:
-        content = json.loads(
-            path.read_bytes()
-        )  # an editor may have saved it with a byte order mark
+        # an editor may have saved it with a byte order mark
+        content = json.loads(path.read_bytes())
         json.dumps(content, ensure_ascii=False).encode()  # JSON allows texts that cannot be printed
     except (RecursionError, UnicodeEncodeError):
         content = None
@@ -140,9 +139,8 @@ def hand_in(name: str) -> HandedIn:
     `Unavailable` if the results cannot be read, or the file cannot be written.
     """
     student = " ".join(name.split()) if isinstance(name, str) else ""
-    visible_name = student.replace("\u200c", "").replace(
-        "\u200d", ""
-    )  # Persian names have such joiners
+    # Persian names have such joiners
+    visible_name = student.replace("\u200c", "").replace("\u200d", "")
     if not visible_name or len(student) > MAX_NAME_LENGTH or not visible_name.isprintable():
         raise InvalidInput(
             f"name: got {as_given(name)}, expected a text of 1 to {MAX_NAME_LENGTH} characters",
@@ -243,9 +241,8 @@ def collect(folder: str | Path) -> ClassResults:
     loose_files = list[Path]()
     for path, content in [*files.items()]:
         if path.name != RESULTS_FILE and path.parent in {Path(folder), *groups}:
-            if content[0] and any(
-                files[other] == content for other in loose_files
-            ):  # it was saved twice
+            # it was saved twice
+            if content[0] and any(files[other] == content for other in loose_files):
                 del files[path]
             else:
                 loose_files.append(path)

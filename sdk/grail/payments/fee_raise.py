@@ -90,9 +90,8 @@ async def raise_fee(
         and not bump.own_outputs
         and (descendant := _find_own_descendant(session, account, txid))
     ):
-        bump = await _FeeBump.from_txid(
-            session, account, descendant, rate
-        )  # its child pays for both
+        # its child pays for both
+        bump = await _FeeBump.from_txid(session, account, descendant, rate)
     bump = replace(bump, fee_limit=fee_limit, intent=intent)
     if by == "child" or (by is None and bump.own_outputs):
         return await bump.send_child()

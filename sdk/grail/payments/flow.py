@@ -177,9 +177,8 @@ class Flow:
         carriers = self._carrier_changes
         own_carrier_sats = carriers[who]
         input_owners = {part.whose for part in self.spent}
-        is_fee_deducted = (
-            VAULT in input_owners or who not in input_owners
-        )  # from a payout, as in a peg-in or peg-out
+        # from a payout, as in a peg-in or peg-out
+        is_fee_deducted = VAULT in input_owners or who not in input_owners
         if not (is_fee_deducted and sats in {0, own_carrier_sats}):
             sats += fee
         is_carrier = abs(sats) == CARRIER and sats in {

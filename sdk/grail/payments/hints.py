@@ -62,10 +62,11 @@ WAIT_FOR_BLOCK_HINT = "wait for a block; on a devnet: net.mine(), or `grail devn
 def format_interrupt_message(job: Outgoing) -> str:
     """Return the message for a user who presses Ctrl-C when others may have this transaction."""
     can_cancel = any(psbt_input.final_script_witness for psbt_input in job.psbt.inputs)
+    # these only bring the owner's coins back
     can_cancel = can_cancel and job.what not in (
         RECOVERY,
         CANCELLATION,
-    )  # these only bring the owner's coins back
+    )
     call_name = "cancellation" if job.what == CANCELLATION else job.what
     return (
         f"the {call_name} had begun, and may still take place, even if you do nothing: "

@@ -131,9 +131,8 @@ async def _find_receipt_by_key(
     if status.state == DROPPED and outbox.is_orphan(job, ledger):
         raise hints.make_missing_parent_error(job)
     tx, fee = await _fetch_current_version(session, job, status)
-    if outbox.find_pending(
-        script, job.intent
-    ):  # a call was interrupted before or after this payment
+    # a call was interrupted before or after this payment
+    if outbox.find_pending(script, job.intent):
         return replace(steps.mark_broadcast(session, job, tx, fee=fee), earlier=True)
     return replace(steps.build_receipt(session, job, tx, fee), earlier=True)
 

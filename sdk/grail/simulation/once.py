@@ -48,10 +48,11 @@ def pay_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[],
         return _pay_unless_repeated(wallet, key, identity, pay)
     check_has_idempotency_key(key)
     height = world.height
+    # `pay` may call this function too
     with (
         block_hooks.pause_hooks(),
         require_idempotency_keys(required=False),
-    ):  # `pay` may call this function too
+    ):
         result = _pay_unless_repeated(wallet, key, identity, pay)
     if world.height != height:
         hooks.after_block()

@@ -304,9 +304,8 @@ class SimulatedTogether(Block[SimulatedSum]):
             if step.shown is not None
         ]
         if previews or plans != original_plans:
-            expected = replace(
-                _quote_plans(original_plans), written={}
-            )  # released programs rely on this
+            # released programs rely on this
+            expected = replace(_quote_plans(original_plans), written={})
             replace(limits, expected=expected).check_against_previews(
                 _quote_plans(plans), OPERATION_NAME, previews
             )

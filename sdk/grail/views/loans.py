@@ -196,9 +196,8 @@ def _read_loan(loan: CoinView, collateral: str) -> Loan:
     collateral_units = loan.holds.get(collateral, 0)
     name = f"{loan.what} {fields['serial']}"
     liquidation_price = fields.get("liquidated_at", 0)
-    if (
-        "lost" not in fields and collateral_units
-    ):  # the first `Lending` does not answer this question
+    # the first `Lending` does not answer this question
+    if "lost" not in fields and collateral_units:
         liquidation_price = ((fields["owed"] * 100 // 80 + 1) * 10**8 - 1) // collateral_units
     return Loan(
         name,

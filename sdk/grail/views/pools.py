@@ -163,9 +163,8 @@ class PoolView(Table):
 
     def _id(self) -> str:
         has_name = self.labels[self.contract.token] != str(self.contract.token)
-        return (
-            str(self.contract) if has_name else ""
-        )  # without a name, the contract is in the title
+        # without a name, the contract is in the title
+        return str(self.contract) if has_name else ""
 
     def _head(self) -> Sequence[str]:
         return ("what", "amount")
@@ -246,9 +245,8 @@ class Quote(Renderable, HasRoute, SwapQuote):
         before = hop.market.rate(hop.side)
         after = fill.run.then().rate(hop.side)
         uses_own_reserve = fill.run.reserves[1 - hop.side] < hop.market.reserves[1 - hop.side]
-        if (
-            before and after and uses_own_reserve
-        ):  # `then` does not move the apps that this one calls
+        # `then` does not move the apps that this one calls
+        if before and after and uses_own_reserve:
             price_change = float(before / after) - 1
             rows.append(
                 ("the next pays", f"{100 * price_change:,.2f} % more than the present price")

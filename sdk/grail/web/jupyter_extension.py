@@ -105,9 +105,8 @@ class PageHandler(JupyterHandler):
         subpath = re.sub(rf"^.*?/grail/{port}/", "/", request.uri or "", count=1)
         response = None
         try:
-            if EVENT_STREAM_TYPE in headers.get(
-                "Accept", ""
-            ):  # it counts even if the kernel never answers
+            # it counts even if the kernel never answers
+            if EVENT_STREAM_TYPE in headers.get("Accept", ""):
                 self._register_stream()
             async with transport:
                 upstream_request = httpx.Request(

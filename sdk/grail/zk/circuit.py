@@ -585,9 +585,8 @@ class Circuit:
             for register in registers[shared_wires:]
         ]
         copies: dict[int, Field] = {}  # a cache: one combination may be in several constraints
-        for constraint in [
-            *subcircuit.constraints
-        ]:  # in a list, no two combinations get the same id
+        # in a list, no two combinations get the same id
+        for constraint in [*subcircuit.constraints]:
             for terms in constraint:
                 if id(terms) not in copies:
                     copies[id(terms)] = Field({wires[wire]: c for wire, c in terms.items()}, self)

@@ -21,11 +21,12 @@ from grail.errors import RefusalKind, Unsatisfied, escaped
 from grail.native import R
 from grail.zk.refusal_kinds import classify_rule_message
 
+# the last has methods of lists
 _LANGUAGE_MODULES = (
     "grail.zk.",
     "grail.contract.",
     "collections.abc",
-)  # the last has methods of lists
+)
 
 _HINTS = {
     RefusalKind.UNDERFLOW: "subtract no more than there is; in an app, I64(a) - b may be negative",

@@ -220,9 +220,8 @@ class Mempool:
     def tidy(self, now: int) -> None:
         """Drop transactions that are too old. If the mempool is still full, drop the cheapest."""
         cutoff = now - self.expiry
-        expired_entries = takewhile(
-            lambda entry: entry.time < cutoff, self.entries.values()
-        )  # oldest first
+        # oldest first
+        expired_entries = takewhile(lambda entry: entry.time < cutoff, self.entries.values())
         self.remove(self.descendants([entry.tx.txid for entry in expired_entries]))
         if self.usage <= self.limit:
             return

@@ -92,9 +92,8 @@ async def _parse_and_cache(
     try:
         description = await anyio.to_thread.run_sync(others.load_description, session, contract)
         if description and description.trades and not accepts_single_party(session.configuration):
-            await anyio.to_thread.run_sync(
-                hides_public_seed, description.compiled
-            )  # for `check_app`
+            # for `check_app`
+            await anyio.to_thread.run_sync(hides_public_seed, description.compiled)
     except GrailError:
         cache.put(contract.vk, (None,))
         return MAX_PARSED_BYTES // 16
@@ -106,9 +105,8 @@ async def _parse_and_cache(
     if description.trades is None:
         cache.put(contract.vk, (None,))
     else:
-        cache.put(
-            contract.vk, (description,), min(size, MAX_CACHED_BYTES)
-        )  # a larger one is an exchange too
+        # a larger one is an exchange too
+        cache.put(contract.vk, (description,), min(size, MAX_CACHED_BYTES))
     return size
 
 

@@ -378,9 +378,8 @@ class Market:
                 break
         if not fee_factors or (small_reserve > 1 and self.tried(1 - side, reverse_offer) is None):
             return {}
-        factor = Fraction(
-            max(fee_factors, key=lambda factor: (gcd(factor, 100), factor)), SCALE
-        )  # the roundest
+        # the roundest
+        factor = Fraction(max(fee_factors, key=lambda factor: (gcd(factor, 100), factor)), SCALE)
         return {
             side: Rate(factor * large_reserve / small_reserve, large_offer),
             1 - side: Rate(factor * small_reserve / large_reserve, reverse_offer)
@@ -465,9 +464,8 @@ class Market:
         cost, second_cost = (
             _extrapolate_cost_to_zero(increments[0], increment) for increment in increments[1:]
         )
-        if (
-            abs(cost / second_cost - 1) > _estimate_rounding_error(increments[0]) + 10**-4
-        ):  # a discount begins between them
+        # a discount begins between them
+        if abs(cost / second_cost - 1) > _estimate_rounding_error(increments[0]) + 10**-4:
             return None
         slope = (increments[0].paid / increments[0].taken - second_cost) / increments[0].paid
         return Rate(Fraction((1 + slope * small.taken) ** 2 / second_cost), small.offered)

@@ -196,9 +196,8 @@ def _has_column_names(shape: MapShape, cells: Sequence[str], is_valid: CellValid
     if not typed_cells:
         return _is_text_only_header(shape, cells)
     is_known = all(_has_header_word(cell, shape) for _, cell in typed_cells)
-    if any(
-        is_valid(column, cell) for column, cell in typed_cells
-    ):  # a wallet may be called "owner"
+    # a wallet may be called "owner"
+    if any(is_valid(column, cell) for column, cell in typed_cells):
         return is_known and not all(is_valid(column, cell) for column, cell in typed_cells)
     if all(re.fullmatch(r"(?i)column ?\d+", cell) for cell in cells):  # a spreadsheet's own names
         return True

@@ -195,9 +195,8 @@ def _detect_delimiter(text: str, spec: RowSpec) -> tuple[str, str]:
     delimiter = _guess_standard_delimiter(text, spec)
     lines = [line for line in text[: 1 << 16].splitlines()[:SAMPLE_ROWS] if line.strip()]
     if spec.values and not any(delimiter in line for line in lines[1:] or lines):
-        single_value_lines = [
-            line for line in lines if spec.is_valid_row([line])
-        ]  # prices, such as 1 012.5
+        # prices, such as 1 012.5
+        single_value_lines = [line for line in lines if spec.is_valid_row([line])]
         lines = [line for line in lines if line not in single_value_lines]
         if len(single_value_lines) > 1:  # words around one column are titles, such as S&P 500
             lines = [line for line in lines if not any(map(str.isalpha, line))]

@@ -62,9 +62,8 @@ class MapIndex:
         if ancestor not in self._checkpoints:  # the saved coin is not an ancestor, or there is none
             self._trees = [Tree(shape) for shape in self._journal.maps]
             self._checkpoints = {None: [0] * len(self._trees)}
-        while (
-            next(reversed(self._checkpoints)) != ancestor
-        ):  # a reorganisation, an undo, or a lost race
+        # a reorganisation, an undo, or a lost race
+        while next(reversed(self._checkpoints)) != ancestor:
             self._checkpoints.popitem()
         for tree, mark in zip(self._trees, self._checkpoints[ancestor], strict=True):
             tree.rewind(mark)

@@ -58,9 +58,8 @@ def find_rules(app: type[Pooled]) -> list[Rule]:
     called = {
         name: code.find_called_functions(name) for name in (*source.APP_HOOKS, *actions_of(app))
     }
-    view_functions = code.find_called_functions(
-        *questions_of(app)
-    )  # an invariant may ask these after any step
+    # an invariant may ask these after any step
+    view_functions = code.find_called_functions(*questions_of(app))
     copies: dict[tuple[str, CodeType], list[FunctionType]] = {}  # a decorator makes several
     for function in _find_rule_functions(code):
         own = printing.get_original_code(function.__code__)
@@ -321,6 +320,5 @@ def _compile_with_closure(original: CodeType, tree: ast.FunctionDef) -> CodeType
     inside = ast.ClassDef(name, [], [], [changed], [])
     module = ast.Module([ast.FunctionDef("_", parameters, [inside], [])], [])
     code = compile(ast.fix_missing_locations(module), original.co_filename, "exec")
-    return [*source.iter_code_objects(code)][
-        3
-    ]  # after the module, the function and the class around it
+    # after the module, the function and the class around it
+    return [*source.iter_code_objects(code)][3]

@@ -123,9 +123,8 @@ class Bytes32(Split):
         return format_symbolic("this Bytes32")
 
     if not TYPE_CHECKING:
-        field = property(
-            reject_bytes_operation
-        )  # code that takes one element must not get half a value
+        # code that takes one element must not get half a value
+        field = property(reject_bytes_operation)
         __str__ = __repr__ = __format__
         __bytes__ = __len__ = __iter__ = __getitem__ = __add__ = __radd__ = reject_bytes_operation
 

@@ -113,9 +113,8 @@ class CircuitCallRecorder:
             if access.is_executed(tree.shape, outcome.value):
                 key = join_row(tree.shape.keys, map(outcome.value, access.numbers))
                 reads[access.map][key] = tree.entries.get(key)
-        has_prints = (
-            plain_app is not None and plain_app.code.has_looks
-        )  # a print may read any entry
+        # a print may read any entry
+        has_prints = plain_app is not None and plain_app.code.has_looks
         pairs = zip(trees, reads, strict=True)
         call = self._build_record(
             [

@@ -32,9 +32,8 @@ def read_call_context(
         field, _ = chain.description.coins[0].fields[field_index]
         plain = app.others[field]
         main_utxo = _to_plain_coin(other, other.pool)
-        main_utxo = main_utxo._replace(
-            fields=main_utxo.fields[: len(plain.kinds[0].names)]
-        )  # without the journal
+        # without the journal
+        main_utxo = main_utxo._replace(fields=main_utxo.fields[: len(plain.kinds[0].names)])
         trees = other.trees_at(other.pool) if has_maps else ()
         maps = [{**tree.entries} for tree in trees] or [{} for _ in plain.maps]
         scope = other.contract.fe, fe(other.context.network.id)

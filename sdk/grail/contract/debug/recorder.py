@@ -177,9 +177,8 @@ class StatementRecorder:
         current = self._frames[-1]
         current.open.append(Operand(expression, len(current.open), self._hidden_reads))
         current.statements[-1].operands.append(current.open[-1])
-        self._hidden_reads += (
-            _get_last_name(expression.node) in self._names
-        )  # now, since a call may refuse
+        # now, since a call may refuse
+        self._hidden_reads += _get_last_name(expression.node) in self._names
 
     def end(self, value: object) -> None:
         """Record the value of the innermost open expression."""

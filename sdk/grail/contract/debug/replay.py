@@ -193,9 +193,8 @@ class CallReplay:
         sources = run.failed[-1:] if rejection.steps else run.statements  # else any line may count
         if run.failed and not run.recorder.hides_all and not any(s.is_secret for s in sources):
             return None
-        replayed_rejection = (
-            run.refusal or rejection
-        )  # pytest has not rewritten the `assert` of this one
+        # pytest has not rewritten the `assert` of this one
+        replayed_rejection = run.refusal or rejection
         name, colon, text = (
             replayed_rejection.words.partition(": ")
             if replayed_rejection.raised

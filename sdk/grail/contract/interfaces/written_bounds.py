@@ -26,9 +26,8 @@ def count_bounds(functions: Iterable[FunctionType]) -> dict[tuple[str, int], int
                     count = sum(map(_count_items, dicts))
                     for line in range(node.lineno, (node.end_lineno or node.lineno) + 1):
                         position = code.co_filename, line
-                        counts[position] = min(
-                            count, counts.get(position, count)
-                        )  # two may share a line
+                        # two may share a line
+                        counts[position] = min(count, counts.get(position, count))
     return counts
 
 

@@ -197,9 +197,8 @@ def _to_hash_element(part: Any) -> Field | int:
         return part.sint.field if isinstance(part, Signed) else checked_element(part)
     if isinstance(part, str):
         return Text(part).field
-    if (
-        isinstance(part, App) and branch_decider.get(None) is None
-    ):  # a method names tokens by fields
+    # a method names tokens by fields
+    if isinstance(part, App) and branch_decider.get(None) is None:
         return part.fe
     if isinstance(getattr(part, "script", None), bytes):
         return script_fe(part.script)

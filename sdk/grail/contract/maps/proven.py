@@ -36,9 +36,8 @@ class MerklePath:
         node = leaf
         for level in range(depth):
             children = nodes[level * ARITY : (level + 1) * ARITY]
-            selectors = [
-                Field.constant(1)
-            ]  # becomes 1 for the child on the path, and 0 for the rest
+            # becomes 1 for the child on the path, and 0 for the rest
+            selectors = [Field.constant(1)]
             for bit in bits[level * LEVEL_BITS : (level + 1) * LEVEL_BITS]:
                 upper = [selector * bit.field for selector in selectors]
                 selectors = [*(a - b for a, b in zip(selectors, upper, strict=True)), *upper]

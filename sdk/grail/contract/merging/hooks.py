@@ -753,9 +753,8 @@ class Hooks:
             rounds_since_check = rounds_since_check + 1
             is_idle = False
             is_due = rounds_since_check > IDLE_ROUNDS and size - size_at_check > IDLE_CONSTRAINTS
-            if is_due or (
-                constants is None and rounds_since_check > 1
-            ):  # the first round sets variables
+            # the first round sets variables
+            if is_due or (constants is None and rounds_since_check > 1):
                 old_constants = constants
                 constants = flow.snapshot_variables()
                 rounds_since_check = 0

@@ -385,9 +385,8 @@ class _BlockRewriter(ast.NodeTransformer):
                 [ast.GeneratorExp() | ast.ListComp() as items],
                 [],
             ) if items.generators[-1].ifs:
-                last_generator = items.generators[
-                    -1
-                ]  # an item that is left out becomes one without effect
+                # an item that is left out becomes one without effect
+                last_generator = items.generators[-1]
                 test = (
                     last_generator.ifs[0]
                     if len(last_generator.ifs) == 1

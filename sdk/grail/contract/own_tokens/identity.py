@@ -104,9 +104,8 @@ def _find_missing_attribute(error: InvalidInput, app: type) -> str | None:
 
 
 def _get_traced_names(code: AppCode) -> frozenset[str] | None:
-    codes, needed = _trace_results.get(
-        code.app, ([], None)
-    )  # a running trace has noted no code yet
+    # a running trace has noted no code yet
+    codes, needed = _trace_results.get(code.app, ([], None))
     return (
         needed if not codes or codes == [function.__code__ for function in code.functions] else None
     )

@@ -40,9 +40,8 @@ class Divisions:
         Raises `InvalidInput` if the line has divisions of both kinds.
         """
         if method not in self._lines:
-            self._lines[method] = Context().run(
-                self._find_division_lines, method
-            )  # outside the running call
+            # outside the running call
+            self._lines[method] = Context().run(self._find_division_lines, method)
         narrow, wide = self._lines[method]
         line = location.app_line()
         if line in narrow and line in wide:

@@ -20,9 +20,8 @@ def is_pure_debug_code(debug_code: FunctionType) -> bool:
     """Return whether debug code certainly has no side effect. See `debug.printing`."""
     code = debug_code.__code__
     code_summary = summarize_bytecode(code)
-    if (
-        debug_code.__defaults__ or "getattr" in code_summary.globals
-    ):  # `locals()` and `super()` are defaults
+    # `locals()` and `super()` are defaults
+    if debug_code.__defaults__ or "getattr" in code_summary.globals:
         return False
     safe_attributes = {"allowed"}  # the guard's own method
     for name in (*code_summary.globals, *code.co_freevars):

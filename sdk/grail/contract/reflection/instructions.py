@@ -156,9 +156,8 @@ def _iter_attribute_paths(instructions: Sequence[dis.Instruction]) -> Iterator[A
         elif (name, operand) != ("COPY", 1):  # `self.n += 1` copies `self`
             yield (*path, operand) if name == "STORE_ATTR" else path
             path = ("", operand) if name == "LOAD_SUPER_ATTR" else ("",)
-            if name.startswith(
-                _VARIABLE_LOADS
-            ):  # since Python 3.13, one step may have two variables
+            # since Python 3.13, one step may have two variables
+            if name.startswith(_VARIABLE_LOADS):
                 *first, last = operand if isinstance(operand, tuple) else (operand,)
                 yield from ((variable,) for variable in first if name.startswith("LOAD"))
                 path = (last,)

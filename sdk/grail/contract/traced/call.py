@@ -741,9 +741,8 @@ class TracedCall(Call):
                 value.field.assert_nonzero(f"{name} is missing")
             if isinstance(value, Token):
                 value.ref = self._layout.kinds[0].token(name)
-                for (
-                    other
-                ) in token_ids:  # if two fields named one token, its units would count twice
+                # if two fields named one token, its units would count twice
+                for other in token_ids:
                     (value.field - other).assert_nonzero(f"{name} is a token that has a name")
                 token_ids.append(value.field)
             vars(main_utxo)[name] = value

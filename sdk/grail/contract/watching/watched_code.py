@@ -198,9 +198,8 @@ def _retrace_with_python_types(
         )
         for finding in findings
     ):
-        if (
-            mocked_rules := trace_methods()
-        ) == rules:  # the other answers may have led to further questions
+        # the other answers may have led to further questions
+        if (mocked_rules := trace_methods()) == rules:
             new_findings = _collect_findings(trace_methods)
             return [finding.doubt for finding in new_findings if not finding.mockable_builtin]
     # The side for plain numbers may have no circuit. Then only `patch_type_builtin` can run it.
@@ -231,9 +230,8 @@ def _retrace_with_other_clocks(
         random.seed(seed)
         with stand_ins.patch_globals((m, n, stand_ins.Shifted(m[n], shift)) for m, n in clocks):
             other_rules = trace_methods()
-        if (
-            other_rules != rules and other_rules is not InvalidInput
-        ):  # a stand-in is no class, for example
+        # a stand-in is no class, for example
+        if other_rules != rules and other_rules is not InvalidInput:
             raise findings[0].doubt.make_error()
     return [finding.doubt for finding in findings]
 

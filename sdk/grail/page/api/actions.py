@@ -344,8 +344,7 @@ async def steal(call: ApiCall, body: Thief) -> Theft:
         Check(gate.name, gate.asks, index != failed_index)
         for index, gate in enumerate(reached_gates)
     ]
-    has_verdict = (
-        failed_index is not None or theft.succeeded
-    )  # silent operators have checked nothing
+    # silent operators have checked nothing
+    has_verdict = failed_index is not None or theft.succeeded
     summary = str(theft).partition("\n")[0]
     return Theft(summary, theft.succeeded, theft.rule, theft.why, checks if has_verdict else [])

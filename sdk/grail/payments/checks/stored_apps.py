@@ -111,9 +111,8 @@ async def ensure_apps_stored(session: SendContext, contracts: Iterable[Contract]
         return
     hosts, min_copies = _get_hosts_and_min_copies(session)
     answers = await known_apps.uploader.upload(hosts, apps, min_copies)
-    if (
-        len(answers.succeeded) < min_copies and answers.errors
-    ):  # the next steps report silent operators
+    # the next steps report silent operators
+    if len(answers.succeeded) < min_copies and answers.errors:
         raise Unavailable(
             f"nothing was paid, since you might not get it out again from another machine: "
             f"{_format_shortfall(apps[0].name, hosts, answers, min_copies)}",

@@ -101,9 +101,8 @@ def _build_later_rounds(t: int) -> Gadget:
     full, partial, _, mds = reference.constants(t)
     half = full // 2
     functions = native.poseidon_functions(t)
-    circuit, powers = _create_gadget_circuit(
-        range(0, 3 * t, 3)
-    )  # each fifth power takes three wires
+    # each fifth power takes three wires
+    circuit, powers = _create_gadget_circuit(range(0, 3 * t, 3))
     with circuit.statement(""):
         for round_index in range(2, half):
             powers = _apply_sboxes(_apply_mds_matrix(mds, powers), round_index)

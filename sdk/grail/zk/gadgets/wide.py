@@ -103,10 +103,11 @@ def mul_div(a: UInt, b: UInt, c: UInt) -> tuple[UInt, UInt]:
         name = name_of(x if b is _ONE else product, "//", divisor)
         q = UInt(circuit.hint(Op.DIV, product - remainder_wire, divisor, name=name), max_quotient)
         remainder = UInt(remainder_wire, c.bound)
+        # this proves their ranges
         q_limbs, remainder_limbs = (
             _split_into_limbs(q),
             _split_into_limbs(remainder),
-        )  # this proves their ranges
+        )
         remainder.assert_less(c)
         assert_product(q.field, divisor, product - remainder_wire, TOO_LARGE)
         if not fits or c.bound << q.bits > MAX_UINT:  # one side of the equation could wrap around
