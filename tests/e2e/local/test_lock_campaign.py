@@ -63,7 +63,7 @@ def test_S16_hosts_that_ignore_their_mempools_let_a_stranger_outbid_a_payment(pl
     assert play(steps)["outbid ended OutpointTaken"] == 1
     with (
         changed(
-            Prechecks._check_inputs_unspent, "elif not _same_family(other, tx):", "elif False:"
+            Prechecks._check_inputs_unspent, "elif not _is_same_family(spender, tx):", "elif False:"
         ),
         pytest.raises(Unsafe, match="I3: "),
     ):

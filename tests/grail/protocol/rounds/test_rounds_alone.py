@@ -90,6 +90,6 @@ def test_S16_hosts_that_ignore_their_mempools_let_a_rival_be_signed_after_a_bloc
     schedule = replace(REFUSED, events=(Event(3, BLOCK, empty=True),), refuses=0.0)
     assert play(schedule)["ended taken"] == 1
     with changed(
-        Prechecks._check_inputs_unspent, "elif not _same_family(other, tx):", "elif False:"
+        Prechecks._check_inputs_unspent, "elif not _is_same_family(spender, tx):", "elif False:"
     ):
         assert why(schedule, play) == "I3"
