@@ -75,7 +75,7 @@ class Terms:
         eid = addresses.escrow_id(context.network, bytes(contract), self.owner_script, self.numbers)
         return addresses.escrow(roster, eid, self.delay, self.user_key)
 
-    def to_row(self, input_index: int, output_index: int) -> Row:
+    def row(self, input_index: int, output_index: int) -> Row:
         """Return the entry by which a transaction declares that it settles such an escrow."""
         return Row(
             input_index,

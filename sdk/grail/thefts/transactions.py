@@ -162,7 +162,7 @@ def draft_skimmed_peg_in(
     draft.pay_guard(context.zkbtc, minted)
     draft.pay(deposit.terms.owner_script, CARRIER, {token: minted // 2})
     draft.pay(funding.keep_at, CARRIER, {token: minted - minted // 2})
-    draft.spend_escrow(context.zkbtc, coin, deposit.terms.to_row(0, 1))
+    draft.spend_escrow(context.zkbtc, coin, deposit.terms.row(0, 1))
     draft.act(Act(context.zkbtc, app, SETTLE))
     draft.fund(funding)
     return prove_ignoring_rules(draft.assemble())

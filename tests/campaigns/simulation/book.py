@@ -176,7 +176,7 @@ class _Maker:
             deposit = ground.deposits[letter]
             draft.pay(deposit.terms.owner_script, CARRIER, {ground.units: minted[letter]})
             draft.spend_escrow(
-                ground.zkbtc, ground.coins[letter], deposit.terms.to_row(index, index + 1)
+                ground.zkbtc, ground.coins[letter], deposit.terms.row(index, index + 1)
             )
         draft.act(Act(ground.zkbtc, ground.app, "settle"))
         return draft.assemble()

@@ -156,7 +156,7 @@ def of_a_deposit(scene: Scene, *, blocks: int, **terms: int) -> Heist:
     return scene.settle(
         [coin],
         [scene.vault_after(minted), (1_000, MALLORY.script, {scene.zkbtc.token: minted})],
-        x={scene.zkbtc: Inputs(rows=(deposit.terms.to_row(1, 1),))},
+        x={scene.zkbtc: Inputs(rows=(deposit.terms.row(1, 1),))},
     )
 
 

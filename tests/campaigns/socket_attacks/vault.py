@@ -64,7 +64,7 @@ def a_deposit_of_which_the_owner_gets_little(scene: Scene) -> SigningRequest:
             (1_000, ALICE.script, {token: 1}),
             (1_000, MALLORY.script, {token: minted - 1}),
         ],
-        x={scene.zkbtc: Inputs(rows=(deposit.terms.to_row(1, 1),))},
+        x={scene.zkbtc: Inputs(rows=(deposit.terms.row(1, 1),))},
     ).request()
 
 

@@ -50,7 +50,7 @@ def draft_peg_in(
         draft = Draft(context)
         draft.pay_guard(context.zkbtc, minted)
         draft.pay(deposit.terms.owner_script, CARRIER, {context.zkbtc.token: minted})
-        draft.spend_escrow(context.zkbtc, coin, deposit.terms.to_row(0, 1))
+        draft.spend_escrow(context.zkbtc, coin, deposit.terms.row(0, 1))
         draft.act(Act(context.zkbtc, app, SETTLE))
         return draft.assemble()
 
