@@ -135,10 +135,9 @@ def _render_escrow_forms(
         if is_order
         else ("beside the token", "0")
     )
+    token_choices = [(token, abbreviate_id(token)) for token in list_app_token_names(app)]
     fields = (
-        render_select(
-            "token", "Token", ((token, abbreviate_id(token)) for token in list_app_token_names(app))
-        ),
+        render_select("token", "Token", token_choices),
         render_amount_field("amount", "Amount"),
         *(render_amount_field(f"fields.{name}", name) for name, _ in escrow.fields[1:]),
         render_amount_field("sats", "Sats", tip[0], value=tip[1]),
