@@ -35,7 +35,7 @@ LAST_CLASS_FILE = "last"
 LESSON_SECONDS = 12 * 3_600
 """How long after `grail.join` the results of exercises go to the teacher."""
 
-JOIN_TIMEOUT, REPORT_TIMEOUT = 60.0, 3.0
+PATIENCE, REPORT_TIMEOUT = 60.0, 3.0
 """Seconds to wait for the teacher's machine: to join, and to exchange names or results."""
 
 MAX_ANSWER = 1 << 23
@@ -146,7 +146,7 @@ def send_results(results: Mapping[str, Any]) -> None:
 
 
 def post_to_teacher(
-    url: str, endpoint: str, body: Mapping[str, Any], token: str = "", timeout: float = JOIN_TIMEOUT
+    url: str, endpoint: str, body: Mapping[str, Any], token: str = "", timeout: float = PATIENCE
 ) -> dict[str, Any]:
     """Send a request to the teacher's machine.
 

@@ -45,7 +45,7 @@ IDEMPOTENCY_HEADER: Final = "Idempotency-Key"
 SOURCE_ATTRIBUTE: Final = "app_source"
 """The attribute of an error that has the line of an app's code."""
 
-MAX_BODY_BYTES = 100_000
+MOST_SENT = 100_000
 """Maximum number of bytes of a form, or of a script's request."""
 
 RATES: Final = {"GET": (100, 500), "POST": (20, 100)}
@@ -318,8 +318,8 @@ async def _read_body(request: Request) -> bytes:
     try:
         async for chunk in request.stream():
             raw += chunk
-            if len(raw) > MAX_BODY_BYTES:
-                message = f"more than {MAX_BODY_BYTES:,} bytes were sent"
+            if len(raw) > MOST_SENT:
+                message = f"more than {MOST_SENT:,} bytes were sent"
                 raise _HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, message, "send less")
     except ClientDisconnect as exc:
         raise InvalidInput("the request ended before its body did") from exc

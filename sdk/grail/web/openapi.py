@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from grail.payments.operation import MAX_KEY_LENGTH
-from grail.web.api import IDEMPOTENCY_HEADER, MAX_BODY_BYTES, Endpoint, Problem, Stream
+from grail.web.api import IDEMPOTENCY_HEADER, MOST_SENT, Endpoint, Problem, Stream
 
 API_DESCRIPTION = (
     "Reads and uses the wallets and apps of one Grail network. The page's address contains the "
@@ -27,7 +27,7 @@ ERRORS = {
 }
 
 POST_ERRORS = {
-    413: f"The body has more than {MAX_BODY_BYTES:,} bytes.",
+    413: f"The body has more than {MOST_SENT:,} bytes.",
     415: "The body is not JSON.",
 }
 

@@ -33,9 +33,8 @@ from starlette.routing import BaseRoute, Route
 from grail.display import CUT, STYLE, Cell, Renderable
 from grail.display.user_input import as_given
 from grail.errors import GrailError, InvalidInput, Unavailable
-from grail.runtime.old_names import old_names
 from grail.web.access_checks import AccessMiddleware, normalize_origins
-from grail.web.api import MAX_BODY_BYTES, PREFIX, Endpoint, JsonApi, Stream, make_error_response
+from grail.web.api import MOST_SENT, PREFIX, Endpoint, JsonApi, Stream, make_error_response
 from grail.web.jupyter import JupyterSocket
 from grail.web.openapi import build_openapi_document
 from grail.web.site import Action, Network, PageRequest, PageResponse, View, content, failed, framed
@@ -272,8 +271,8 @@ async def _parse_post_body(request: Request, *, is_json: bool) -> Mapping[str, A
     raw = b""
     async for chunk in request.stream():
         raw += chunk
-        if len(raw) > MAX_BODY_BYTES:
-            raise InvalidInput(f"more than {MAX_BODY_BYTES:,} bytes were sent")
+        if len(raw) > MOST_SENT:
+            raise InvalidInput(f"more than {MOST_SENT:,} bytes were sent")
     try:
         if not is_json:
             return dict(parse_qsl(raw.decode(), keep_blank_values=True))
@@ -352,6 +351,3 @@ def _stop_server(
     thread.join(STOP_SECONDS)
     for sock in sockets:
         sock.close()
-
-
-old_names(__name__)
