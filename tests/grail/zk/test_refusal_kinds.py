@@ -145,6 +145,7 @@ ALLOWED = {
     "zk/location.py": "removes the place that it has added, for display",
     "calls/open_payments.py": "does not add a sentence to a hint twice",
     "web/api.py": "does not add a sentence to a hint twice",
+    "simulation/compiling.py": "does not add a hint to a warning twice",
 }
 
 
