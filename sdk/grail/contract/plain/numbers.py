@@ -340,9 +340,8 @@ def _apply_arithmetic(op: Callable[[Any, Any], Any], left: Any, right: Any) -> A
 _BITWISE = operator.and_, operator.or_, operator.xor
 _DIVISIONS = operator.floordiv, operator.mod
 
-_SIGNED_TYPE_PAIRS = frozenset(
-    pair for pair in product((Signed, Unsigned, int), repeat=2) if Signed in pair
-)
+_NUMBER_TYPES: tuple[type, ...] = (Signed, Unsigned, int)
+_SIGNED_TYPE_PAIRS = frozenset(pair for pair in product(_NUMBER_TYPES, repeat=2) if Signed in pair)
 _UNSIGNED_TYPE_PAIRS = frozenset(product((Unsigned, Quotient), repeat=2))
 
 
