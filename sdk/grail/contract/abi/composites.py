@@ -57,7 +57,9 @@ class ListOf(AbiType):
     def written(self) -> str:
         """The type for display, such as `list[tuple[Owner, U64]] of 1 to 8 items`."""
         item = ", ".join(type_.written for type_ in self.types)
-        return f"list[{item if len(self.types) == 1 else f'tuple[{item}]'}] of {self.length_text}"
+        if len(self.types) != 1:
+            item = f"tuple[{item}]"
+        return f"list[{item}] of {self.length_text}"
 
     @property
     def lengths(self) -> range:
@@ -67,23 +69,23 @@ class ListOf(AbiType):
     @property
     def length_text(self) -> str:
         """The lengths in words, such as `1 to 8 items`."""
-        prefix = f"{self.least} to " * (self.least < self.most)
-        return f"{prefix}{self.most} item{'s' * (self.most != 1)}"
+        prefix = f"{self.least} to " if self.least < self.most else ""
+        noun = "item" if self.most == 1 else "items"
+        return f"{prefix}{self.most} {noun}"
 
     def list_input_names(self, name: str, length: int) -> list[list[str]]:
         """Return the names of the private inputs for each item, such as `payments[0][1]`."""
-        suffixes = (
-            [f"[{index}]" for index in range(len(self.types))] if len(self.types) > 1 else [""]
-        )
+        suffixes = [""]
+        if len(self.types) > 1:
+            suffixes = [f"[{index}]" for index in range(len(self.types))]
         return [[f"{name}[{index}]{suffix}" for suffix in suffixes] for index in range(length)]
 
     def inputs(self, name: str, value: object, resolver: Resolver | None = None) -> dict[str, int]:
         """Return the private inputs of `Items`, which `client.lists` reads from any source."""
         assert isinstance(value, Items)
         private = {make_length_input_name(name): len(value.rows)}
-        for names, row in zip(
-            self.list_input_names(name, len(value.rows)), value.rows, strict=True
-        ):
+        input_names = self.list_input_names(name, len(value.rows))
+        for names, row in zip(input_names, value.rows, strict=True):
             private |= zip(names, row, strict=True)
         return private
 
@@ -99,22 +101,22 @@ class ListOf(AbiType):
         sign, `1,500` is two items, as `100,200` is.
         """
         groups = _THOUSANDS_GROUPED.findall(text) if isinstance(self.types[-1], Integer) else []
-        if grouped := next((group for group in groups if ",0" in group or ", " in text), ""):
+        grouped = next((group for group in groups if ",0" in group or ", " in text), "")
+        if grouped:
             raise InvalidInput(
                 f"got {grouped[:60]!r}, which looks like one number, but a comma ends an item",
                 hint="write each number as digits only, such as 1000",
             )
+        items = split_on_commas(text)
         if len(self.types) == 1:
-            return [*map(self._parse_none_cells, split_on_commas(text))]
-        return [
-            self._parse_none_cells(tuple(map(str.strip, item.split(":"))))
-            for item in split_on_commas(text)
-        ]
+            return [self._parse_none_cells(item) for item in items]
+        rows = [tuple(map(str.strip, item.split(":"))) for item in items]
+        return [self._parse_none_cells(row) for row in rows]
 
     def from_json(self, value: object) -> object:
         """Accept a JSON array or a string."""
         if isinstance(value, list):
-            value = [*map(self._parse_none_cells, value)]
+            value = [self._parse_none_cells(item) for item in value]
         return super().from_json(value)
 
     def _parse_none_cells(self, item: Any) -> Any:
@@ -195,8 +197,9 @@ class NoteType(NamedPartsType):
 
     def inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
         """Take a `Note`, or a dict with its `secret`."""
-        if isinstance(value, Mapping) and [*value] == ["secret"]:
-            if type(secret := value["secret"]) is not int or secret >> ID_BITS:
+        if isinstance(value, Mapping) and list(value) == ["secret"]:
+            secret = value["secret"]
+            if type(secret) is not int or secret >> ID_BITS:
                 raise self.make_value_error(value, self.hint, "a secret of at most 253 bits")
             value = {NOTE_PART: secret}
         elif not isinstance(value, Mapping) or not hasattr(value, "secret"):
@@ -227,12 +230,14 @@ class CoinReferenceType(AbiType):
 
     def from_text(self, text: str) -> object:
         """Read ids with commas between them."""
-        return [*map(self.parse_id, split_on_commas(text))] if self.is_list else self.parse_id(text)
+        if self.is_list:
+            return [self.parse_id(item) for item in split_on_commas(text)]
+        return self.parse_id(text)
 
     def from_json(self, value: object) -> object:
         """Read an id, an array of ids, or their text."""
         if self.is_list and isinstance(value, list):
-            return [*map(self.parse_id, value)]
+            return [self.parse_id(item) for item in value]
         return self.from_text(value) if isinstance(value, str) else self.parse_id(value)
 
 
@@ -255,7 +260,8 @@ class ForeignCoinType(CoinReferenceType):
     is_list = False
 
     def __init__(self, field: str, coin: str) -> None:
-        self.name = self.what = f"{field}.{coin}"
+        self.name = f"{field}.{coin}"
+        self.what = self.name
         self.field = field
         self.coin = coin
 

@@ -121,17 +121,18 @@ class FlagType(EnumType):
 
     def _parse_member(self, text: str) -> int | None:
         numbers: list[Any] = [EnumType._parse_member(self, name) for name in text.split("|")]  # noqa: SLF001
-        return 0 if text.strip() == "0" else None if None in numbers else reduce(or_, numbers)
+        if text.strip() == "0":
+            return 0
+        return None if None in numbers else reduce(or_, numbers)
 
     def _find_member_name(self, number: int) -> str | None:
         if number & ~self.mask:
             return None
+        if name := super()._find_member_name(number):
+            return name
         bits = sorted({n for n in self.members.values() if n & number and n.bit_count() == 1})
-        return (
-            super()._find_member_name(number)
-            or "|".join(filter(None, map(super()._find_member_name, bits)))
-            or "0"
-        )
+        names = map(super()._find_member_name, bits)
+        return "|".join(filter(None, names)) or "0"
 
 
 class Compound(Defined):
@@ -208,9 +209,8 @@ class RecordType(Compound):
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         """Take a record with these parts, a tuple of them, or a dict."""
-        return self.joined(
-            self.convert_parts(value, lambda t, v: t.from_python(v, resolver)).values()
-        )
+        numbers = self.convert_parts(value, lambda part, item: part.from_python(item, resolver))
+        return self.joined(numbers.values())
 
     def from_text(self, text: str) -> object:
         """Take the parts with colons between them, or a JSON object."""
@@ -300,12 +300,10 @@ def _build_type(definition: object, lookup: TypeLookup, depth: int) -> Scalar:
             return type_
         case ["enum" | "flag" as tag, str(title), dict(members), str(digest), bool(has_zero)]:
             are_in_range = all(type(n) is int and 0 <= n < 1 << 64 for n in members.values())
-            if (
-                are_in_range
-                and are_valid_names([title, *members])
-                and 0 < len(members) <= MAX_MEMBERS
-            ):
-                return (EnumType if tag == "enum" else FlagType)(title, members, digest, has_zero)
+            is_valid_size = 0 < len(members) <= MAX_MEMBERS
+            if are_in_range and is_valid_size and are_valid_names([title, *members]):
+                enum_type = EnumType if tag == "enum" else FlagType
+                return enum_type(title, members, digest, has_zero)
         case [tag, str(title), dict(parts)] if (
             are_valid_names([title, *parts]) and depth < MAX_WORDS
         ):

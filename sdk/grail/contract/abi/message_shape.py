@@ -31,7 +31,8 @@ class MessageShape:
     @property
     def type_name(self) -> str:
         """The type's name in a description: `Signed[Voucher channel:Number total:Number]`."""
-        return f"Signed[{' '.join([self.name, *map(':'.join, self.fields)])}]"
+        fields = "".join(f" {name}:{type_name}" for name, type_name in self.fields)
+        return f"Signed[{self.name}{fields}]"
 
     @cached_property
     def names(self) -> tuple[str, ...]:
@@ -54,11 +55,13 @@ class MessageShape:
 
     def digest(self, scope: Sequence[int], fields: Sequence[int]) -> int:
         """Return the hash that is signed, given the stored number of each field."""
-        typed = zip(self.types.values(), fields, strict=True)
-        parts = (divmod(n, 1 << 128) if type_.bits > ID_BITS else (n,) for type_, n in typed)
-        return poseidon(
-            self.list_hash_inputs(scope, [element for part in parts for element in part])
-        )
+        elements: list[int] = []
+        for type_, number in zip(self.types.values(), fields, strict=True):
+            if type_.bits > ID_BITS:  # a Bytes32 does not fit one field element
+                elements.extend(divmod(number, 1 << 128))
+            else:
+                elements.append(number)
+        return poseidon(self.list_hash_inputs(scope, elements))
 
     def __str__(self) -> str:
         return f"{self.name}({', '.join(self.names)})"

@@ -1,6 +1,6 @@
 """Parses the type strings of a description. Each type writes its own string as `name`.
 
-Descriptions come from strangers, so every text gives a type. An unknown one refuses most values.
+Descriptions are untrusted, so every string gives a type. An unknown one rejects most values.
 """
 
 from __future__ import annotations
@@ -58,10 +58,10 @@ def parse_parameter_type(text: str, scope: Scope = NO_SCOPE, parts: Iterable[str
     """Return the type of a parameter. `parts` names its private inputs, if it has several."""
     if scope.escrow is not None and text in {scope.escrow, f"list[{scope.escrow}]"}:
         return EscrowsType(scope.escrow, is_list=text != scope.escrow)
-    if {*(classes := tuple(text.split(", ")))} <= {*scope.coins}:
-        return GuardedCoinsType(
-            classes, tuple(1 + scope.coins.index(class_name) for class_name in classes)
-        )
+    classes = tuple(text.split(", "))
+    if set(classes) <= set(scope.coins):
+        kinds = tuple(1 + scope.coins.index(class_name) for class_name in classes)
+        return GuardedCoinsType(classes, kinds)
     field, dot, coin = text.partition(".")
     if dot and field in scope.apps:
         return ForeignCoinType(field, coin)
@@ -75,7 +75,10 @@ def parse_parameter_type(text: str, scope: Scope = NO_SCOPE, parts: Iterable[str
 
 def _parse_list_type(text: str) -> ListOf | None:
     match = _LIST_PATTERN.fullmatch(text)
-    if match is None or not all(map(find_scalar, names := match[1].split(","))):
+    if match is None:
+        return None
+    names = match[1].split(",")
+    if not all(map(find_scalar, names)):
         return None
     types = tuple(map(get_scalar, names))
     return ListOf(types, int(match[2]), int(match[3])) if all(t.in_lists for t in types) else None

@@ -52,7 +52,7 @@ def format_result_type(result: object, get_type_name: Callable[[Any], str]) -> s
     def describe_shape(value: object) -> object:
         if not isinstance(value, tuple):
             return get_type_name(value)
-        parts = [*map(describe_shape, value)]
+        parts = [describe_shape(part) for part in value]
         names = getattr(value, "_fields", None)
         return parts if names is None else dict(zip(names, parts, strict=True))
 
@@ -81,7 +81,8 @@ class Results(Scalar):
 
     def numbers(self, number: int) -> list[int]:
         """The reverse of `pack_results`."""
-        return [number >> _SLOT_BITS * index & (1 << _SLOT_BITS) - 1 for index in range(self.count)]
+        mask = (1 << _SLOT_BITS) - 1
+        return [(number >> _SLOT_BITS * index) & mask for index in range(self.count)]
 
     def _decode_values(self, number: int, decode: Callable[[Scalar, int], Any]) -> Any:
         numbers = iter(self.numbers(number))

@@ -55,7 +55,10 @@ class HexBytes(bytes):
 
 def _parse_integer(text: str) -> int | None:
     text = pasted(text)
-    return int(text, 16 if text[:2].lower() == "0x" else 10) if _INTEGER.fullmatch(text) else None
+    if not _INTEGER.fullmatch(text):
+        return None
+    base = 16 if text[:2].lower() == "0x" else 10
+    return int(text, base)
 
 
 def _parse_hex256(value: object) -> int | None:
@@ -207,7 +210,9 @@ def make_sized_text_type(size: int) -> TextType:
     """Return the type of `Annotated[str, MaxBytes(size)]`."""
     type_ = TextType(f"Text{size}")
     vars(type_).update(written=f"str of up to {size} bytes", expected="a text", stored_as="u128")
-    type_.size, type_.bits, type_.pieces = size, 8 * size, -(-size // 16)
+    type_.size = size
+    type_.bits = 8 * size
+    type_.pieces = -(-size // 16)
     return type_
 
 
@@ -273,7 +278,8 @@ class _Digits(_Id):
     """Whether Python shows a plain `int`, whose `hex` may have fewer than 64 digits."""
 
     def from_python(self, value: object, resolver: Resolver) -> int:
-        number = value if (digits := _parse_hex256(value)) is None else digits
+        parsed = _parse_hex256(value)
+        number = value if parsed is None else parsed
         if not isinstance(number, int) or isinstance(number, bool) or not self._is_valid(number):
             raise self.make_value_error(value, self.hint)
         return int(number)
@@ -287,7 +293,10 @@ class _Digits(_Id):
         if (number := _parse_hex256(digits)) is not None and not number >> ID_BITS:
             return number
         is_cut_off = digits[:2].lower() == "0x" and not self.is_printed_as_number
-        return text if is_cut_off or (number := _parse_integer(digits)) is None else number
+        if is_cut_off:
+            return text
+        number = _parse_integer(digits)
+        return text if number is None else number
 
     def is_typical_cell(self, cell: object) -> bool:
         is_text = isinstance(cell, str) and not self.is_printed_as_number
@@ -341,9 +350,9 @@ class _Seal(_Digits):
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         if isinstance(value, Mapping) and set(value) == {"number", "salt"}:
-            return resolver.seal(
-                *(parse_part_integer(part, value[part]) for part in ("number", "salt"))
-            )
+            number = parse_part_integer("number", value["number"])
+            salt = parse_part_integer("salt", value["salt"])
+            return resolver.seal(number, salt)
         return super().from_python(getattr(value, "seal", value), resolver)
 
     def from_text(self, text: str) -> object:
@@ -423,17 +432,14 @@ SCALARS: dict[str, Scalar] = {
 
 def find_scalar(name: str) -> Scalar | None:
     """Return the type with this name, or None if this version has none."""
-    if (
-        name not in SCALARS
-        and (match := _SIZED_TEXT_NAME.fullmatch(name))
-        and int(match[1]) <= MAX_LONG_TEXT
-    ):
+    if name in SCALARS:
+        return SCALARS[name]
+    if name.startswith(defined.PREFIX):
+        return defined.parse_type_name(name, find_scalar)
+    match = _SIZED_TEXT_NAME.fullmatch(name)
+    if match and int(match[1]) <= MAX_LONG_TEXT:
         return make_sized_text_type(int(match[1]))
-    return (
-        defined.parse_type_name(name, find_scalar)
-        if name.startswith(defined.PREFIX)
-        else SCALARS.get(name)
-    )
+    return None
 
 
 def get_scalar(name: str) -> Scalar:
