@@ -5,7 +5,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,7 +13,15 @@ from grail.contract.abi.defined import parse_none_cell
 from grail.contract.abi.message_shape import MessageShape
 from grail.contract.abi.names import Resolver
 from grail.contract.abi.scalars import U64, Integer, parse_json_parts, parse_part_integer
-from grail.contract.abi.types import ID_BITS, AbiType, Scalar
+from grail.contract.abi.types import (
+    ID_BITS,
+    AbiType,
+    Leaf,
+    LeafSource,
+    Scalar,
+    build_children,
+    iter_child_leaves,
+)
 from grail.display.user_input import outpoint
 from grail.errors import InvalidInput
 
@@ -72,6 +80,23 @@ class ListOf(AbiType):
         prefix = f"{self.least} to " if self.least < self.most else ""
         noun = "item" if self.most == 1 else "items"
         return f"{prefix}{self.most} {noun}"
+
+    @property
+    def children(self) -> Mapping[str, Scalar]:
+        """The types of the values in one item."""
+        if len(self.types) == 1:
+            return {"": self.types[0]}
+        return {str(index): type_ for index, type_ in enumerate(self.types)}
+
+    def leaves(self, stored: Items, path: str = "") -> Iterator[Leaf]:
+        """Yield the leaves of each item, with paths such as `payments[0].to`."""
+        for index, row in enumerate(stored.rows):
+            yield from iter_child_leaves(self, row, f"{path}[{index}]")
+
+    def build(self, get_leaf: LeafSource, path: str = "", length: int | None = None) -> Items:
+        """Build a list of `length` items; by default, of the maximum length."""
+        indexes = range(self.most if length is None else length)
+        return Items(tuple(build_children(self, get_leaf, f"{path}[{index}]") for index in indexes))
 
     def list_input_names(self, name: str, length: int) -> list[list[str]]:
         """Return the names of the private inputs for each item, such as `payments[0][1]`."""
@@ -141,6 +166,19 @@ class SignedMessageType(AbiType):
     def written(self) -> str:
         """The type for display, such as `Signed[Voucher(channel, total)]`."""
         return f"Signed[{self.shape}]"
+
+    @property
+    def children(self) -> Mapping[str, Scalar]:
+        """The signed fields, without the key and the signature."""
+        return self.shape.types
+
+    def leaves(self, stored: Sequence[int] | None, path: str = "") -> Iterator[Leaf]:
+        """Yield the leaves of a message, given the stored number of each of `shape.names`."""
+        return iter_child_leaves(self, stored, path)
+
+    def build(self, get_leaf: LeafSource, path: str = "") -> tuple[int, ...]:
+        """Return the stored number of each of `shape.names`."""
+        return build_children(self, get_leaf, path)
 
 
 @dataclass(frozen=True)

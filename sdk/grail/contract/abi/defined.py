@@ -1,4 +1,4 @@
-"""The types that an app's author defines: enums, flags, records and `X | None`.
+"""The types that an app's author defines: enums, flags, records, tuples and `X | None`.
 
 Each value is one stored number, as a `Bytes32` is. A type's name in a description has its whole
 definition, as JSON in hexadecimal. So it is one word, which older versions read as an unknown type.
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import dataclasses
 import json
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum, Flag
 from functools import lru_cache, reduce
@@ -18,7 +18,16 @@ from typing import Any
 
 from grail.contract.abi.names import NameLookup, Names, Resolver
 from grail.contract.abi.record import Record, format_inline
-from grail.contract.abi.types import Kind, Scalar, prefix_errors
+from grail.contract.abi.types import (
+    IS_SET,
+    Kind,
+    Leaf,
+    LeafSource,
+    Scalar,
+    build_children,
+    iter_child_leaves,
+    prefix_errors,
+)
 from grail.errors import InvalidInput
 from grail.markup import is_enum_member
 
@@ -149,6 +158,20 @@ class Compound(Defined):
         self.is_secret = any(p.is_secret for p in parts.values())
         self._sizes = [128 * count_words(part) for part in parts.values()]
 
+    @property
+    def children(self) -> Mapping[str, Scalar]:
+        """The parts by name."""
+        return self.parts
+
+    def leaves(self, stored: int | None, path: str = "") -> Iterator[Leaf]:
+        """Yield the leaves of all parts. Each takes `count_words(leaf.type)` words."""
+        numbers = None if stored is None else self.numbers(stored)
+        return iter_child_leaves(self, numbers, path)
+
+    def build(self, get_leaf: LeafSource, path: str = "") -> int:
+        """Build each part, and pack them."""
+        return self.joined(build_children(self, get_leaf, path))
+
     def joined(self, numbers: Iterable[int]) -> int:
         """Pack the stored numbers of a value's parts into one integer."""
         packed = 0
@@ -233,6 +256,67 @@ class RecordType(Compound):
         return json.dumps(vars(self.decode_parts(number, lambda part, n: part.to_json(n, names))))
 
 
+class TupleType(RecordType):
+    """A `tuple[A, B]`. Its text is `bob:100`, or a JSON array.
+
+    It is encoded as the record `tuple(item0, item1)`, which earlier releases can read and write.
+    """
+
+    TITLE = "tuple"
+
+    def __init__(self, items: Sequence[Scalar]) -> None:
+        parts = dict(zip(list_item_names(len(items)), items, strict=True))
+        super().__init__(self.TITLE, parts)
+        item_types = [item.written for item in items]
+        self.written = f"tuple[{', '.join(item_types)}]"
+        self.pasted = ":".join(item_types)
+        self.expected = f"a {self.written}"
+        self.given_as = self.expected
+
+    @property
+    def children(self) -> Mapping[str, Scalar]:
+        """The items by index."""
+        return {str(index): item for index, item in enumerate(self.parts.values())}
+
+    def convert_parts(self, value: Any, convert: Callable[[Scalar, Any], Any]) -> dict[str, Any]:
+        """Convert the items of any tuple or list, or of a dict with the keys of `children`."""
+        if isinstance(value, Mapping) and value.keys() == self.children.keys():
+            value = [value[index] for index in self.children]
+        elif isinstance(value, tuple):
+            value = tuple(value)  # the field names of a NamedTuple do not matter
+        return super().convert_parts(value, convert)
+
+    def decode_parts(self, number: int, decode: Callable[[Scalar, int], Any]) -> Any:
+        """Unpack a stored number into a plain tuple, and apply `decode` to each item."""
+        return tuple(map(decode, self.parts.values(), self.numbers(number)))
+
+    def from_text(self, text: str) -> object:
+        """Also take a JSON array."""
+        if not text.lstrip().startswith("["):
+            return super().from_text(text)
+        try:
+            items = json.loads(text, parse_int=str)
+        except (ValueError, RecursionError):
+            raise self.make_value_error(text, f"write a JSON array, or {self.pasted}") from None
+        return self.from_json(items)
+
+    def to_json(self, number: int, names: Names | None = None) -> str:
+        """Return the text of a JSON array."""
+        return json.dumps(self.decode_parts(number, lambda item, n: item.to_json(n, names)))
+
+
+def list_item_names(length: int) -> list[str]:
+    """Return the field names of the record that encodes a tuple."""
+    return [f"item{index}" for index in range(length)]
+
+
+def make_record_type(title: str, parts: Mapping[str, Scalar]) -> RecordType:
+    """Return the type of a record, or of the tuple that it encodes."""
+    if title == TupleType.TITLE and list(parts) == list_item_names(len(parts)):
+        return TupleType(list(parts.values()))
+    return RecordType(title, parts)
+
+
 class OptionalType(Compound):
     """`X | None`: a bool and an X. None is stored as 0, and its text is empty or `none`."""
 
@@ -242,6 +326,24 @@ class OptionalType(Compound):
         self.written = f"{self.inner.written} | None"
         self.expected = f"{self.inner.expected}, or None"
         self.pasted = f"{self.inner.pasted or self.inner.expected}, or none"
+
+    @property
+    def children(self) -> Mapping[str, Scalar]:
+        """The presence flag and the X, which has the path of the optional value itself."""
+        flag, inner = self.parts.values()
+        return {IS_SET: flag, "": inner}
+
+    def leaves(self, stored: int | None, path: str = "") -> Iterator[Leaf]:
+        """Yield the presence flag, then the X's leaves. For None, those have no numbers."""
+        if stored is None:
+            return super().leaves(None, path)
+        is_set, inner = self.numbers(stored)
+        return iter_child_leaves(self, [is_set, inner if is_set else None], path)
+
+    def build(self, get_leaf: LeafSource, path: str = "") -> int:
+        """Build the X, or 0 for None."""
+        is_set, inner = build_children(self, get_leaf, path)
+        return self.joined([is_set, inner]) if is_set else 0
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         """Take None, or an X."""
@@ -308,7 +410,8 @@ def _build_type(definition: object, lookup: TypeLookup, depth: int) -> Scalar:
             are_valid_names([title, *parts]) and depth < MAX_WORDS
         ):
             types = {name: _build_type(part, lookup, depth + 1) for name, part in parts.items()}
-            compound = (RecordType if tag == "record" else OptionalType)(title, types)
+            make_type = make_record_type if tag == "record" else OptionalType
+            compound = make_type(title, types)
             if 0 < compound.pieces <= MAX_WORDS:
                 return compound
     raise InvalidInput("got no definition of a type")

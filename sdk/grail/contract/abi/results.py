@@ -8,7 +8,7 @@ owner.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache, reduce
 from itertools import islice
 from typing import Any
@@ -17,7 +17,7 @@ from grail.contract.abi.names import NameLookup, Names
 from grail.contract.abi.record import Record as Record  # noqa: PLC0414 -- pickles name it here
 from grail.contract.abi.record import format_inline as format_inline  # noqa: PLC0414
 from grail.contract.abi.scalars import get_scalar
-from grail.contract.abi.types import Scalar
+from grail.contract.abi.types import Leaf, LeafSource, Scalar, build_children, iter_child_leaves
 from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
 
@@ -65,6 +65,15 @@ def join_pieces(pieces: Iterable[int]) -> int:
     return reduce(lambda high, low: (high << 128) + low, pieces, 0)
 
 
+def _split_pieces(number: int, count: int) -> list[int]:
+    """The reverse of `join_pieces`. A single piece may have more than 128 bits."""
+    low_pieces = []
+    for _ in range(count - 1):
+        number, piece = divmod(number, 1 << 128)
+        low_pieces.append(piece)
+    return [number, *reversed(low_pieces)]
+
+
 def pack_results(numbers: Iterable[int]) -> int:
     """Return the stored numbers of a result's values as one number."""
     return sum(number % MODULUS << _SLOT_BITS * index for index, number in enumerate(numbers))
@@ -83,6 +92,45 @@ class Results(Scalar):
         """The reverse of `pack_results`."""
         mask = (1 << _SLOT_BITS) - 1
         return [(number >> _SLOT_BITS * index) & mask for index in range(self.count)]
+
+    @property
+    def children(self) -> Mapping[str, Scalar]:
+        """The results by name or index. A single value of several pieces has the name ""."""
+        if isinstance(self.parts, Scalar):
+            return {"": self.parts}
+        shape = json.loads(self.name)
+        items = shape.items() if isinstance(shape, dict) else enumerate(shape)
+        children = {}
+        for name, part in items:
+            if isinstance(part, str):
+                children[str(name)] = get_scalar(part)
+            else:
+                children[str(name)] = Results(json.dumps(part, separators=(",", ":")))
+        return children
+
+    def leaves(self, stored: int | None, path: str = "") -> Iterator[Leaf]:
+        """Yield the leaves of all results."""
+        if stored is None:
+            return iter_child_leaves(self, None, path)
+        slots = iter(self.numbers(stored))
+        numbers = []
+        for child in self.children.values():
+            if isinstance(child, Results):
+                numbers.append(pack_results(islice(slots, child.count)))
+            else:
+                numbers.append(join_pieces(islice(slots, child.pieces)))
+        return iter_child_leaves(self, numbers, path)
+
+    def build(self, get_leaf: LeafSource, path: str = "") -> int:
+        """Build each result, and pack them."""
+        numbers = build_children(self, get_leaf, path)
+        slots = []
+        for child, number in zip(self.children.values(), numbers, strict=True):
+            if isinstance(child, Results):
+                slots += child.numbers(number)
+            else:
+                slots += _split_pieces(number, child.pieces)
+        return pack_results(slots)
 
     def _decode_values(self, number: int, decode: Callable[[Scalar, int], Any]) -> Any:
         numbers = iter(self.numbers(number))

@@ -4,9 +4,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 from grail.contract.abi.names import NameLookup, Names, Resolver
 from grail.display.user_input import as_given
@@ -17,6 +17,39 @@ Kind = Literal[
 ]
 
 ID_BITS = 253
+
+IS_SET = "?"
+"""The name of the child of an `X | None` that says whether it has a value."""
+
+
+class Leaf(NamedTuple):
+    """A value without parts, inside a stored value.
+
+    `number` is the stored number, which `type.to_python` decodes: an `I64` has an offset. It is
+    None inside an `X | None` that is None.
+    """
+
+    path: str
+    type: Scalar
+    number: int | None
+
+    @property
+    def is_presence_flag(self) -> bool:
+        """Whether this leaf only says if an `X | None` has a value."""
+        return self.path.endswith(IS_SET)
+
+
+LeafSource = Callable[[str, "Scalar"], int | None]
+"""Returns the stored number of the leaf with this path and type. None is stored as 0."""
+
+
+def join_path(path: str, child: str) -> str:
+    """Return the path of a child, such as `job.pay`, `span[0]` or `pay?`."""
+    if child.isdecimal():
+        return f"{path}[{child}]"
+    if not path or child in {"", IS_SET}:
+        return path + child
+    return f"{path}.{child}"
 
 
 class AbiType:
@@ -46,6 +79,31 @@ class AbiType:
     def expected(self) -> str:
         """A valid value in words, for errors."""
         return f"a {self.written}"
+
+    @property
+    def children(self) -> Mapping[str, Scalar]:
+        """The direct subtypes by name, in stored order.
+
+        A record and a message have their fields, and a tuple has "0", "1" and so on. `X | None`
+        has `IS_SET`, and the X under the name "". A list has the children of an item that is a
+        tuple, or else the item under the name "".
+        """
+        return {}
+
+    def leaves(self, stored: Any, path: str = "") -> Iterator[Leaf]:
+        """Yield the leaves of a stored value, in stored order. Their paths begin with `path`.
+
+        Coins, prices and secrets are not stored values, so they have no leaves.
+        """
+        return iter(())
+
+    def build(self, get_leaf: LeafSource, path: str = "") -> Any:
+        """Return the stored value whose leaves `get_leaf` supplies: the inverse of `leaves`.
+
+        It asks for every leaf once, in the order of `leaves`, and discards those of an `X | None`
+        that is not set. It does not check that a number fits its type.
+        """
+        raise TypeError(f"a {self.written} is not built from leaves")
 
     def from_text(self, text: str) -> object:
         """Parse a string from a shell, a web form, JSON or a file into a Python argument."""
@@ -94,6 +152,15 @@ class Scalar(AbiType):
     def __hash__(self) -> int:
         return hash(self.name)
 
+    def leaves(self, stored: int | None, path: str = "") -> Iterator[Leaf]:
+        """Yield the leaves of a stored number. Pass None to list only their paths and types."""
+        yield Leaf(path, self, stored)
+
+    def build(self, get_leaf: LeafSource, path: str = "") -> int:
+        """Return the stored number whose leaves `get_leaf` supplies."""
+        number = get_leaf(path, self)
+        return 0 if number is None else number
+
     def from_python(self, value: object, resolver: Resolver) -> int:
         """Return the stored number of a value."""
         raise self.make_value_error(
@@ -125,6 +192,23 @@ class Scalar(AbiType):
         """Return a stored number for a trace or a `repr`."""
         value = self.to_python(number)
         return value if isinstance(value, int) else str(value)
+
+
+def iter_child_leaves(
+    type_: AbiType, numbers: Iterable[int | None] | None, path: str
+) -> Iterator[Leaf]:
+    """Yield the leaves of a type's children, given the stored number of each, or None."""
+    children = type_.children
+    if numbers is None:
+        numbers = [None] * len(children)
+    for (name, child), number in zip(children.items(), numbers, strict=True):
+        yield from child.leaves(number, join_path(path, name))
+
+
+def build_children(type_: AbiType, get_leaf: LeafSource, path: str) -> tuple[int, ...]:
+    """Return the stored number of each of a type's children."""
+    children = type_.children.items()
+    return tuple(child.build(get_leaf, join_path(path, name)) for name, child in children)
 
 
 @contextmanager
