@@ -26,6 +26,7 @@ from grail.contract.held import Layout, get_own_tokens, get_stored_types, maps_o
 from grail.contract.maps.recorder import build_journal
 from grail.contract.plain import outline
 from grail.contract.traced.other_apps import CompiledClass
+from grail.contract.traced_app import describe_view_paths
 from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
 from grail.zk.soundness import free_signals
@@ -210,7 +211,7 @@ class Traced:
             )
             for each, kind, held in zip(whole.coins, layout.kinds, layout.classes, strict=True)
         )
-        ways = pooled_compiler._describe_view_paths(layout, found)
+        ways = describe_view_paths(layout, found)
         self.circuits = {
             way.answers: each[1].circuit
             for way, each in zip(ways, found, strict=True)

@@ -23,6 +23,7 @@ from grail.contract.checks.samples import MockAppResolver, Sample, SampledApp
 from grail.contract.plain.around import CallContext
 from grail.contract.plain.outline import describe_without_circuits
 from grail.contract.traced.other_apps import CompiledClass
+from grail.contract.traced_app import describe_view_paths
 from grail.errors import InvalidInput
 
 SOURCE = """
@@ -208,7 +209,7 @@ def judge(seed, *, calls=12, unique=False):
     described = replace(
         describe_without_circuits(layout), coins=traced._describe_coins(), journal=layout.journal
     )
-    ways = tuple(pooled_compiler._describe_view_paths(layout, traced.action_paths["act"]))
+    ways = tuple(describe_view_paths(layout, traced.action_paths["act"]))
     app, method = (
         SampledApp(CompiledClass(layout, described)),
         replace(described.methods["act"], ways=ways),

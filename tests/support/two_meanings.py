@@ -44,7 +44,7 @@ from grail.contract.plain.coins import ESCROW, Coin
 from grail.contract.plain.maps import get_map_writes
 from grail.contract.plain.refusal import Refusal
 from grail.contract.plain.stored import apply_map_writes
-from grail.contract.pooled_compiler import _noted
+from grail.contract.traced.path_data import describe_execution_path
 from grail.contract.values import text_number
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.fact_list import IN, OWN, Fact, Name
@@ -132,7 +132,7 @@ class Compiled:
             call, tried = each
             circuit = tried.circuit
             circuit.enforce(one, one, one)
-            way = _noted(self.layout, call, circuit, tried.inputs, name)
+            way = describe_execution_path(self.layout, call, circuit, tried.inputs, name)
             paths.append(way)
             self.ways.append((way, way.program, way.r1cs))
             self.recorders[way.answers] = call.recorder

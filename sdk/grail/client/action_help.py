@@ -9,7 +9,7 @@ from grail.contract.abi.scalars import OWNER
 from grail.contract.abi.types import Scalar
 from grail.contract.description import FailingPath, Method
 from grail.contract.functions.text_length import NO_TEXT
-from grail.contract.traced.call import WRONG_PATH_MESSAGE
+from grail.contract.traced.inputs import WRONG_PATH_MESSAGE
 from grail.errors import escaped
 from grail.zk.gadgets import sha256
 

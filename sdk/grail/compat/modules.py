@@ -401,7 +401,11 @@ MODULES: dict[str, str | tuple[str, str]] = {
 }
 
 SPLIT: dict[str, tuple[str, ...]] = {
-    "grail.contract.call": ("grail.contract.traced.call",),
+    "grail.contract.call": (
+        "grail.contract.traced.call",
+        "grail.contract.traced.inputs",
+        "grail.contract.traced.protocols",
+    ),
     "grail.apps.pool": ("grail.apps.pool.quotes", "grail.apps.pool.rules"),
     "grail.apps.token": ("grail.apps.token.rules",),
     "grail.apps.zkbtc": ("grail.apps.zkbtc.rules",),

@@ -50,7 +50,8 @@ from grail.contract.merging.running import (
 )
 from grail.contract.merging.running import TooManyWays as TooManyWays  # noqa: PLC0414
 from grail.contract.traced import results
-from grail.contract.traced.call import Places, RefusedHere, TracedCall
+from grail.contract.traced.call import RefusedHere, TracedCall
+from grail.contract.traced.inputs import Places
 from grail.contract.values import probing_empty_slots
 from grail.contract.watching.caught_errors import CaughtError
 from grail.contract.watching.endless_loops import LoopTooLong

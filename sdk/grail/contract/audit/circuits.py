@@ -30,7 +30,8 @@ from grail.contract.maps.journal import EventShape
 from grail.contract.maps.tree import Tree
 from grail.contract.own_tokens import identity
 from grail.contract.plain.stored import apply_map_writes
-from grail.contract.pooled_compiler import _describe_view_paths, compile_dependencies
+from grail.contract.pooled_compiler import compile_dependencies
+from grail.contract.traced_app import describe_view_paths
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.fact_list import IN, OUT, Fact, Name
 
@@ -47,7 +48,7 @@ class Circuits:
         if name not in self._methods:
             if not self._methods:
                 compile_dependencies(self._layout)
-            paths = _describe_view_paths(
+            paths = describe_view_paths(
                 self._layout, branches.find_execution_paths(self._layout, name, trial=True)
             )
             self._methods[name] = Method(name, True, "", {}, {}, tuple(paths))

@@ -2,7 +2,7 @@
 
 Equality and the operators of flags work on its number. All else is computed for each member, in
 merged branches. `is` cannot be overloaded, so the methods of an app with such values always merge:
-that rewrite passes each comparison to `merging.hooks`.
+that rewrite passes each comparison to `merging.comparisons`.
 """
 
 from __future__ import annotations

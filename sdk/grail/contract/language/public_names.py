@@ -24,7 +24,7 @@ _CLASSES_BY_PUBLIC_NAME = {
     "Signed": "PlainSigned _Traced",
     "Map": "Entries PlainEntries Proven FormedMap",
     "list": "Cells PlainCells PackedList",
-    "tx": "Call PlainCall TracedCall _Inner",
+    "tx": "Call PlainCall TracedCall CalleeRun",
     "coin": "Held PlainHeld",
     "app": "Pooled PlainPool OtherApp AppId PlainAppId",
 }

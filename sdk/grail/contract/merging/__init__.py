@@ -1,6 +1,7 @@
 """Runs both sides of a branch in one circuit. docs/limits.md states the rule, under "Branches".
 
 - `rewrite` turns a function's control flow into calls of `hooks`.
+- `conditions`, `comparisons`, `lookups` and `attributes` have the operations behind those hooks.
 - `flow` runs each side under a guard from `guards`, and joins the sides again.
 - `states` saves and restores what a side can change, and `selection` merges two such states.
 - `leaks` finds the changes that `states` cannot restore.

@@ -8,28 +8,17 @@ each.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
-from dataclasses import dataclass
 from functools import partial
-from typing import Any, Protocol, cast
+from typing import Any, cast
 
-from grail.contract.any_token.traced import AnyTokens
-from grail.contract.bytes32.halves import list_high_field_names
-from grail.contract.bytes32.traced import Split, read_argument
-from grail.contract.call import DEPLOY, STATE, Call, validate_result
+from grail.contract.call import DEPLOY, STATE, validate_result
 from grail.contract.declarations.chosen_tokens import Chosen, Units
-from grail.contract.declarations.list_parameters import ListType, make_length_input_name
-from grail.contract.escrow import Escrow, escrows_of
-from grail.contract.forms.enums import Choice
-from grail.contract.forms.packed import Packed, validate_initial_value
 from grail.contract.forms.references import release_records
 from grail.contract.functions.text_length import patch_len
 from grail.contract.held import (
-    CARRIER,
-    FIELD_CLASSES,
     SATS,
-    FieldClass,
     Guarded,
     Held,
     Layout,
@@ -37,12 +26,8 @@ from grail.contract.held import (
     Sats,
     TokenRef,
     carrier_of,
-    coins_of,
     current_traced_call,
-    defaults_of,
     elements_of,
-    fields_of,
-    find_app_field_for_coin,
     get_app_fields,
     is_action,
     is_static,
@@ -55,7 +40,6 @@ from grail.contract.held import (
     units_of,
 )
 from grail.contract.language import signs
-from grail.contract.language.edition import Correction
 from grail.contract.language.running import (
     current_any_tokens,
     current_flow,
@@ -71,16 +55,17 @@ from grail.contract.maps.hashes import Note
 from grail.contract.maps.proven import Proven
 from grail.contract.maps.recorder import Recorder
 from grail.contract.maps.removing import resolve_maps
-from grail.contract.merging import hooks, numbers, plan
+from grail.contract.merging import conditions, numbers, plan
 from grail.contract.merging import running as merged
 from grail.contract.merging.enum_tests import replace_enum_contains
 from grail.contract.merging.flow import Log, MergedFlow
 from grail.contract.merging.states import TrackedAttributes
 from grail.contract.other_apps import rules as other_apps
-from grail.contract.other_apps.links import Links
 from grail.contract.own_tokens import identity
 from grail.contract.reflection import traced_code
+from grail.contract.traced.inputs import WRONG_PATH_MESSAGE, Places, TracedInputs
 from grail.contract.traced.payments import Move
+from grail.contract.traced.protocols import Facts
 from grail.contract.traced.refusals import RefusedHere as RefusedHere  # noqa: PLC0414
 from grail.contract.traced.refusals import convert_to_traced_rejection
 from grail.contract.values import (
@@ -89,7 +74,6 @@ from grail.contract.values import (
     Id,
     Number,
     Owner,
-    Text,
     Token,
     as_condition,
     as_number,
@@ -102,11 +86,9 @@ from grail.contract.values import (
 )
 from grail.contract.watching.outside import ExternalContainers
 from grail.errors import InvalidInput
-from grail.protocol.charms.fact_list import IN, OUT, OWN, AppRef, Fact, FieldRef, Name
-from grail.protocol.charms.public_inputs import MAX_ROWS
+from grail.protocol.charms.fact_list import OUT, OWN, Fact, Name
 from grail.zk import location
 from grail.zk.circuit import Field, enforce_zero, existing_circuit
-from grail.zk.gadgets.bits import Bool
 from grail.zk.gadgets.integers import UInt
 
 MAX_QUESTIONS = 24
@@ -116,81 +98,8 @@ MAX_QUESTIONS = 24
 ANSWERS = (int, str, Number, Condition, Id)
 """The types of the values that a method may return."""
 
-WRONG_PATH_MESSAGE = "the method goes another way"
 
-NEVER = 1 << 32
-"""The value in `questions` for a branch without a constraint: a later branch implies it."""
-
-
-@dataclass(frozen=True)
-class Places:
-    """Maximum number of orders that an action takes at once.
-
-    The circuit has one place (slot) for each order. With `exact`, each number of orders gets its
-    own circuit, without empty places. Without `exact`, any place may be empty.
-    """
-
-    most: int = MAX_ROWS
-    exact: bool = False
-
-
-class Facts(Protocol):
-    """Provides the values of a run: the transaction's facts, and the caller's arguments."""
-
-    def fact(self, fact: Fact, /) -> Field:
-        """Return a fact that has one element."""
-
-    def parts(self, fact: Fact, count: int, each: int = 0, /) -> Sequence[Field]:
-        """Return the `count` elements of a fact. A list of orders has `each` elements per order."""
-
-    def private_field(self, name: str, /) -> Field:
-        """Return the private input with this name, such as an argument of the action."""
-
-
-class Brought(Protocol):
-    """An argument that the app must verify, such as a price (by its signature) or a `Secret`."""
-
-    def check_used(self) -> None:
-        """Raise `InvalidInput` if the method used the value without verifying it."""
-
-
-class Others(Protocol):
-    """The app fields of one run. `grail.contract.traced.interfaces` has the implementation."""
-
-    def coin(self, name: str, coin_class: type[Held], app_field: str) -> object:
-        """Return the argument `name`, a coin of the app that `app_field` names."""
-
-    def execute_action(self, action: object) -> object:
-        """Run another app's action, and return its result."""
-
-    def invoke(self, action: object, pay: object, get: object) -> object:
-        """Call an action of an app value within bounds, and return its result."""
-
-    def deploy(self, child: object, kwargs: Mapping[str, object]) -> object:
-        """Run the `start` of a new app, and return the app."""
-
-    def convert_interface_result(
-        self, signature: Any, named_arguments: Mapping[str, object], result: object
-    ) -> object:
-        """Return the result of an external action with the types of its interface."""
-
-    def finish(self) -> None:
-        """End the run. Raises `InvalidInput` for an unexecuted call or an unpassed coin."""
-
-    def facts(self) -> list[Fact]:
-        """Return the facts about other apps that the run needs."""
-
-    def list_read_only_fields(self) -> list[str]:
-        """Return the fields whose apps the run reads, but does not call."""
-
-    def build_links(self) -> Links:
-        """Return the calls and reads at all depths, for the app's description."""
-
-    def iter_equations(self) -> Iterator[tuple[Field, Field, str]]:
-        """Yield each fact of a callee's outputs, the value that it must have, and a message."""
-
-
-class TracedCall(Call):
+class TracedCall(TracedInputs):
     """A call whose numbers are wires of a circuit, and the record of what the method did."""
 
     def __init__(
@@ -207,20 +116,10 @@ class TracedCall(Call):
         A `trial` only finds out what the method reads and does. So it may skip slow checks that
         need no branch, such as the verification of a signature.
         """
-        self._init_effects()
+        super().__init__(layout, facts, path, places)
         self._trial = trial
-        self.places = places or Places()
         self.left_out: list[tuple[Callable[..., object], tuple[Field, ...]]] = []
         """Checks that a trial skipped, each with its arguments."""
-        self._layout = layout
-        self._facts = facts
-        self._way = path
-        self._known: dict[Fact, object] = {}
-        self.went: list[bool] = []
-        self._encoded = 0
-        """How many results in `went` only encode the lengths of lists."""
-        self.questions: list[int] = []
-        """For each branch, the index of the constraint that enforces its result."""
         self.asked: list[tuple[str, int]] = []
         """File and line of each branch."""
         self.causes: list[str] = []
@@ -233,21 +132,13 @@ class TracedCall(Call):
         self.payees: list[tuple[Field, tuple[str, int]]] = []
         """Each owner that the method has given to `belongs_to`, with the line."""
         self.signs = signs.Notes()
-        self._brought: list[Brought] = []
         self._takes_note = False
-        self.taken: Counter[int] = Counter()
-        self.counts: dict[str, TokenRef] = {}
-        """Maps the name of an amount to its token, so that errors can show the unit."""
         self.minted = as_number(0)
         self.burned = as_number(0)
-        self.lengths: dict[str, int] = {}
-        """The length of each list parameter on this execution path."""
         self.answer: object = None
         self.returned_type: type = object
         """The class of an external action's result, before it takes that of the interface."""
         self.method_name = ""
-        self.others: Others | None = None
-        """The calls and reads of other apps, if the app has app fields."""
         self.spans: list[tuple[int, int]] = []
         self.gained: dict[TokenRef, Field] = {}
         """What the pool has got from its callees and has collected, and so not from the sender."""
@@ -255,8 +146,6 @@ class TracedCall(Call):
         """Whether the circuit proves the entries of maps."""
         maps = [declaration.shape for declaration in resolve_maps(layout).values()]
         self.recorder = Recorder(maps, facts.private_field)
-        self.tokens = AnyTokens(layout, lambda: self.pool, self.own_token)
-        self._own: dict[str, Token] = {}
         self.compile_errors: list[InvalidInput] = []
         """The errors that the compiler has raised inside the running function of the app."""
 
@@ -457,7 +346,7 @@ class TracedCall(Call):
             return
         if test.yes.field.is_constant and not test.yes.field.value:
             raise RefusedHere(message, *location.app_line())
-        for conjunct in hooks.iter_conjuncts(test):
+        for conjunct in conditions.iter_conjuncts(test):
             state_that(conjunct, message)
 
     @staticmethod
@@ -544,31 +433,6 @@ class TracedCall(Call):
 
     # ---- for the compiler
 
-    def own(self, name: str) -> Field:
-        """Return the app's `identity.ADDRESS` or `identity.TOKEN`."""
-        layout = self._layout
-        if name == identity.ADDRESS:
-            layout.wanted.add(name)
-        if name not in self._own:
-            if layout.identity is None:  # the compiler will trace again, with the hidden field
-                element = self._facts.private_field(name)
-            elif name in layout.identity:
-                side = OUT if self._deploys else IN
-                element = self.fact(Name.STATE, side, 0, 0, layout.kinds[0].index(name))
-            else:
-                misused(f"this app does not know its {name}", "deploy its class again")
-            self._own[name] = Token(element.named(name.replace(" ", "_")), OWN)
-        return self._own[name].field
-
-    def own_token(self, name: str = "") -> Token | None:
-        """Return the app's own token if the app can hold it, or if the attribute means it."""
-        if not (name in self._layout.own_names if name else self._layout.holds_own):
-            return None
-        if name:
-            self._layout.wanted.add(identity.TOKEN)
-        self.own(identity.TOKEN)
-        return self._own[identity.TOKEN]
-
     def state_of(self, coin: Held) -> list[Field]:
         """Return a coin's fields after the run. The main UTXO's last fields are hidden ones."""
         if coin is not self.pool:
@@ -577,225 +441,15 @@ class TracedCall(Call):
         own_ids = map(self.own, self._layout.identity or ())
         return [*elements_of(coin), *own_ids, *(self.recorder.fields(journal) if journal else ())]
 
-    def fact(self, number: Name, *args: int | AppRef) -> Field:
-        """Return a fact of the transaction. Each fact is read only once."""
-        return cast(Field, self._read_fact_once(Fact(number, args), lambda field: field))
-
-    def _read_fact_once(self, fact: Fact, decode: Callable[[Field], object]) -> object:
-        if fact not in self._known:
-            self._known[fact] = decode(self._facts.fact(fact))
-        return self._known[fact]
-
-    @property
-    def known(self) -> frozenset[Name]:
-        """The names of the facts that the method has read."""
-        return frozenset(fact.number for fact in self._known)
-
     def list_cross_app_facts(self) -> list[Fact]:
         """Return the facts `call`, `read` and `received` that the method needs."""
         received = [fact for fact in self._known if fact.number == Name.RECEIVED]
         return received + (self.others.facts() if self.others else [])
 
-    def _take(self, coin_class: type[Held]) -> Held:
-        """Take a guarded coin from the inputs. It becomes an output again, unless it is closed."""
-        coin = coin_class.__new__(coin_class)
-        kind = self._layout.number(coin_class)
-        coin_index = self.taken[kind]
-        self.taken[kind] += 1
-        for i, (name, type_) in enumerate(fields_of(coin_class).items()):
-            value = self._read_field(type_, name, (IN, kind, coin_index), i)
-            if isinstance(value, Token) and not kind:
-                value.ref = self._layout.kinds[0].token(name)
-            vars(coin)[name] = value
-        coin_label = "the pool" if not kind else f"the {coin_class.__name__.lower()}"
-        units_of(coin).update(
-            {
-                ref: Number.read(
-                    self.fact(Name.UNITS, IN, kind, coin_index, ref).named(
-                        self._label_amount(ref, coin_label)
-                    )
-                )
-                for ref in self._layout.refs
-            }
-        )
-        sats = Number.read(
-            self.fact(Name.SATS, IN, kind, coin_index).named(f"sats of {coin_label}")
-        )
-        units_of(coin)[SATS] = sats
-        if kind and self._layout.any_token:
-            self.tokens.take(coin, kind, coin_index, self.fact)
-        self.live.append(coin)
-        self.ever.append(coin)
-        return coin
-
-    def _read_field(
-        self, type_: FieldClass, name: str, coin_position: tuple[int, int, int], index: int
-    ) -> object:
-        """Read a coin's field. `coin_position` has the coin's side, kind and number."""
-        element = self.fact(Name.STATE, *coin_position, index).named(name)
-        if not issubclass(type_, Split):
-            return type_.read(element)
-        high_indexes = map(
-            self._layout.kinds[coin_position[1]].index, list_high_field_names(name, type_.COUNT)
-        )
-        return type_.of(
-            *(self.fact(Name.STATE, *coin_position, high_index) for high_index in high_indexes),
-            element,
-        )
-
-    def _label_amount(self, ref: TokenRef, coin_label: str) -> str:
-        """Return the name for a token's units in a coin, for errors."""
-        names = [name for name, _ in self._layout.kinds[0].fields]
-        name = f"{names[ref.field] if isinstance(ref, FieldRef) else 'shares'} in {coin_label}"
-        self.counts[name] = ref
-        return name
-
     def _counted(self, amount: object, ref: TokenRef) -> None:
         name = "" if isinstance(amount, numbers.Mixed) else as_number(amount).element.name
         if name.isidentifier() and not isinstance(ref, Chosen):
             self.counts[name] = ref
-
-    def _open_escrows(self, escrow_class: type[Escrow], count: int) -> list[Escrow]:
-        """Take up to `count` escrows from the transaction's inputs."""
-        if self.answered:
-            misused(
-                "the action takes escrows in two parameters",
-                "take all escrows in one parameter, such as orders: list[Order]",
-            )
-        refs = self._layout.tokens
-        terms = fields_of(escrow_class)
-        width = 3 + 2 * len(refs) + len(terms)
-        is_exact = self.places.exact and count > 1
-        if count > 1:
-            max_count = self.places.most
-            limit_message = f"{max_count} of {escrow_class.__name__} at once, at most"
-            count = (
-                self._decode_count_from_path(max_count, limit_message)
-                if is_exact
-                else min(count, max_count)
-            )
-        presence, *elements = self._facts.parts(Fact(Name.ROWS, refs), 1 + width * count, width)
-        if is_exact:
-            self._enforce_count(presence - count, count)
-        coin_label = f"the {escrow_class.__name__.lower()}"
-        for i in range(count):
-            present, sats, _paid, *rest = elements[i * width : (i + 1) * width]
-            coin = escrow_class.__new__(escrow_class)
-            units = rest[: 2 * len(refs) : 2]
-            if not is_exact:
-                presence = Bool.checked(present).field
-                vars(coin)["@carrier"] = Number(UInt(presence * CARRIER, CARRIER))
-            for ref, amount in zip(refs, units, strict=True):
-                units_of(coin)[ref] = _read_escrow_number(
-                    amount, self._label_amount(ref, coin_label)
-                )
-            if self._layout.holds_own:
-                units_of(coin)[OWN] = as_number(0)
-            units_of(coin)[SATS] = _read_escrow_number(sats, f"sats of {coin_label}")
-            for name, term in zip(terms, rest[2 * len(refs) :], strict=True):
-                vars(coin)[name] = _read_escrow_number(term, name)
-            self.answered.append(coin)
-        # a copy: if the method reordered the list itself, owners would get each other's payments
-        return [*self.answered] if Correction.ORDERS_COPY.applies else self.answered
-
-    def _decode_count_from_path(self, max_count: int, limit_message: str) -> int:
-        """Return a count n up to `max_count`. The path encodes it as n - 1 False, then True."""
-        remaining_path = self._way[len(self.went) :]
-        count = (
-            next((i for i, decision in enumerate(remaining_path) if decision), len(remaining_path))
-            + 1
-        )
-        if count > max_count:
-            self.went += remaining_path
-            raise RefusedHere(limit_message, "", 0)
-        return count
-
-    def _enforce_count(self, difference: Field, count: int) -> None:
-        """Constrain `difference` to 0, and record the branches that encode `count`."""
-        self.questions += [*[NEVER] * (count - 1), len(existing_circuit(difference).constraints)]
-        self.went += [*[False] * (count - 1), True]
-        enforce_zero(difference, WRONG_PATH_MESSAGE)
-
-    def _open_single_escrow(self, escrow_class: type[Escrow]) -> Escrow:
-        [escrow] = self._open_escrows(escrow_class, 1)
-        carrier_sats = carrier_of(escrow).element
-        carrier_sats.assert_equal(CARRIER, f"there is no {escrow_class.__name__.lower()}")
-        return escrow
-
-    def _fill(self, coin: Held) -> None:
-        units_of(coin).update(dict.fromkeys(self._layout.refs, as_number(0)))
-        units_of(coin)[SATS] = as_number(CARRIER)
-
-    def _create_main_utxo(self, app: type[Pooled]) -> Pooled:
-        self.fact(Name.FRESH).assert_equal(1, "an app begins where its identity does")
-        main_utxo = app.__new__(app)
-        token_ids = [self.own(identity.TOKEN)] if self._layout.holds_own else []
-        for i, (name, type_) in enumerate(fields_of(app).items()):
-            if name in defaults_of(app):
-                set_field(main_utxo, name, defaults_of(app)[name])
-                continue
-            value = self._read_field(type_, name, (OUT, 0, 0), i)
-            if isinstance(value, Packed):
-                value.check()
-            if isinstance(value, Id) and not isinstance(value, Text | Split | Choice):
-                value.field.assert_nonzero(f"{name} is missing")
-            if isinstance(value, Token):
-                value.ref = self._layout.kinds[0].token(name)
-                # if two fields named one token, its units would count twice
-                for other in token_ids:
-                    (value.field - other).assert_nonzero(f"{name} is a token that has a name")
-                token_ids.append(value.field)
-            vars(main_utxo)[name] = value
-        set_field(main_utxo, "last_block", self.height)
-        self._fill(main_utxo)
-        self.live.append(main_utxo)
-        for name in fields_of(app):
-            if isinstance(value := vars(main_utxo)[name], Packed) and name not in defaults_of(app):
-                validate_initial_value(value)
-        return main_utxo
-
-    def _read_arguments(self, method: Callable[..., object]) -> dict[str, object]:
-        parameter_types = parameters(method, self._layout.app)
-        return {name: self._read_argument(name, hint) for name, hint in parameter_types}
-
-    def _read_list_argument(self, name: str, list_type: ListType) -> list[object]:
-        """Return a list with the length of this execution path."""
-        read_input = self._facts.private_field
-        count = self._decode_count_from_path(
-            len(list_type.lengths), f"{name} must have {list_type.length_text}"
-        )
-        length = self.lengths[name] = list_type.lengths[count - 1]
-        self._enforce_count(read_input(make_length_input_name(name)) - length, count)
-        self._encoded += count
-        return list_type.build_list(
-            list_type.list_input_names(name, length), partial(read_argument, private=read_input)
-        )
-
-    def _read_argument(self, name: str, hint: type | ListType) -> object:
-        if isinstance(hint, ListType):
-            return self._read_list_argument(name, hint)
-        if escrow_spec := escrows_of(hint):
-            return (
-                self._open_escrows(*escrow_spec)
-                if hint is not escrow_spec[0]
-                else self._open_single_escrow(escrow_spec[0])
-            )
-        if self.others is not None and (
-            app_field := find_app_field_for_coin(self._layout.app, hint)
-        ):
-            return self.others.coin(name, hint, app_field)
-        if coin_classes := coins_of(hint):
-            coins = tuple(map(self._take, coin_classes))
-            return coins if hint not in coin_classes else coins[0]
-        if hasattr(hint, "given"):
-
-            def read_part(part_name: str) -> Field:
-                return self._facts.private_field(f"{name}.{part_name}")
-
-            argument = hint.given(self, read_part)
-            self._brought.append(argument)
-            return argument
-        return read_argument(FIELD_CLASSES[hint], name, self._facts.private_field)
 
     def _decide_branch(self, condition: Condition) -> bool:
         """Return a branch's result on this execution path, and constrain the condition to it."""
@@ -844,11 +498,6 @@ class TracedCall(Call):
             for ref, token in self.tokens.named.items():
                 yield Fact(Name.UNITS, (OUT, kind, coin_index, ref)), units_of(coin)[token].element
             yield Fact(Name.SATS, (OUT, kind, coin_index)), units_of(coin)[SATS].element
-
-
-def _read_escrow_number(field: Field, name: str) -> Number:
-    """Return an order's amount or field. It is a constant 0 if the order is known to be absent."""
-    return as_number(field.value) if field.is_constant else Number.read(field.named(name))
 
 
 def _read_height(field: Field) -> Number:

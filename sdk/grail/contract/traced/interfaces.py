@@ -28,17 +28,17 @@ from grail.contract.language.running import require_fork
 from grail.contract.other_apps import rules as other_apps
 from grail.contract.other_apps.links import SALT, Child, Invoke, Links, Terms, hash_signature
 from grail.contract.own_tokens import identity
-from grail.contract.traced.call import Facts, TracedCall
-from grail.contract.traced.other_apps import (
-    CompiledClass,
+from grail.contract.traced.call import TracedCall
+from grail.contract.traced.callee_runs import (
+    CalleeRun,
     Equation,
-    OtherApps,
-    _flatten_argument,
-    _Inner,
-    _strip_token_ref,
+    flatten_argument,
     iter_callee_equations,
     record_callee_span,
+    strip_token_ref,
 )
+from grail.contract.traced.other_apps import CompiledClass, OtherApps
+from grail.contract.traced.protocols import Facts
 from grail.contract.traced.settling import ZERO, TokenFlow, credit_main_utxo, settle_nested_call
 from grail.contract.values import Number, Token, misused
 from grail.protocol.charms.fact_list import EXTERNAL_ARGS, Action, Fact, Name, width
@@ -96,7 +96,7 @@ class _ChildStartInputs:
         return self.wires[name] if name in self.wires else self.outer(name)
 
 
-class _Starting(_Inner):
+class _ChildStartRun(CalleeRun):
     """A run of a child's `start`."""
 
     def _read_field(
@@ -143,10 +143,10 @@ class OpenApps(OtherApps):
     def _allocate_wires(self, typed_values: Mapping[str, tuple[Any, Any]]) -> dict[str, Field]:
         """Return a wire for each element of these values, converted to their declared types."""
         values = (
-            (name, type_.assigned(_strip_token_ref(value)))
+            (name, type_.assigned(strip_token_ref(value)))
             for name, (type_, value) in typed_values.items()
         )
-        pairs = [pair for named_value in values for pair in _flatten_argument(*named_value)]
+        pairs = [pair for named_value in values for pair in flatten_argument(*named_value)]
         return {name: self._circuit.materialise(element).named(name) for name, element in pairs}
 
     # ---- the caller's side
@@ -251,7 +251,7 @@ class OpenApps(OtherApps):
                 [name for name, _ in compiled_child.layout.kinds[0].fields],
                 read_private_input,
             )
-            run = _Starting(call, compiled_child.layout, cast(Facts, facts), {})
+            run = _ChildStartRun(call, compiled_child.layout, cast(Facts, facts), {})
             run.run(DEPLOY)
         [path] = [
             e
@@ -272,11 +272,11 @@ class OpenApps(OtherApps):
         """Return the result of an external action with the types of its interface."""
         pairs = zip(signature.results, signature.values(result), strict=True)
         values = [type_.assigned(value) for type_, value in pairs]
-        if not isinstance(self._call, _Inner):  # else the caller runs this very code
+        if not isinstance(self._call, CalleeRun):  # else the caller runs this very code
             argument_elements = (
                 element
                 for pair in named_arguments.items()
-                for _, element in _flatten_argument(*pair)
+                for _, element in flatten_argument(*pair)
             )
             preimage = [self._call._facts.private_field(SALT), *argument_elements]
             self._offered = signature, [*preimage, *(value.element for value in values)]

@@ -14,16 +14,14 @@ so the caller requires that it has the value which the call has left.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import zip_longest
 from typing import Any, NamedTuple, NoReturn, cast
 
 from grail.contract.abi.results import map_leaves
-from grail.contract.bytes32.halves import list_high_field_names, list_piece_input_names
-from grail.contract.bytes32.traced import Split, read_argument
 from grail.contract.call import STATE, validate_result
 from grail.contract.declarations.list_parameters import ListType, make_length_input_name
 from grail.contract.declarations.methods import find_property_getter
@@ -33,9 +31,7 @@ from grail.contract.forms.packed import unpack_value
 from grail.contract.forms.passing import unpack_incoming
 from grail.contract.functions.text_length import patch_len
 from grail.contract.held import (
-    CARRIER,
     FIELD_CLASSES,
-    SATS,
     Held,
     Layout,
     Pooled,
@@ -55,23 +51,31 @@ from grail.contract.held import (
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import get_branch_guard, require_fork
 from grail.contract.merging.numbers import finalize_result
-from grail.contract.merging.plan import Plan
 from grail.contract.other_apps import reads, rules
-from grail.contract.other_apps.links import Links, Use, make_input_prefix
+from grail.contract.other_apps.links import Links, Use
 from grail.contract.other_apps.reads import Fields, OtherList, OtherMap
 from grail.contract.other_apps.rules import Pending
 from grail.contract.own_tokens.fields import make_supply_field_name
 from grail.contract.reflection import traced_code
-from grail.contract.traced.call import ANSWERS, Facts, RefusedHere, TracedCall
+from grail.contract.traced.call import ANSWERS, RefusedHere, TracedCall
+from grail.contract.traced.callee_runs import (
+    CalledAppFacts,
+    CalleeRun,
+    Equation,
+    ReadAppFacts,
+    flatten_argument,
+    iter_callee_equations,
+    record_callee_span,
+    strip_token_ref,
+)
 from grail.contract.traced.changes import Changes, flatten_to_elements
-from grail.contract.traced.settling import compute_sender_amount, settle_nested_call
-from grail.contract.values import U64, Condition, Id, Token, misused
+from grail.contract.traced.other_coins import OtherCoin
+from grail.contract.traced.settling import ZERO, compute_sender_amount, settle_nested_call
+from grail.contract.values import Condition, Id, Token, misused
 from grail.protocol.charms.app import TOKEN
 from grail.protocol.charms.fact_list import (
     IN,
-    OUT,
     OWN,
-    Action,
     Fact,
     FieldRef,
     Name,
@@ -81,8 +85,6 @@ from grail.protocol.charms.fact_list import (
 from grail.zk import location
 from grail.zk.circuit import Circuit, Field, enforce_zero, existing_circuit
 from grail.zk.gadgets.bits import equal
-
-ZERO = Field.constant(0)
 
 
 @dataclass(frozen=True)
@@ -101,127 +103,8 @@ class CompiledClass:
         return any(TOKEN in action.changes for action in actions)
 
 
-# ---------------------------------------------------------------------- the other app's facts
-
-
-class _Called:
-    """The facts of a callee: the elements of the caller's fact `call`, and the arguments."""
-
-    def __init__(
-        self, outer: Facts, field_index: int, callee: Description, arguments: dict[str, Field]
-    ) -> None:
-        self._outer = outer
-        self._at = field_index
-        self._given = arguments
-        self._action: Action | None = None
-        self._facts: dict[Fact, Sequence[Field]] = {}
-        # A trial does not know the callee's execution path yet, and declares no facts.
-        for link, count in getattr(outer, "widths", tuple)():
-            if link.number == Name.CALL and link.args[0] == field_index:
-                self._action = callee.compiled.bundle.actions[link.args[3]]
-                remaining = iter(outer.parts(link, count))
-                self._facts = {
-                    fact: [next(remaining) for _ in range(n)] for fact, n in self.widths()
-                }
-
-    def widths(self) -> list[tuple[Fact, int]]:
-        action = self._action
-        return [] if action is None else [(fact, width(fact, action)) for fact in action.facts]
-
-    def fact(self, fact: Fact, /) -> Field:
-        return self.parts(fact, 1)[0]
-
-    def parts(self, fact: Fact, count: int, _: int = 0, /) -> Sequence[Field]:
-        if self._action is None and fact not in self._facts:
-            self._facts[fact] = self._outer.parts(Fact(Name.CALL, (self._at, str(fact))), count)
-        return self._facts[fact]
-
-    def private_field(self, name: str, /) -> Field:
-        if name in self._given:
-            return self._given[name]
-        return self._outer.private_field(make_input_prefix(self._at, called=True) + name)
-
-
-class _Read:
-    """The facts of an app that is only read: those of its main UTXO."""
-
-    def __init__(self, outer: Facts, field_index: int, elements: Mapping[Fact, Field]) -> None:
-        self._outer = outer
-        self._at = field_index
-        self._elements = elements
-
-    def fact(self, fact: Fact, /) -> Field:
-        if fact not in self._elements:
-            rules.reject_use_during_read("the sender")
-        return self._elements[fact]
-
-    def parts(self, *_: object) -> NoReturn:
-        rules.reject_use_during_read("a third app")
-
-    def private_field(self, name: str, /) -> Field:
-        return self._outer.private_field(make_input_prefix(self._at, called=False) + name)
-
-
-class _Inner(TracedCall):
-    """A run of another app's method. Each of its branches is also a branch of the caller."""
-
-    changes: Changes
-    """What the action does to the pool and to the coins that it takes."""
-    given: Mapping[str, object]
-
-    def __init__(
-        self, outer: TracedCall, layout: Layout, facts: Facts, lengths: Mapping[str, int]
-    ) -> None:
-        super().__init__(layout, facts, trial=outer._trial)
-        self._outer = outer
-        self.lengths = dict(lengths)
-        self.merged = outer.merged
-        self.left_out = outer.left_out
-        self.spans = outer.spans
-        self.proves = outer.proves
-
-    def _read_arguments(self, method: Callable[..., object]) -> dict[str, object]:
-        coin_count = len(self.ever)
-        arguments = self.given = super()._read_arguments(method)
-        self.changes = Changes(self.pool, self.ever[coin_count:])
-        return arguments
-
-    def _get_merge_plan(self, name: str) -> Plan | None:
-        # An action must go the way of one of its own circuits. A read has no such circuit.
-        return self._outer.plan if name == STATE else super()._get_merge_plan(name)
-
-    def _finalize_result(self, result: object) -> object:
-        return result
-
-    def _height(self) -> U64:
-        return self._outer._height()
-
-    def _decide_branch(self, condition: Condition) -> bool:
-        if condition.answer is None:
-            require_fork("a condition inside a function of Python or the SDK")
-        if condition.answer is None:
-            self.went.append(self._outer._decide_branch(condition))
-        return bool(condition.answer)
-
-    def _read_list_argument(self, name: str, list_type: ListType) -> list[object]:
-        length = self.lengths[name]
-        read_input = self._facts.private_field
-        self.went += [*[False] * list_type.lengths.index(length), True]
-        return list_type.build_list(
-            list_type.list_input_names(name, length), partial(read_argument, private=read_input)
-        )
-
-
-# ---------------------------------------------------------------------- what a method sees
-
-
-def _strip_token_ref(value: Any) -> Any:
-    """Return a value for use in another app, where a token's field has no meaning."""
-    return Token(value.field) if isinstance(value, Token) else value
-
-
 def _wrap_foreign_map(field: str, name: str, access_map: reads.LiveReader) -> OtherMap:
-    return OtherMap(field, name, lambda access: _strip_token_ref(access_map(access)))
+    return OtherMap(field, name, lambda access: strip_token_ref(access_map(access)))
 
 
 class _ThirdApp:
@@ -230,78 +113,12 @@ class _ThirdApp:
     def __init__(self, field: str, app: type[Pooled], other: OtherApp) -> None:
         self._field = field
         self._app = app
-        self._token = _strip_token_ref(other._token)
+        self._token = strip_token_ref(other._token)
 
     def __getattr__(self, name: str) -> Token:
         if not reads.refers_to_own_token(self._field, self._app, name):
             rules.reject_use_during_read("a third app")
         return cast(Token, self._token)
-
-
-class OtherCoin:
-    """A coin of another app as an argument. Its fields are proven when that app takes it."""
-
-    _name: str
-    _held: type[Held]
-    _field: str
-    _private: Callable[[str], Field]
-    _seen: dict[str, Field]
-    _read_at: tuple[str, int]
-    _is_passed = False
-    _taken: tuple[Changes, Held] | None = None
-    """Once the app has been called: what its action did, and the coin as that has left it."""
-
-    def __init__(self, name: str, coin_class: type[Held], field: str, facts: Facts) -> None:
-        read_input = facts.private_field
-        vars(self).update(_name=name, _held=coin_class, _field=field, _private=read_input, _seen={})
-
-    def __getattr__(self, name: str) -> Any:
-        if name.startswith("_"):
-            raise AttributeError(name)
-        return reads.wrap_foreign_field(self._held, name, self._read_raw_field(name))
-
-    def _read_raw_field(self, name: str) -> Any:
-        if name in several_of(self._held):
-            return self._read_list(name)
-        if name not in fields_of(self._held):
-            fields = ", ".join(fields_of(self._held))
-            misused(f"{self._name}.{name} is no field of this coin", f"read one of: {fields}")
-        if change := self._find_change(name):
-            return _strip_token_ref(get_raw_attribute(change[1], name))
-        vars(self).setdefault("_read_at", location.app_line())
-        if issubclass(type_ := fields_of(self._held)[name], Split):
-            return type_.of(
-                *map(self._read_field_input, (*list_high_field_names(name, type_.COUNT), name))
-            )
-        return type_.read(self._read_field_input(name))
-
-    def _find_change(self, name: str) -> tuple[Changes, Held] | None:
-        change = self._taken
-        return change if change and change[0].may_change_field(change[1], name) else None
-
-    def _read_list(self, name: str) -> OtherList:
-        items = [getattr(self, item) for item in several_of(self._held)[name].names]
-        was_taken = self._taken is not None
-
-        def access_list(access: Callable[[Any], Any]) -> Any:
-            change = None if was_taken else self._find_change(name)
-            return access(
-                map(_strip_token_ref, change[0].get_initial_list(change[1], name))
-                if change
-                else items
-            )
-
-        return OtherList(items, access_list)
-
-    def _read_field_input(self, name: str) -> Field:
-        if not self._is_passed:
-            require_fork("a read of another app's coin")
-        if name not in self._seen:
-            self._seen[name] = self._private(f"{self._name}.{name}")
-        return self._seen[name]
-
-    def __setattr__(self, name: str, _: object) -> NoReturn:
-        rules.reject_foreign_write(self._name, name)
 
 
 ChangePredicate = Callable[[Changes], bool]
@@ -313,7 +130,7 @@ class _TracedRead(NamedTuple):
 
     what: str
     may_change: ChangePredicate
-    read: Callable[[_Inner], Any]
+    read: Callable[[CalleeRun], Any]
     elements: list[object]
     condition: Field | None = None
 
@@ -327,8 +144,8 @@ class _AppField:
     token: Token
     other: CompiledClass
     pending: list[Pending] = field(default_factory=list)
-    read: tuple[Fact, _Inner] | None = None
-    called: tuple[Fact, _Inner, Use] | None = None
+    read: tuple[Fact, CalleeRun] | None = None
+    called: tuple[Fact, CalleeRun, Use] | None = None
     coins: list[tuple[OtherCoin, int, int]] = field(default_factory=list)
     """The coins that the callee took, each with its kind and its number among that kind."""
     seen: list[_TracedRead] = field(default_factory=list)
@@ -348,7 +165,7 @@ class _AppField:
     def record_span(self, method_name: str) -> AbstractContextManager[object]:
         return record_callee_span(self.call, self.circuit, f"{self.name}.{method_name}")
 
-    def get_current_run(self) -> _Inner:
+    def get_current_run(self) -> CalleeRun:
         """Return the run of the method's own call of the app, or else that of a read."""
         if self.called is not None:
             return self.called[1]
@@ -361,22 +178,26 @@ class _AppField:
             facts = pool_facts(bundle.kinds[0])
             link = Fact(Name.READ, (self.at, bundle.class_id, len(facts)))
             fact_values = dict(zip(facts, caller_facts.parts(link, len(facts)), strict=True))
-            run = _Inner(
-                self.call, self.other.layout, _Read(caller_facts, self.at, fact_values), {}
+            run = CalleeRun(
+                self.call, self.other.layout, ReadAppFacts(caller_facts, self.at, fact_values), {}
             )
             with self.record_span("before"):
                 run.run(STATE)
             self.read = link, run
         return self.read[1]
 
-    def find_latest_run(self, may_change: ChangePredicate) -> _Inner:
+    def find_latest_run(self, may_change: ChangePredicate) -> CalleeRun:
         """Return the run that has the current value of the state that `may_change` tests."""
         return (
             None if self.called else self.apps.find_changing_call(self, may_change)
         ) or self.get_current_run()
 
     def look(
-        self, run: _Inner, label: str, may_change: ChangePredicate, read: Callable[[_Inner], Any]
+        self,
+        run: CalleeRun,
+        label: str,
+        may_change: ChangePredicate,
+        read: Callable[[CalleeRun], Any],
     ) -> Any:
         """Read from a run's state, and record it for the check against stale reads."""
         value = read(run)
@@ -408,12 +229,12 @@ class _AppField:
         def may_change(changes: Changes) -> bool:
             return changes.may_change_field(changes.pool, name)
 
-        def read_raw_value(run: _Inner) -> Any:
+        def read_raw_value(run: CalleeRun) -> Any:
             return get_raw_attribute(run.pool, name)
 
         initial_run = self.find_latest_run(may_change)
         if name not in maps_of(app) and name not in several_of(app):
-            return _strip_token_ref(self.look(initial_run, name, may_change, read_raw_value))
+            return strip_token_ref(self.look(initial_run, name, may_change, read_raw_value))
 
         def access_container(access: Callable[[Any], Any]) -> Any:
             if name in maps_of(app):
@@ -434,7 +255,7 @@ class _AppField:
             return _wrap_foreign_map(self.name, name, access_container)
         return OtherList(
             read_raw_value(initial_run),
-            lambda access: access_container(lambda items: access(map(_strip_token_ref, items))),
+            lambda access: access_container(lambda items: access(map(strip_token_ref, items))),
         )
 
     def holds(self, token: Token | Sats) -> Any:
@@ -443,7 +264,7 @@ class _AppField:
         def may_change(changes: Changes) -> bool:
             return changes.may_change_holdings(sats=isinstance(token, Sats))
 
-        def read_balance(run: _Inner) -> Any:
+        def read_balance(run: CalleeRun) -> Any:
             callee_token = token
             if isinstance(token, Token):
                 if token.field is self.token.field:
@@ -455,7 +276,7 @@ class _AppField:
                 )
                 callee_token = next(
                     (candidate for candidate in field_tokens if candidate.field is token.field),
-                    _strip_token_ref(token),
+                    strip_token_ref(token),
                 )
             with run.activate():
                 return run.pool.holds(callee_token)
@@ -477,7 +298,7 @@ class _AppField:
         )
 
     def _evaluate_view(
-        self, name: str, typed_arguments: Mapping[str, tuple[Any, Any]], run: _Inner
+        self, name: str, typed_arguments: Mapping[str, tuple[Any, Any]], run: CalleeRun
     ) -> Any:
         """Run a view on a copy of a run's main UTXO, since it may assign fields."""
         app = self.other.layout.app
@@ -493,7 +314,7 @@ class _AppField:
                 )
                 if is_list
                 else unpack_value(
-                    FIELD_CLASSES[hint].assigned(_strip_token_ref(value)), is_argument=True
+                    FIELD_CLASSES[hint].assigned(strip_token_ref(value)), is_argument=True
                 )
             )
         instance = object.__new__(app)
@@ -513,7 +334,7 @@ class _AppField:
             result = run.invoke(
                 self.call.plan, method, *[instance][is_static(app, name) :], **arguments
             )
-            return map_leaves(validate_result(result, ANSWERS, method, run), _strip_token_ref)
+            return map_leaves(validate_result(result, ANSWERS, method, run), strip_token_ref)
 
     def _convert_list_argument(self, name: str, list_type: ListType, value: Any) -> list[list[Any]]:
         """Return the items of a list argument, each as its values with their declared types."""
@@ -526,7 +347,7 @@ class _AppField:
                 "pass such a list",
             )
         return [
-            [t.assigned(_strip_token_ref(v)) for t, v in zip(list_type.parts, row, strict=True)]
+            [t.assigned(strip_token_ref(v)) for t, v in zip(list_type.parts, row, strict=True)]
             for row in rows
         ]
 
@@ -547,12 +368,10 @@ class _AppField:
         values, lengths = self._convert_arguments(pending)
         # Each argument gets a wire of its own. With a constant, the method could skip a branch,
         # and would then not go the way of any of the callee's circuits.
-        inputs = (
-            pair for named_value in values.items() for pair in _flatten_argument(*named_value)
-        )
+        inputs = (pair for named_value in values.items() for pair in flatten_argument(*named_value))
         argument_wires = {n: self.circuit.materialise(element).named(n) for n, element in inputs}
-        facts = _Called(self.call._facts, self.at, description, argument_wires)
-        run = _Inner(self.call, self.other.layout, facts, lengths)
+        facts = CalledAppFacts(self.call._facts, self.at, description, argument_wires)
+        run = CalleeRun(self.call, self.other.layout, facts, lengths)
         with self.record_span(name):
             run.run(name)
         for parameter, (hint, price) in pending.given.items():
@@ -584,7 +403,7 @@ class _AppField:
             )
         else:
             settle_nested_call(self.call, run, self.token, self.name)
-        return unpack_incoming(map_leaves(run.answer, _strip_token_ref))
+        return unpack_incoming(map_leaves(run.answer, strip_token_ref))
 
     def _convert_arguments(self, pending: Pending) -> tuple[dict[str, Any], dict[str, int]]:
         """Return the values by the names of the callee's inputs, and the lengths of its lists."""
@@ -606,7 +425,7 @@ class _AppField:
                 rules.check_price_argument(self.name, name, hint, value)
                 values |= {f"{name}.{part}": Id(element) for part, element in value.inputs.items()}
             else:
-                values[name] = FIELD_CLASSES[hint].assigned(_strip_token_ref(value))
+                values[name] = FIELD_CLASSES[hint].assigned(strip_token_ref(value))
         return values, lengths
 
     def _pass_coin(self, name: str, coin: object, coin_class: type[Held]) -> None:
@@ -619,25 +438,6 @@ class _AppField:
         self.coins.append((coin, kind, sum(kind == other_kind for _, other_kind, _ in self.coins)))
 
 
-def record_callee_span(
-    call: TracedCall, circuit: Circuit, label: str
-) -> AbstractContextManager[object]:
-    """Record the constraint range of another app's code. Its comparisons may stay unused."""
-    one = Field.constant(1)
-    first_constraint = len(circuit.constraints)
-    comparison_count = len(circuit.comparisons)
-    with circuit.statement(label):
-        circuit.enforce(one, one, one)
-
-    def close_span() -> None:
-        call.spans.append((first_constraint, len(circuit.constraints)))
-        del circuit.comparisons[comparison_count:]
-
-    stack = ExitStack()  # in a generator, the first constraint would get a line of contextlib
-    stack.callback(close_span)
-    return stack
-
-
 def _get_visible_app_fields(app: type[Pooled]) -> dict[str, type[Pooled]]:
     """Return the app fields that a method sees as apps. It sees an own token as a token."""
     return {
@@ -645,13 +445,6 @@ def _get_visible_app_fields(app: type[Pooled]) -> dict[str, type[Pooled]]:
         for name, app_class in get_app_fields(app).items()
         if name not in get_own_tokens(app)
     }
-
-
-def _flatten_argument(name: str, value: Any) -> Iterable[tuple[str, Field]]:
-    """Return the private inputs of an argument."""
-    if isinstance(value, Split):
-        return zip(list_piece_input_names(name, value.COUNT), value.pieces, strict=True)
-    return [(name, value.element)]
 
 
 def _access_entries(entries: object, access: Callable[[Any], Any]) -> Any:
@@ -698,12 +491,6 @@ class OtherApp:
         return f"the app {self._of.name}"
 
 
-# ---------------------------------------------------------------------- for the compiler
-
-Equation = tuple[Field, Field, str]
-"""A fact of a callee, the value that it must have, and the message of that constraint."""
-
-
 class OtherApps:
     """All app fields of one run. It puts an `OtherApp` into each of them in the main UTXO."""
 
@@ -747,7 +534,7 @@ class OtherApps:
 
     def find_changing_call(
         self, app_field: _AppField, may_change: ChangePredicate
-    ) -> _Inner | None:
+    ) -> CalleeRun | None:
         """Return the run of an earlier call of a field's app, if it may have changed something.
 
         If the call went through another field of that class, this is a branch of the method.
@@ -776,7 +563,7 @@ class OtherApps:
             self._same[first, second] = self._call._decide_branch(is_same)
         return self._same[first, second]
 
-    def check_stale_reads(self, callee: str, run: _Inner) -> None:
+    def check_stale_reads(self, callee: str, run: CalleeRun) -> None:
         """Require that a callee and its callees have read nothing that earlier calls changed."""
         for app_field in cast(OtherApps, run.others)._walk_app_fields() if run.others else ():
             for label, may_change, read, old_elements, condition in app_field.seen:
@@ -865,22 +652,3 @@ class OtherApps:
             yield from iter_callee_equations(
                 run, run._facts, f"{app_field.name}.{use.method} does another thing"
             )
-
-
-def iter_callee_equations(run: TracedCall, facts: Any, message: str) -> Iterator[Equation]:
-    """Yield the equations between the facts of a callee's action, and a run of that action."""
-    for fact, value in run.outcome():
-        yield facts.fact(fact), value, message
-    if run.changes_supply:
-        before, after = (facts.fact(Fact(Name.SUPPLY, (side, OWN))) for side in (IN, OUT))
-        yield after - before, run.minted.element - run.burned.element, message
-    for fact, count in facts.widths():
-        if fact.number == Name.PAY:
-            recipient, units = run.paid[cast(int, fact.args[0])]
-            script, sats, *amounts = facts.parts(fact, count)
-            yield script, recipient.field, message
-            yield sats, (units[SATS].element if SATS in units else ZERO) + CARRIER, message
-            amounts_by_token = dict(zip(fact.refs, amounts, strict=True))
-            for ref, amount in run.tokens.compute_payment_amounts(units, amounts_by_token).items():
-                yield amounts_by_token[ref], ZERO if amount is None else amount.element, message
-    yield from run.others.iter_equations() if run.others else ()

@@ -1,0 +1,361 @@
+"""Traces all methods of an app's class on trial circuits, and checks the class as a whole.
+
+This is the first half of a compilation. It is never cached: its result is the key of the caches.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from grail.contract import branches, syntax
+from grail.contract.abi.scalars import U64
+from grail.contract.app_cache import PathFingerprint
+from grail.contract.branches import list_successful_calls
+from grail.contract.call import DEPLOY, STATE
+from grail.contract.checks import (
+    all_mistakes,
+    differences,
+    ignored_code,
+    limits,
+    record_writes,
+    same_meaning,
+    shared_lists,
+)
+from grail.contract.checks.size_limits import CircuitSizeLimiter
+from grail.contract.debug import printing
+from grail.contract.description import (
+    CoinClass,
+    Description,
+    ExecutionPath,
+    FailingPath,
+)
+from grail.contract.description_checks.sales import find_declared_trades
+from grail.contract.escrow import escrow_class
+from grail.contract.held import (
+    Layout,
+    Pooled,
+    actions_of,
+    collect_app_code,
+    fields_of,
+    parameters,
+    place,
+    questions_of,
+    refresh_class_caches,
+)
+from grail.contract.language import edition, signs
+from grail.contract.language.doubts import Doubt
+from grail.contract.maps import removing
+from grail.contract.maps.journal import Journal
+from grail.contract.maps.recorder import build_journal
+from grail.contract.plain.leftovers import remove_simulated_values
+from grail.contract.plain.outline import (
+    describe_method,
+    format_parameter_type,
+    list_field_type_names,
+    state_question,
+)
+from grail.contract.reflection import traced_code
+from grail.contract.traced.call import TracedCall
+from grail.contract.traced.other_apps import CompiledClass
+from grail.contract.traced.path_data import describe_execution_path
+from grail.contract.watching import set_order, watched_code
+from grail.display.user_input import class_name
+from grail.zk.circuit import Circuit, Field
+
+
+class TracedApp:
+    """The execution paths of all actions and views of a class, each with its fingerprint."""
+
+    def __init__(
+        self,
+        app: type[Pooled],
+        must_remove: frozenset[str],
+        own: Collection[str] | None,
+        skipped: Collection[str],
+        compile_dependencies: Callable[[Layout], Mapping[str, CompiledClass]],
+    ) -> None:
+        """Trace the app. Only a search for more errors sets `skipped`; it checks the source."""
+        class_name(app.__name__)
+        refresh_class_caches(app)
+        limits.check_classes(app)
+        self.doubts: list[Doubt] = []
+        if edition.Correction.SYNTAX_CHECK.applies and not skipped:
+            ignored_code.raise_first_mistake(collect_app_code(app))
+            self.doubts = syntax.check_app(app)
+        self.layout = Layout(app, own=own)
+        self._in_method = partial(all_mistakes.attribute_errors_to_method, app)
+        remove_simulated_values(self.layout.code)
+        if not skipped:
+            record_writes.check_methods(self.layout)
+        self.shapes = [
+            declared_map.shape
+            for declared_map in removing.resolve_maps(self.layout, must_remove).values()
+        ]
+        codes = printing.list_released_code(self.layout.code)
+        if edition.Correction.SAME_EVERYWHERE.applies:
+            with traced_code.swap_function_code(codes):
+                codes = codes | printing.compile_without_pytest(self.layout.code.reachable)
+        traced_code.replacements_by_layout[self.layout] = codes
+        self.others = compile_dependencies(self.layout)
+        self.app_rules = {
+            name: other.description.compiled.bundle.about or b""
+            for name, other in self.others.items()
+        }
+        self.escrow = escrow_class(app)
+        self.actions = {DEPLOY: app.start, **actions_of(app)}
+        self.views = {STATE: state_question, **questions_of(app)}
+        for name in skipped:
+            (self.actions if name in self.actions else self.views).pop(name)
+        if self.layout.any_token and not (self.layout.asks_any_token or self.layout.is_open):
+            self.layout.any_token = self._uses_any_token()  # else the app keeps its released id
+        if edition.Correction.SET_ORDER.applies:
+            self.doubts += set_order.check_set_order(self.layout, self._summarize_and_hash_paths)
+        self.action_paths = self._trace_methods(self.actions, trial=True)
+        if journal := self._build_journal():  # its size is known only after the runs
+            self.layout.add_journal(journal)
+        self.runs = {
+            name: list_successful_calls(method_paths)
+            for name, method_paths in self.action_paths.items()
+        }
+        runs: Any = (call.others for calls in self.runs.values() for call in calls if call.others)
+        self.children = {
+            app: child.of.description for run in runs for app, child in run.created.items()
+        }
+        self.layout.deploys = [*self.children]
+        limits.check_identity_capacity(self.layout)
+        limits.check_execution_paths(app, self.actions, self.runs)
+        limits.check_read_permissions(self.actions, self.runs, self.others)
+        if edition.Correction.LIST_REFERENCES.applies:
+            shared_lists.check_list_aliasing(self.layout, self.runs)
+        self.view_paths = self._trace_methods(self.views, trial=False)
+        is_watched = edition.Correction.WATCHED_HELPERS.applies
+        self.type_queries = (
+            watched_code.check_traced_code(self.layout, self._summarize_paths) if is_watched else []
+        )
+        for method_paths in (
+            self.action_paths.values() if edition.Correction.ONE_SIGN.applies else ()
+        ):
+            successful = (path for path in method_paths if not isinstance(path, FailingPath))
+            self.doubts += signs.check_consistent_signs(
+                (call.signs, trial.circuit, len(trial.inputs)) for call, trial in successful
+            )
+        paths = [
+            path
+            for method_paths in (self.action_paths | self.view_paths).values()
+            for path in method_paths
+        ]
+        differences.record_subtractions(
+            app, (path[1].circuit for path in paths if isinstance(path, tuple))
+        )
+        self.recorders = [call.recorder for call in list_successful_calls(paths)]
+        self.must_remove = removing.find_maps_needing_removal(self.recorders)
+        self.view_descriptions = {
+            name: describe_method(
+                self.layout, view, name, describe_view_paths(self.layout, self.view_paths[name])
+            )
+            for name, view in self.views.items()
+        }
+        layout = self.layout
+        self._shared_key = repr(
+            (self._describe_coins(), self._describe_escrow(), layout.journal, layout.has_wide)
+        )
+        self._shared_key += repr((self.app_rules, self._describe_children(), edition.get_variant()))
+        self.fingerprints = {
+            make_path_name(
+                name, path[0], list_successful_calls(method_paths)
+            ): self._fingerprint_path(name, *path)
+            for name, method_paths in (self.action_paths | self.view_paths).items()
+            for path in method_paths
+            if not isinstance(path, FailingPath)
+        }
+
+    def _describe_children(self) -> tuple[tuple[str, bytes], ...]:
+        return tuple(
+            (child.name, child.compiled.bundle.about or b"") for child in self.children.values()
+        )
+
+    def _make_size_limiter(self, *, is_short: bool) -> CircuitSizeLimiter:
+        app = self.layout.app
+        return CircuitSizeLimiter(
+            app, is_short=is_short, can_merge=partial(branches.can_merge, app)
+        )
+
+    def _trace_methods(
+        self, methods: Mapping[str, object], *, trial: bool
+    ) -> dict[str, branches.TracedPaths]:
+        """Find the execution paths of these methods. Raises `TooLarge` for a runaway loop."""
+        sizes = self._make_size_limiter(is_short=True)
+        paths = {}
+        for name in methods:
+            with sizes.enforce_limits(name), self._in_method(name):
+                paths[name] = branches.find_execution_paths(self.layout, name, trial=trial)
+            for path in (path for path in paths[name] if not isinstance(path, FailingPath)):
+                record_circuit_size(sizes, name, path[1].circuit)
+        return paths
+
+    def _uses_any_token(self) -> bool:
+        methods = (self.actions | self.views).items()
+        method_paths = (
+            self._trace_methods({name: method}, trial=True)[name] for name, method in methods
+        )
+        return any(
+            call.tokens.is_used for paths in method_paths for call in list_successful_calls(paths)
+        )
+
+    def _trace_all_methods(self) -> branches.TracedPaths:
+        paths_by_method = self._trace_methods(self.actions, trial=True) | self._trace_methods(
+            self.views, trial=False
+        )
+        return [path for paths in paths_by_method.values() for path in paths]
+
+    def _summarize_paths(self) -> object:
+        return [*map(branches.summarize_path, self._trace_all_methods())]
+
+    def _summarize_and_hash_paths(self) -> set_order.Outline:
+        paths = self._trace_all_methods()
+        successful = (path for path in paths if not isinstance(path, FailingPath))
+        runs = (
+            (
+                describe_execution_path(self.layout, call, trial.circuit, trial.inputs, ""),
+                trial.circuit,
+                call,
+            )
+            for call, trial in successful
+        )
+        return [*map(branches.summarize_path, paths)], [
+            PathFingerprint.of(*run, None).key for run in runs
+        ]
+
+    def _build_journal(self) -> Journal | None:
+        runs = [
+            (f"{place(self.actions[name])}: {name}", call.recorder)
+            for name, paths in self.action_paths.items()
+            for call in list_successful_calls(paths)
+        ]
+        journal = build_journal(self.shapes, runs, len(self.layout.kinds[0].fields))
+        calls = (
+            call for paths in self.action_paths.values() for call in list_successful_calls(paths)
+        )
+        links = (call.others.build_links() for call in calls if call.others)
+        uses = (use for call_links in links for use in (*call_links.uses, *call_links.requests))
+        # Only a description with a journal has the short form that Merkle paths need.
+        return journal or (
+            Journal((), (), 0) if any(getattr(use, "accesses", 0) for use in uses) else None
+        )
+
+    def _fingerprint_path(
+        self, name: str, call: TracedCall, trial: branches.Trial
+    ) -> PathFingerprint:
+        layout = self.layout
+        method = (self.actions | self.views)[name]
+        path_name = make_path_name(
+            name, call, list_successful_calls((self.action_paths | self.view_paths)[name])
+        )
+        parameter_types = [] if name == STATE else [*parameters(method, layout.app)]
+        parameter_types = [
+            (parameter, format_parameter_type(hint, layout.app))
+            for parameter, hint in parameter_types
+        ]
+        dependencies = self._shared_key, parameter_types, call.places
+        path = describe_execution_path(layout, call, trial.circuit, trial.inputs, path_name)
+        return PathFingerprint.of(path, trial.circuit, call, dependencies)
+
+    def key(self, *, with_lines: bool = True) -> object:
+        """Return the app's key in the memory cache. It is unique if a path cannot be cached."""
+        if not all(fingerprint.key for fingerprint in self.fingerprints.values()):
+            return object()
+        methods = [
+            describe_method(
+                self.layout,
+                method,
+                name,
+                [],
+                list_successful_calls(self.action_paths.get(name, [])),
+            )
+            for name, method in (self.actions | self.views).items()
+        ]
+        paths = (path for paths in (self.action_paths | self.view_paths).values() for path in paths)
+        failing = [path if isinstance(path, FailingPath) else None for path in paths]
+        trials = list(self.fingerprints.values())
+        if not with_lines:
+            failing = [path and replace(path, file="", line=0) for path in failing]
+            trials = [replace(fingerprint, lines=()) for fingerprint in trials]
+        return (
+            repr(methods),
+            find_declared_trades(self.layout.app),
+            is_readable_by_apps(self.layout.app),
+            *failing,
+            *trials,
+        )
+
+    def compare_with_python(self, description: Description) -> None:
+        """Compare sample calls in Python and on trial circuits, which prove no map or signature."""
+        methods = self.view_descriptions | {
+            name: replace(
+                description.methods[name], ways=tuple(describe_view_paths(self.layout, paths))
+            )
+            for name, paths in self.action_paths.items()
+        }
+        trial_app = CompiledClass(self.layout, replace(description, methods=methods), self.others)
+        runs = {
+            name: list_successful_calls(paths)
+            for name, paths in (self.action_paths | self.view_paths).items()
+        }
+        try:
+            with watched_code.patch_type_builtin(self.layout, self.type_queries):
+                same_meaning.check_circuits_match_python(trial_app, runs)
+        except same_meaning.MeaningDiffers as mismatch:
+            if self.type_queries:  # its line tells more
+                raise self.type_queries[0].make_error() from mismatch
+            raise
+
+    def _describe_coins(self) -> tuple[CoinClass, ...]:
+        return tuple(
+            CoinClass(
+                coin_class.__name__, kind.fields, list_field_type_names(coin_class, kind.fields)
+            )
+            for coin_class, kind in zip(self.layout.classes, self.layout.kinds, strict=True)
+        )
+
+    def _describe_escrow(self) -> CoinClass | None:
+        if self.escrow is None:
+            return None
+        terms = tuple((name, "u64") for name in fields_of(self.escrow))
+        return CoinClass(self.escrow.__name__, terms, (U64.name,) * len(terms))
+
+
+def is_readable_by_apps(app: type[Pooled]) -> bool:
+    """Return whether the class sets `apps_may_read = True`."""
+    return getattr(app, "apps_may_read", None) is True and "apps_may_read" not in fields_of(app)
+
+
+def record_circuit_size(sizes: CircuitSizeLimiter, name: str, circuit: Circuit) -> None:
+    """Count a method's circuit towards the size limits. Raises `TooLarge`."""
+    sizes.add(name, len(circuit.constraints), circuit.sizes, lambda: circuit)
+
+
+def make_path_name(name: str, call: TracedCall, calls: Sequence[TracedCall]) -> str:
+    """Return an execution path's name in the bundle."""
+    return (
+        name if len(calls) == 1 else f"{name}.{''.join('ny'[decision] for decision in call.went)}"
+    )
+
+
+def describe_view_paths(
+    layout: Layout, traced_paths: branches.TracedPaths
+) -> list[ExecutionPath | FailingPath]:
+    """Return the execution paths of a view method, each with its circuit."""
+    paths: list[ExecutionPath | FailingPath] = []
+    for path in traced_paths:
+        if isinstance(path, FailingPath):
+            paths.append(path)
+            continue
+        call, trial = path
+        circuit = trial.circuit
+        one = Field.constant(1)
+        circuit.enforce(one, one, one)  # an `.r1cs` file needs at least one constraint
+        paths.append(describe_execution_path(layout, call, circuit, trial.inputs, ""))
+    return paths
