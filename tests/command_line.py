@@ -26,10 +26,10 @@ from grail.cli import build, main
 PAGE = ROOT / "docs" / "cli.md"
 HEAD = """# The command
 
-What `grail VERB --help` prints for every verb; `make cli-page` writes this page. Each verb takes `--json`. Results go
+What `--help` prints for every subcommand; `make cli-page` writes this page. Each one takes `--json`. Results go
 to stdout; an error is one line on stderr, with what to do on a second one. Exit codes are those of
-[the errors](errors.md): 0 done, 1 failed, 2 wrong input, 3 an operator refused, 4 a node, operator or network is out of
-reach, 130 stopped by Ctrl-C.
+[the errors](errors.md): 0 done, 1 failed, 2 wrong input, 3 an operator refused, 4 a node, operator or network is
+unreachable, 130 stopped by Ctrl-C.
 
 Completion for bash, zsh and fish: `grail --install-completion` sets it up for the shell that it runs in. Or write the
 script yourself: `_GRAIL_COMPLETE=source_bash grail` (or `source_zsh`, `source_fish`) prints it.

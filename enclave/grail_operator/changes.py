@@ -120,7 +120,7 @@ async def _fetch_current_roster(enclave: EnclaveClient) -> RosterState:
     if status.epoch is None or view.state is None or view.state.epoch != status.epoch:
         raise InvalidInput(
             "this operator's enclave does not have the present roster",
-            hint="a member proposes, once `grail operator status` says that he signs",
+            hint="a member proposes, once `grail operator status` says that it signs",
         )
     return view.state
 
@@ -131,7 +131,7 @@ async def _fetch_newcomer_notice(card: Card, charter: Charter) -> Notice:
         try:
             host_notices = await notices.fetch_notices(host, 0)
         except Unavailable as exc:
-            hint = f"{card.name} first starts his operator: grail operator run INVITE"
+            hint = f"{card.name} first starts their operator: grail operator run INVITE"
             raise Unavailable(f"{card.name}: {exc}", hint=hint) from exc
     if not host_notices:
         raise Unavailable(f"{card.name}'s enclave has not started yet", hint="try again soon")
@@ -235,7 +235,7 @@ async def agree_to_proposal(
     if status.key not in (*last.keys, *proposal.proposed.keys):
         raise InvalidInput(
             f"{own_card.name}'s enclave is in neither roster of the proposal",
-            hint="a newcomer's enclave draws a new key at each start until he has agreed: ask for "
+            hint="a newcomer's enclave draws a new key at each start until it has agreed: ask for "
             "a new proposal",
         )
     if status.key not in last.keys:

@@ -116,10 +116,10 @@ def init(
     home: Home = None,
     as_json: Json = False,
 ) -> None:
-    """Make an operator, and print his card for the other operators.
+    """Make an operator, and print its card for the other operators.
 
     Save the card in a file: add `> ann.card`. Run it again to change the URL or the node. The
-    operator keeps his keys.
+    operator keeps its keys.
     """
     from grail_operator import setting_up, wallet
     from grail_operator.folder import OperatorFolder
@@ -158,8 +158,8 @@ def found(
 ) -> None:
     """Print the charter of a new network, whose founders are you and the owners of these cards.
 
-    One founder does this. The charter names a coin of his operator's wallet, so he also publishes
-    the deploy.
+    One founder does this. The charter names a coin of that founder's wallet, so the same founder
+    publishes the deploy.
     """
     from grail_operator import chartering
 

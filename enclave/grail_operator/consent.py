@@ -41,7 +41,7 @@ def check_cards(listed_cards: Sequence[Card], trusted_cards: Collection[Card], s
                 f"the {source} has another card of {card.name} than the one that you have",
                 got=f"{card.fingerprint} at {card.url}",
                 expected=f"{namesakes[0].fingerprint} at {namesakes[0].url}",
-                hint=f"ask {card.name} which card is his, and do not use this {source} before",
+                hint=f"ask {card.name} which card is theirs before you use this {source}",
             )
     if unknown_names := [card.name for card in listed_cards if card not in trusted_cards]:
         raise InvalidInput(

@@ -105,7 +105,7 @@ class OperatorFolder:
         if not (folder / "card").exists():
             raise InvalidInput(
                 f"{folder.path} has no operator",
-                hint="make one with `grail operator init`, or name his folder with --home",
+                hint="make one with `grail operator init`, or name its folder with --home",
             )
         folder.read_config()
         return folder

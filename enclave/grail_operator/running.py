@@ -86,7 +86,7 @@ async def accept_charter(
     if old_charter is not None and digest not in (None, old_charter.digest) and not options.afresh:
         raise InvalidInput(
             f"this operator has accepted another charter, {old_charter.fingerprint}",
-            hint="if he has no seat there, add --afresh; or name another folder with --home",
+            hint="if it has no seat there, add --afresh; or name another folder with --home",
         )
     if options.afresh and not folder.read_config().emulated:
         raise InvalidInput(

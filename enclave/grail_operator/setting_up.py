@@ -145,7 +145,7 @@ def _find_existing_card(folder: OperatorFolder) -> Card | None:
             return card
     raise InvalidInput(
         f"{folder / 'card'} is missing, and this operator has accepted a charter",
-        hint="copy the card that he gave to the others to that file",
+        hint="copy the card that the other operators got to that file",
     )
 
 

@@ -19,7 +19,7 @@ HELP_SECTIONS = {
     "Start and end": "up status stop start down",
     "Use": "faucet mine page share logs",
     "Save and move": "save load upgrade salvage export",
-    "Cause faults": "kill kill-zone restart pause resume cut partition heal",
+    "Inject failures": "kill kill-zone restart pause resume cut partition heal",
     "Attack": "impostor equivocate",
     "Change the operators": "change-roster leave retire accept-build drop-build",
 }

@@ -112,7 +112,7 @@ async def publish_deploy(
         except InsufficientFunds:
             raise InsufficientFunds(
                 f"the grail coin's {coin.sats:,} sats do not pay {rate:,} sat/vB for the deploy",
-                hint="publish at a lower rate: wait until blocks have room, or lower the node's "
+                hint="publish at a lower rate: wait for lower fee rates, or lower the node's "
                 "-minrelaytxfee",
             ) from None
 

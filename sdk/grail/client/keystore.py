@@ -322,7 +322,7 @@ def _check_reader_types(readers: Sequence[object]) -> None:
             raise WrongArguments(
                 f"got a {type(reader).__name__}, expected a passkey's device, such as a USB key",
                 hint="the keystore takes no password. Leave the argument out, and the browser asks "
-                "for a passkey. To back up a wallet without one, write down wallet.words()",
+                "for a passkey. To back up a wallet without one, write down wallet.mnemonic()",
             )
 
 

@@ -45,10 +45,10 @@ AppArguments = Annotated[
     list[str] | None,
     typer.Argument(
         metavar="[VALUE|NAME=VALUE]...",
-        help="The app's arguments: numbers, texts, yes or no, names of tokens and wallets, serial "
-        "numbers of coins (1,2), ids of orders (TXID:0,TXID:0), notes of wallets (alice:0), "
+        help="The app's arguments: numbers, strings, yes or no, names of tokens and wallets, "
+        "serial numbers of coins (1,2), ids of orders (TXID:0,TXID:0), notes of wallets (alice:0), "
         "signed messages, or "
-        "@FILE: JSON such as a signed price, and JSON or CSV for a map. Give a text with an "
+        "@FILE: JSON such as a signed price, and JSON or CSV for a map. Give a string with an "
         "equals sign by name: note=a=b.",
     ),
 ]
@@ -130,9 +130,9 @@ def use(
         typer.Option(
             min=0,
             max=10_000,
-            metavar="HUNDREDTHS",
-            help="How much worse the result may get if other users are faster, in hundredths of a "
-            "percent.",
+            metavar="BPS",
+            help="How much worse the result may get if other users are faster, in basis points "
+            "(100 is 1%).",
         ),
     ] = SLIPPAGE,
     fee_rate: FeeRate = None,
@@ -141,7 +141,7 @@ def use(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Carry out an action of an app."""
+    """Call an action of an app."""
     with open_network(network) as net:
         app, user = net.app(which), net.existing(wallet)
         bound_action = app.action(action)
@@ -185,8 +185,8 @@ def together(
         list[str] | None,
         typer.Option(
             metavar="TOKEN:UNITS",
-            help="The fewest units that all steps together must give; if negative, the most that "
-            "they may cost. Repeat it for other tokens.",
+            help="The minimum that all steps together must give; if negative, their maximum "
+            "cost. Repeat it for other tokens.",
         ),
     ] = None,
     preview: PreviewFirst = False,
@@ -195,9 +195,9 @@ def together(
         typer.Option(
             min=0,
             max=10_000,
-            metavar="HUNDREDTHS",
-            help="How much worse the sum may get if other users are faster, in hundredths of a "
-            f"percent; by default {SLIPPAGE}, for the tokens without --at-least.",
+            metavar="BPS",
+            help="How much worse the sum may get if other users are faster, in basis points; "
+            f"by default {SLIPPAGE}, for the tokens without --at-least.",
         ),
     ] = None,
     patience: MaxWait = 0,
@@ -445,7 +445,7 @@ def verify(
         str | None, typer.Argument(metavar="FILE:CLASS", help="The deployed app's class.")
     ] = None,
     *,
-    depth: Annotated[int, typer.Option(min=0, help="Most calls that the solver searches.")] = 4,
+    depth: Annotated[int, typer.Option(min=0, help="Maximum calls in a counterexample.")] = 4,
     effort: Annotated[int, typer.Option(min=1, help="Give the solver more and longer tries.")] = 1,
     allow_undecided: Annotated[
         bool, typer.Option("--allow-undecided", help="Fail only for a broken invariant.")

@@ -22,12 +22,12 @@ Effort = Annotated[
 
 @app.command(epilog=format_epilog("app audit jar.py:Jar", LOCAL_EXITS))
 def audit(source: ClassSpec, *, seed: Seed = 1, effort: Effort = 1, as_json: Json = False) -> None:
-    """Search for broken promises of an app.
+    """Search for broken invariants of an app.
 
-    The audit searches for transactions that break a promise: first with all rules, then with one
-    rule removed at a time. Each method with @grail.invariant is a promise, and a few more promises
-    apply to every app. No network is needed. Exit code 1: a promise is broken, or a rule can be
-    removed without breaking a promise.
+    The audit searches for transactions that break an invariant: first with all rules, then with one
+    rule removed at a time. It checks each method with @grail.invariant, and a few built-in
+    invariants. No network is needed. Exit code 1: an invariant is broken, or a rule can be removed
+    without breaking one.
     """
     with redirect_prints_to_stderr():
         report = load_app_class(source).audit(seed=seed, effort=effort)

@@ -25,8 +25,8 @@ def tx_status(txid: TxidArgument, *, network: Network = None, as_json: Json = Fa
     Besides confirmed and waiting, there are four states. Dropped: the node no longer has it, and it
     is sent again. Overtaken: an unconfirmed transaction spends one of its coins. Lost: a confirmed
     transaction spends one of its coins. Replaced: the same payment was sent with another fee, or
-    repeated. A lost transaction shows "never" only when its rival is final. The exit code is 0 for
-    each state.
+    repeated. A lost transaction shows "never" only when the conflicting one is final. The exit code
+    is 0 for each state.
     """
     with open_network(network) as net:
         try:

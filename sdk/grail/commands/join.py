@@ -64,7 +64,11 @@ def page(
     port: Annotated[
         int,
         typer.Option(
-            "--port", min=0, max=65_535, metavar="PORT", help="The page's port; 0 takes a free one."
+            "--port",
+            min=0,
+            max=65_535,
+            metavar="PORT",
+            help="The web UI's port; 0 takes a free one.",
         ),
     ] = 0,
     browser: Annotated[bool, typer.Option(help="Open it in the browser.")] = True,
@@ -77,7 +81,7 @@ def page(
 ) -> None:
     """Show a network and your wallets on a page in the browser, until Ctrl-C.
 
-    Only this machine can reach the page. Use the whole printed address: it contains a secret token.
+    Only this machine can reach the web UI. Use the whole printed address: it has a secret token.
     """
     from grail.page.views import ACTIONS, VIEWS
     from grail.web.server import Page

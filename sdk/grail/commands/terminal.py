@@ -39,7 +39,7 @@ EXIT_CODE_MEANINGS: Mapping[int, str] = {
     1: "failed",
     2: "wrong input",
     3: "refused",
-    4: "out of reach",
+    4: "unreachable",
     EXIT_INTERRUPTED: "stopped",
 }
 """The meaning of each exit code, for the help."""
@@ -96,7 +96,7 @@ def make_output_error(error: OSError) -> Unavailable:
     return Unavailable(
         f"done, txid {txids}; but {message}",
         hint=f"it is paid. {open_payments.SAFE_TO_REPEAT_HINT}. To see its state, run: "
-        f"grail fate {paid_txids[-1]}",
+        f"grail tx-status {paid_txids[-1]}",
     )
 
 

@@ -249,7 +249,7 @@ def _parse_price_column(table: PriceTable, index: int) -> tuple[dict[int, float]
             raise InvalidInput(
                 f"{table.locate_row(row)}: got {as_given(column[row], 40)}, "
                 "expected a price above 0",
-                hint="write all prices in one way, such as 1234.5",
+                hint="write all prices in one format, such as 1234.5",
             )
         if value:  # data sites write 0 for the days before the first trade
             prices[row] = value

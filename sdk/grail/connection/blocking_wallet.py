@@ -75,7 +75,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
     def note(self, app: DeployedApp | typed.Deployed, number: int) -> Note:
         """This wallet's secret note number 0, 1, .. in an app (docs/privacy.md).
 
-        A note is derived from the wallet's key, so nothing is saved: the seed words restore it.
+        A note is derived from the wallet's key, so nothing is saved: the mnemonic restores it.
 
         Example:
             note = alice.note(shop, 0)
@@ -225,7 +225,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
 
         - `at_least`: the minimum of the sum, by token. A negative number limits what is paid.
         - `slippage`: how much worse than its previews the sum may get if others are faster, in
-          hundredths of a percent. By default it is 50, for the tokens that `at_least` leaves out.
+          basis points. By default it is 50, for the tokens that `at_least` leaves out.
 
         The other arguments are those of `use`.
 

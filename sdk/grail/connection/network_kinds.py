@@ -167,7 +167,7 @@ class NetworkControl(StaysHere):
     def trace(self, which: object = None) -> Trace:
         """Show what a call did: its lines, fields, entries of maps, payments and events.
 
-        `which` is a receipt, a txid, a preview, or the `Unsatisfied` of a refusal. By default, it
+        `which` is a receipt, a txid, a preview, or the `Unsatisfied` of a rejection. By default, it
         is the last transaction. The lines need the app's class, and this connection must have made
         the call. Raises `InvalidInput` if no app has acted.
 

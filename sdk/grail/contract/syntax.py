@@ -117,7 +117,7 @@ _UNSUPPORTED_MODULES = {
     "bisect": "count the items instead: sum(limit <= n for limit in LIMITS)",
     "heapq": "use min, max or sorted",
     "statistics": "compute it with sum, sorted and //",
-    **dict.fromkeys(("decimal", "fractions"), "compute with whole numbers: amount * 3 // 100"),
+    **dict.fromkeys(("decimal", "fractions"), "compute with integers: amount * 3 // 100"),
 }
 """Standard modules that only compute too, but are refused; each with what to write instead."""
 

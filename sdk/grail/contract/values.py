@@ -349,7 +349,7 @@ class Number(Immutable):
     def __float__(self) -> NoReturn:
         misused(
             "float() does not work on an app's numbers",
-            powers.suggest_isqrt() or "compute with whole numbers: amount * 3 // 100",
+            powers.suggest_isqrt() or "compute with integers: amount * 3 // 100",
         )
 
     def __round__(self, *_: object) -> NoReturn:
@@ -645,7 +645,7 @@ def as_number(value: object) -> Number:
     if isinstance(value, Number):
         return value
     if isinstance(value, float):
-        misused(f"{value} is a float", "compute with whole numbers: amount * 3 // 100 is 3 %")
+        misused(f"{value} is a float", "compute with integers: amount * 3 // 100 is 3 %")
     if ismethod(value) and (name := value.__name__):
         misused(f"{name} is a method, expected a number", f"call it: self.{name}(...)")
     if not isinstance(value, int) or isinstance(value, bool):

@@ -16,7 +16,7 @@ def _depths(depth: Callable[[int, int], object]) -> Iterator[Tried]:
         payment = alice.pay(1_000, bob)
         for blocks in (1, 1, 4, 10):
             tip_height = net.mine(blocks)
-            expected = net.fate(payment).depth
+            expected = net.tx_status(payment).depth
             answer = depth(tip_height - expected + 1, tip_height)
             label = (
                 f"the payment is in block {tip_height - expected + 1}, the newest is {tip_height}"
@@ -49,7 +49,7 @@ def _vanished(net: LocalConnection, payment: Receipt) -> Iterator[Tried]:
         yield Tried("Bob has seen the payment in a block", problem)
         return
     yield Tried("Bob has seen the payment in a block")
-    confirmations = net.fate(payment).depth
+    confirmations = net.tx_status(payment).depth
     yield Tried(
         "and now the payment is in no block",
         f"it is {confirmations} blocks deep" if confirmations else "",

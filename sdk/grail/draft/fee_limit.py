@@ -44,7 +44,7 @@ class FeeLimit:
             raise InvalidInput(
                 f"the fee is {amount(fee)}{purpose} ({fee / vsize:.0f} sat/vB), expected at most "
                 f"{max_fee:,}",
-                hint=f"wait until blocks have room, or allow it: fee_limit={fee}, or --fee-limit",
+                hint=f"wait for lower fee rates, or allow it: fee_limit={fee}, or --fee-limit",
             )
 
     def allows(self, fee: int, vsize: int) -> bool:
@@ -63,12 +63,12 @@ def check_worth(what: str, sats: int, fee: int, most: int | None) -> None:
     """
     if fee >= sats:
         raise InvalidInput(
-            f"{what} of {amount(sats)} would cost {amount(fee)}", hint="wait until blocks have room"
+            f"{what} of {amount(sats)} would cost {amount(fee)}", hint="wait for lower fee rates"
         )
     if most is None and 2 * fee > sats:
         raise InvalidInput(
             f"{what} of {amount(sats)} would cost {amount(fee)}",
-            hint=f"wait until blocks have room, or allow it: fee_limit={fee}, or --fee-limit",
+            hint=f"wait for lower fee rates, or allow it: fee_limit={fee}, or --fee-limit",
         )
 
 

@@ -81,14 +81,14 @@ def render_view_forms(api_app: App, coins: Sequence[Coin]) -> Iterator[Html]:
         path = _build_app_path(api_app.id, "ask", method.name)
         needs_wallet = any(parameter.kind == "note" for parameter in method.parameters)
         form_html = render_form(
-            f"ask-{method.name}", path, "Ask", *fields, answer="answer", sends_wallet=needs_wallet
+            f"ask-{method.name}", path, "Call", *fields, answer="answer", sends_wallet=needs_wallet
         )
         forms.append(
             _render_collapsible_form(method, form_html, is_open=len(api_app.questions) <= 1)
         )
     if forms:
-        notice = tag("p", "Asking costs nothing, and changes nothing.", class_="soft")
-        yield section("questions", notice, *forms, title="Questions")
+        notice = tag("p", "A call costs nothing, and changes nothing.", class_="soft")
+        yield section("questions", notice, *forms, title="View methods")
 
 
 def render_swap_form(pool: str, token_names: tuple[str, ...]) -> Html:

@@ -105,7 +105,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
     if ledger.is_skipped(txid) and (depth := await ledger.fetch_confirmations(txid)):
         raise InvalidInput(
             f"transaction {txid} has {depth:,} confirmations, but this page does not show it",
-            hint="the page skips strangers' plain payments, and blocks from before the network",
+            hint="the web UI skips third parties' plain payments, and blocks before the network",
         )
     if tx is None:
         raise InvalidInput(

@@ -193,7 +193,7 @@ def _render_coins_and_history(request: PageRequest, script: bytes) -> Iterator[H
     empty_text = "None now."
     if not request.session.ledger.is_watched(script):
         empty_text = "None with tokens."
-        notice = "This address may have more: the page skips strangers' plain payments in blocks."
+        notice = "This address may have more: the web UI skips third parties' plain payments."
         yield section("skipped", tag("p", notice))
     yield render_coin_table(request.session, coins, "Coins", empty_text)
     txs = (

@@ -50,7 +50,7 @@ INCREMENT = 1
 """A replacement pays at least this many sat/vB more than the replaced transaction (BIP 125)."""
 
 SPEND_GUARDED_OUTPUT_HINT = (
-    "spend its guarded output first, by a use of the same app or a peg-out. Then this call raises "
+    "spend its guarded output first, by a call of the same app or a peg-out. Then this call raises "
     "the fee of both transactions"
 )
 

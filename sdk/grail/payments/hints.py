@@ -140,7 +140,7 @@ def notify_of_dropped_conflicts(session: SendContext, script: bytes, assembled: 
                 f"the node has dropped an earlier {dropped.what}, {dropped.txid}, and does not "
                 "take it again. The present call spends its coins, "
                 "so only one of the two can confirm. "
-                'Repeat the earlier call if net.fate(receipt) then says "lost"',
+                'Repeat the earlier call if net.tx_status(receipt) then says "lost"',
                 progress.print_status_line,
             )
 
@@ -171,7 +171,7 @@ def make_duplicate_tx_error(duplicate: Txid, *, pending: bool) -> Unavailable:
         "Finish the earlier call by wallet.retry(), or `grail retry`, or cancel it by "
         "wallet.give_up(), or `grail give-up`"
         if pending
-        else f"The node dropped the earlier one: `grail fate {duplicate}` says why. Wait until the "
+        else f"The node dropped the earlier one: see `grail tx-status {duplicate}`. Wait until the "
         "node has it again"
     )
     return Unavailable(
@@ -233,7 +233,7 @@ def format_reserved_coins_hint(session: SendContext, script: bytes) -> str:
             return (
                 f"{amount(reserved_sats)} are reserved for {dropped.what} {dropped.tx.txid}, which "
                 f"the node dropped: raise its fee by wallet.raise_fee({str(dropped.tx.txid)!r}, "
-                f"{session.rate}), or `grail raise-fee`, or wait until blocks have room"
+                f"{session.rate}), or `grail raise-fee`, or wait for lower fee rates"
             )
     outbox = session.outbox
     ledger = session.ledger

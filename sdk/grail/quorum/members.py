@@ -127,7 +127,7 @@ class Survey:
                 expected=f"at least {self.roster.quorum}",
                 hint=FALSE_INVITE_HINT
                 if rule == "CharterDiffers"
-                else "do not use this network until its operators have mended this",
+                else "do not use this network until its operators have fixed this",
             )
         if not any(member.card for member in self.members):
             raise FoundingInvalid(

@@ -63,7 +63,7 @@ class Simulation(MarketViews, Renderable):
     another copy. A pickle leaves out real notes and secrets, so it cannot replay their calls.
 
     A deploy takes the class as it is at that moment. It runs the compiler briefly, and gives a
-    `DeployWarning` for a fault that it finds; `check` compiles the classes completely.
+    `DeployWarning` for a bug that it finds; `check` compiles the classes completely.
 
     A receipt shows the names that tokens have when you first read it. A refusal's first line may
     name fewer values than on a chain. If all that follows a branch refuses, it names the refusing
@@ -340,7 +340,7 @@ class Simulation(MarketViews, Renderable):
     def check(self) -> Checked:
         """Compile the apps. Raises `InvalidInput` with each app and line that cannot be deployed.
 
-        The fault of an app that a newer one has replaced only stands in its row.
+        A bug in an app that a newer one has replaced is only shown in its row.
 
         Example:
             sim.check().unreached

@@ -38,7 +38,7 @@ READ_METHODS = ("GET", "HEAD")
 
 WRONG_TOKEN_MESSAGE = (
     "This address is incomplete, or its page was closed.\n"  # noqa: S105 -- not a secret
-    "Open the page again: `grail page` in a shell, or net.page() in Python.\n"
+    "Open the web UI again: `grail page` in a shell, or net.page() in Python.\n"
 )
 
 OTHER_HOST = "This host name is not served here. Use localhost in the page's address.\n"

@@ -131,7 +131,7 @@ function unanswered(form) {
 const ANSWERS = {
   receipt,
   theft,
-  answer: (said) => [headline(`Answer: ${said.text}`)],
+  answer: (said) => [headline(`Result: ${said.text}`)],
   wallet: (said) => [element("a", { href: `wallets/${encodeURIComponent(said.name)}` }, `Open the wallet ${said.name}`)],
   nothing: () => [],
 };

@@ -17,6 +17,7 @@ _REWRITES = (
     (rf"[\w.]+{_CALL},? or (`grail [^`]*`)", r"\1"),
     (rf": \w+\.\w+{_CALL}(?=\. |; |$)", ""),  # an example of the words before it
     (r"(?:\bonce=KEY or --once KEY)", "an Idempotency-Key"),
+    (r"\bmin_out\b", "least"),  # its name in the API's requests
     (r"\b(slippage|least|fee_rate)=(\d+)(,? or --[\w-]+( \d+)?)?", r'"\1": \2'),
     (r"\b(slippage|least|fee_rate)=,? or --[\w-]+", r'"\1"'),
     (r'"least": (\d+)', r'"least": "\1"'),

@@ -25,7 +25,7 @@ HEIGHT = 640
 
 UNREACHABLE = (
     "If the frame is empty, your browser cannot reach the machine that runs this notebook. Install "
-    "grail-pro where Jupyter's server runs, and restart the server: it then shows the page through "
+    "grail-pro where Jupyter's server runs, and restart the server: it then shows the web UI on "
     "its own port."
 )
 

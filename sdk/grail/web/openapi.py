@@ -13,7 +13,7 @@ from grail.payments.operation import MAX_KEY_LENGTH
 from grail.web.api import IDEMPOTENCY_HEADER, MOST_SENT, Endpoint, Problem, Stream
 
 API_DESCRIPTION = (
-    "Reads and uses the wallets and apps of one Grail network. The page's address contains the "
+    "Reads and uses the wallets and apps of one Grail network. The web UI's address contains the "
     "access token. All amounts are decimal strings in the smallest unit."
 )
 

@@ -212,9 +212,7 @@ class Field(Provable):
         return self * other
 
     def __truediv__(self, other: Field | int) -> NoReturn:
-        raise self._make_misuse_error(
-            "`/`", "use divide() for whole numbers, or multiply by inverse()"
-        )
+        raise self._make_misuse_error("`/`", "use divide() for integers, or multiply by inverse()")
 
     __rtruediv__ = __floordiv__ = __rfloordiv__ = __mod__ = __rmod__ = __truediv__
 

@@ -62,7 +62,7 @@ def test_words_of_no_wallet_make_none(net: LocalConnection) -> None:
 
 
 def test_a_new_wallet_is_told_of_its_words_once() -> None:
-    told_of = "grail wallet words --wallet carol"
+    told_of = "grail wallet mnemonic --wallet carol"
     assert told_of in shell("address", "--wallet", "carol").stderr
     assert shell("address", "--wallet", "carol").stderr == ""
 

@@ -231,7 +231,7 @@ def refuses_everybody(self: Any, tx: Any, x: U64) -> None:  # here
         (method_without_brackets, "holds is a method, expected a number", "self.holds(...)"),
         (int_of_a_number, "range\\(\\), an index or int\\(\\)", "where()"),
         (slice_of_a_list, "range\\(\\), an index or int\\(\\)", "where()"),
-        (float_of_a_number, "float\\(\\)", "whole numbers"),
+        (float_of_a_number, "float\\(\\)", "integers"),
         (misspelt_field, "App.aa is not a field", "oracle, a"),
         (another_token, "App.coin is fixed when its coin is made", "in a guarded coin"),
         (what_the_sdk_keeps, "App.shares is maintained by the SDK", "field of your own"),

@@ -115,7 +115,7 @@ def test_from_faucet_to_peg_out_by_clicks(new_tab):
         )
         press(send(tab, "use-pledge", "Preview", amount="700"), "Send as carol")
         expect(tab.locator("#uses")).to_contain_text("carol")
-        expect(send(tab, "ask-missing", "Ask")).to_contain_text("4,300")
+        expect(send(tab, "ask-missing", "Call")).to_contain_text("4,300")
         follow(tab, "Apps", "POOL")
         tab.get_by_text("A theft", exact=True).click()
         expect(send(tab, "steal", "Try to steal").locator(".refused")).to_contain_text(

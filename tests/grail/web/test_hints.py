@@ -20,7 +20,7 @@ from grail.web.hints import rewrite_hint_for_api
         ("on a devnet: net.mine(5), or `grail devnet mine 5`", "on a devnet: mine 5 blocks"),
         ("wait, or allow it: fee_limit=7, or --fee-limit", "wait"),
         ("again; or allow slippage=70 or --slippage 70", 'again; or allow "slippage": 70'),
-        ("accept it with least=5, or --least", 'accept it with "least": "5"'),
+        ("accept it with min_out=5, or --min-out", 'accept it with "least": "5"'),
         ("use wallet.recover(deposit), or `grail recover`", "use `grail recover`"),
         ("pay to it: alice.pay(1, address). Then it works", "pay to it. Then it works"),
         ("paste what Python prints for dict(secret)", "paste what Python prints for dict(secret)"),

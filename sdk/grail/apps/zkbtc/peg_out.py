@@ -89,7 +89,7 @@ def draft_peg_out(
             raise InvalidInput(
                 f"burning {amount(burn, 'zkBTC')} pays {amount(payout)}, expected at least "
                 f"{least:,} after the fee",
-                hint="burn more at once, or wait until blocks have room",
+                hint="burn more at once, or wait for lower fee rates",
             )
         draft.pay(pay_to, payout)
         draft.act(Act(context.zkbtc, app, SETTLE))

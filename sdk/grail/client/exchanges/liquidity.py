@@ -89,7 +89,7 @@ def _check_min_out(amount_out: int, min_out: int | None, token: str, *, should_w
             f"but you accept no less than {min_out:,}",
             amount_out,
             min_out,
-            "give a smaller `least`, or wait for a better price",
+            "give a smaller `min_out`, or wait for a better price",
         )
     if should_warn and min_out is not None:
         check_limit(min_out, amount_out, token)

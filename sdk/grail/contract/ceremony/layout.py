@@ -30,7 +30,7 @@ MAX_MANIFEST = 1 << 20
 MAX_FILE = 5 << 30
 """Maximum number of bytes in any other file. Powers of tau for the largest circuit fit."""
 
-RETRY_HINT = "ask the last contributor for the folder as he got it, and go on from that one"
+RETRY_HINT = "ask the last contributor for the folder as they got it, and go on from that one"
 """The hint for a folder that does not verify."""
 
 

@@ -31,9 +31,7 @@ MERGE_CONSTRAINTS = 1_000_000
 SHOWN_LINES = 3
 """Most lines that the error names. It leaves out those below a hundredth of the first."""
 
-_HINT = (
-    "do less in one action, and hash fewer values; give maps less room, as in Map(capacity=4_000)"
-)
+_HINT = "do less in one action, and hash fewer values; use smaller maps, as in Map(capacity=4_000)"
 
 _CLAIM_ITEMS = 4
 """The least number of CBOR items that a statement takes in a description."""

@@ -212,7 +212,7 @@ def make_no_trace_error(subject: str) -> InvalidInput:
     """Return the error for something that has no trace."""
     return InvalidInput(
         f"{subject} has no call of an app that this program could trace",
-        hint="give the receipt of an action, its preview, or the error of its refusal",
+        hint="give the receipt of an action, its preview, or the error that rejected it",
     )
 
 

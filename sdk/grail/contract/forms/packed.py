@@ -356,7 +356,7 @@ def _build_packed_class(record: Any, parts: tuple[tuple[str, Any], ...]) -> type
     if not 0 < abi.pieces <= MAX_WORDS:
         raise InvalidInput(
             f"a {abi.written} takes {abi.pieces} words, expected 1 to {MAX_WORDS}",
-            hint="a number, a bool or an enum takes one word; an owner, a text or a hash two",
+            hint="a number, a bool or an enum takes one word; an owner, a string or a hash two",
         )
     options = getattr(record, "__dataclass_params__", None)
     is_mutable = options is not None and not options.frozen

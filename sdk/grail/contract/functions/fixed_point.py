@@ -56,7 +56,7 @@ def _apply_fixed_point(
     for argument in arguments:
         if isinstance(argument, float):
             misused(
-                f"{argument} is a float", "give a whole number, with 18 decimals: 0.5 is 5 * 10**17"
+                f"{argument} is a float", "give an integer, with 18 decimals: 0.5 is 5 * 10**17"
             )
     is_plain = current_plain_call.get() is not None
     operands = [

@@ -26,7 +26,7 @@ def sha256(*parts: Any) -> Any:
         if not isinstance(part, SupportsBytes):
             misused(
                 "grail.sha256 got a value that is neither a Bytes32 nor bytes",
-                "for numbers, texts and owners, use grail.hash(..)",
+                "for numbers, strings and owners, use grail.hash(..)",
             )
     is_plain = current_plain_call.get() is not None
     if not is_plain and branch_decider.get(None) is None:

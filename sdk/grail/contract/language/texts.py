@@ -93,7 +93,7 @@ def text_number(text: str, most: int = MAX_TEXT) -> int:
     if len(raw) > most or "\0" in text:
         raise InvalidInput(
             f"got a text of {len(raw)} bytes: {text!r:.40}",
-            hint=f"use at most {most} bytes and no NUL; an app takes longer texts if it declares "
+            hint=f"use at most {most} bytes and no NUL; an app takes longer strings if it declares "
             "them as Annotated[str, grail.MaxBytes(100)]",
         )
     return int.from_bytes(raw, "big")

@@ -205,6 +205,6 @@ def _to_hash_element(part: Any) -> Field | int:
     if not isinstance(part, int) or not -BIAS <= part < 1 << ID_BITS:
         misused(
             f"grail.hash got {described(part)}, which it cannot hash",
-            "give whole numbers, bools, texts, owners, notes or hashes, one by one",
+            "give integers, bools, strings, owners, notes or hashes, one by one",
         )
     return int(part)

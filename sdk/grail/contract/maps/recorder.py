@@ -222,7 +222,7 @@ def reject_event_value(name: str, value: object) -> NoReturn:
     """Raise `InvalidInput` for a value of a type that no event can have."""
     misused(
         f"the event's value {name} is a {type(value).__name__}",
-        "emit numbers, bools, texts, owners, tokens and hashes; of a note only grail.hash(..)",
+        "emit numbers, bools, strings, owners, tokens and hashes; of a note only grail.hash(..)",
     )
 
 
@@ -286,7 +286,7 @@ def build_journal(
             f"({parts}), but the pool has room for {MAX_FIELDS_V3 - other_fields - 1} words in "
             f"{MAX_ENTRIES}",
             hint="write and emit less in one action; shorten a list with Annotated[list[..], "
-            "grail.Length(1, 4)]. A number or a bool takes one word; an owner, a text, a hash or a "
-            "Bytes32 takes two",
+            "grail.Length(1, 4)]. A number or a bool takes one word; an owner, a string, a hash or "
+            "a Bytes32 takes two",
         )
     return Journal(tuple(maps), events, max((len(run.words) for _, run in runs), default=0))

@@ -428,7 +428,7 @@ class Hooks:
             if symbolic_rounds > MAX_ROUNDS or is_idle:
                 misused(
                     f"this loop may take more than {MAX_ROUNDS} rounds, or never end",
-                    "write `for _ in range(32):` with the most rounds that it needs, and `break`",
+                    "write `for _ in range(32):` with its maximum iteration count, and `break`",
                 )
             branch(condition, identity, partial(flow.jump, end_label))
             yield

@@ -106,7 +106,7 @@ def call_app_function(
         raise InvalidInput(
             f"{location.place(*location.raised_at(error))}: this recursion is too deep, or only "
             "the app's numbers end it",
-            hint="write `for _ in range(32):` with the most rounds that it needs, and `break`",
+            hint="write `for _ in range(32):` with its maximum iteration count, and `break`",
         ) from None
     except Exception as error:
         if convert_to_traced_rejection(error) is not None:

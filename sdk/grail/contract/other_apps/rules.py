@@ -205,7 +205,7 @@ def reject_use_during_read(feature: str) -> NoReturn:
     """Raise `InvalidInput` if the code that runs for a read uses the sender, a coin or an app."""
     misused(
         f"another app reads this one, and a read cannot use {feature}",
-        "read a field, or ask a question that uses only the pool and the height",
+        "read a field, or call a view method that uses only the app's state and the height",
     )
 
 

@@ -43,7 +43,7 @@ _HINTS_BY_MESSAGE = {
     "tx.open(": "write tx.open(coin, {token: amount})",
     "'Hash'": "a hash can be compared, stored and hashed, but it is no number",
     "'Bytes32'": "a Bytes32 can be compared, stored and hashed, but it is no number",
-    "'str'": "a text can be compared, stored and hashed, and len(text) counts its characters",
+    "'str'": "a string can be compared, stored and hashed, and len(text) counts its characters",
     "'app'": "an app as a value has only its `token` and the actions of its interfaces: let an "
     "action return what you need, or name the app in a field that is fixed at the deploy",
     "'bool'": "for a number, write where(condition, 1, 0)",

@@ -259,7 +259,7 @@ def _format_preview_rows(
 
 
 async def use(call: ApiCall, body: Use) -> Receipt:
-    """Carry out an action of an app."""
+    """Call an action of an app."""
     wallet = open_local_wallet(call.session, body.wallet)
     app, name, arguments = await _parse_action_request(call, body)
     saved_preview = _SavedPreview()

@@ -57,7 +57,7 @@ class Listed(Struct):
 
 
 class Method(Struct):
-    """An action or a question of an app."""
+    """An action or a view method of an app."""
 
     name: str
     about: str
@@ -162,14 +162,14 @@ class NewestEvents(Newest):
 
 
 class Question(Input):
-    """The arguments of a question, by name. Only a question that takes a note needs a wallet."""
+    """The arguments of a view method, by name. Only one that takes a note needs a wallet."""
 
     arguments: dict[str, Any] = {}  # noqa: RUF012 -- msgspec copies it
     wallet: WalletName | None = None
 
 
 class Answer(Struct):
-    """The answer to a question, and the same in words."""
+    """The result of a view method, also formatted as `text`."""
 
     answer: Value
     text: str
@@ -269,7 +269,7 @@ async def list_apps(call: ApiCall) -> list[Listed]:
 
 
 async def get_app(call: ApiCall) -> App:
-    """An app's actions and questions, with their parameters."""
+    """An app's actions and view methods (`questions`), with their parameters."""
     return to_api_app(await open_requested_app(call))
 
 
@@ -361,7 +361,7 @@ async def get_history(call: ApiCall, query: Newest) -> list[Step]:
 
 
 async def ask(call: ApiCall, body: Question) -> Answer:
-    """Ask an app a question. Nothing is sent or changed."""
+    """Call a view method. Nothing is sent or changed."""
     app = await open_requested_app(call)
     name = call.path_params["question"]
     view_names = [method.name for method in to_api_app(app).questions]

@@ -24,7 +24,7 @@ from grail.page.api.values import Value, parse_decimal
 
 
 class Parameter(Struct):
-    """A parameter of an action or a question.
+    """A parameter of an action or a view method.
 
     A `coin` is given by its serial number, an `escrow` by its outpoint, and an `owner` by a name
     or an address. An `object`, such as a signed price, has a decimal string for each part.

@@ -39,7 +39,7 @@ class SolverAnswer(NamedTuple):
 @cache
 def find_z3() -> Path:
     """Return the path of z3. Raises `Unavailable`."""
-    browser.reject_in_browser("grail.verify", "search for faults with the class's audit()")
+    browser.reject_in_browser("grail.verify", "search for bugs with the class's audit()")
     try:
         files = metadata.files("z3-solver") or []
     except metadata.PackageNotFoundError:

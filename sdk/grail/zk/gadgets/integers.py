@@ -151,7 +151,7 @@ class UInt(Provable):
         return divide(self, other)
 
     def __truediv__(self, other: object) -> UInt:
-        raise self._make_misuse_error("`/`", "use //, % or divide() for whole numbers")
+        raise self._make_misuse_error("`/`", "use //, % or divide() for integers")
 
     __rtruediv__ = __truediv__
 

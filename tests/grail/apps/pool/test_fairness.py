@@ -59,7 +59,7 @@ def test_a_part_of_a_pool_that_pays_none_of_a_token_is_not_given_back() -> None:
         check_removal(state, quote_remove(state, 9_900), NAMES)
     assert no.value.rule == "PriceUnfair", "no newer state of the pool is the cause"
     assert "a unit of EUR takes 10,000 shares" in str(no.value.hint)
-    assert "least=(99000000, 0)" in str(no.value.hint), "the call takes it as it stands"
+    assert "min_out=(99000000, 0)" in str(no.value.hint), "the call takes it as it stands"
     check_removal(state, quote_remove(state, 10_000), NAMES)
 
 
@@ -125,9 +125,9 @@ def test_a_pool_that_all_have_left_is_filled_without_a_loss(w: SimpleNamespace) 
     with pytest.raises(Refused, match="this pool is almost empty") as refusal:
         w.bob.add_liquidity("POOL", 10**9, 10**9)
     assert refusal.value.rule == "PriceUnfair"
-    hint = re.search(r"swap (\d+) (\w+) with least=(\d+), then add", str(refusal.value.hint))
+    hint = re.search(r"swap (\d+) (\w+) with min_out=(\d+), then add", str(refusal.value.hint))
     assert hint
-    w.bob.swap("POOL", hint[2], int(hint[1]), least=int(hint[3]))
+    w.bob.swap("POOL", hint[2], int(hint[1]), min_out=int(hint[3]))
     w.net.mine()
     added = w.bob.add_liquidity("POOL", 10**9, 10**9)
     w.net.mine()
