@@ -60,7 +60,6 @@ from grail_devnet.image.changed import copied
 from grail_devnet.image.launch import removed
 from grail_devnet.image.measure import measure
 from grail_devnet.network import clusters, miner, partitions, reverting, saved_states, status
-from grail_devnet.network.ending import detach_from_network, shut_down_network
 from grail_devnet.network.equivocator import Equivocated, equivocate
 from grail_devnet.network.impostor import CHANGED, TurnedAway, attempt
 from grail_devnet.network.launcher import believe, disbelieve, policy
@@ -80,6 +79,7 @@ from grail_devnet.network.state import (
 )
 from grail_devnet.network.state_lock import hold_state_lock
 from grail_devnet.network.status import Status
+from grail_devnet.network.teardown import detach_from_network, shut_down_network
 from grail_devnet.network.upgrade import Upgrade, installed
 from grail_devnet.network.users_node import UsersNode, check_outside_folder, reject_if_users_node
 

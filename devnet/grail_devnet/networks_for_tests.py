@@ -10,8 +10,8 @@ from grail.apps.shipped import shipped
 from grail.calls.sync_calls import Portal
 from grail.connection.connection import Connection
 from grail.payments.session import Session
-from grail.simulation.lacking import raise_needs_chain
 from grail.simulation.network import simulate
+from grail.simulation.unsupported_features import raise_needs_chain
 from grail.storage.private_files import read_private
 from grail.storage.store import FAUCET, MemoryStore
 from grail_devnet.connection import DevnetConnection

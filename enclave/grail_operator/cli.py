@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Annotated, TypeVar
 
 import typer
 
+from grail.commands.command_groups import make_help_group_class
 from grail.commands.shared_options import FeeRate, format_epilog, print_result
 from grail.commands.terminal import READ_EXITS, SIGNING_EXITS, Json, emit, print_note
-from grail.commands.verb_groups import make_help_group_class
 from grail.errors import InvalidInput, Unavailable
 
 if TYPE_CHECKING:
@@ -80,9 +80,9 @@ def _open_operator_folder(home: Path | None) -> OperatorFolder:
 
 def _read_cards(paths: list[Path] | None) -> list[Card]:
     from grail.protocol.founding.card import Card
-    from grail_operator import texts
+    from grail_operator import document_files
 
-    return [texts.read_document(Card, path) for path in paths or ()]
+    return [document_files.read_document(Card, path) for path in paths or ()]
 
 
 @verbs.command(
@@ -121,12 +121,12 @@ def init(
     Save the card in a file: add `> ann.card`. Run it again to change the URL or the node. The
     operator keeps its keys.
     """
-    from grail_operator import setting_up, wallet
+    from grail_operator import initialization, wallet
     from grail_operator.folder import OperatorFolder
 
     folder = OperatorFolder.from_path(home)
-    options = setting_up.InitOptions(name, url, node, cookie, listen, build, zone or ())
-    card, chain = _run_coroutine(setting_up.init_operator(folder, options))
+    options = initialization.InitOptions(name, url, node, cookie, listen, build, zone or ())
+    card, chain = _run_coroutine(initialization.init_operator(folder, options))
     account = None if chain is None else wallet.load_or_create_account(folder, chain)
     summary = {"card": card.text(), "fingerprint": card.fingerprint, "home": str(folder.path)}
     emit(summary | {"wallet": account and account.address}, as_json=as_json, text=card.text())
@@ -215,32 +215,32 @@ def run(
     from grail.protocol.founding.charter import Charter, Invite
     from grail.protocol.founding.text import kind_of
     from grail_host.process import log_to_stderr
-    from grail_operator import chartering, running, texts
+    from grail_operator import chartering, document_files, runner
 
     folder = _open_operator_folder(home)
     document: Charter | Invite | None = None
     all_cards = _read_cards(cards)
     if network is not None:
-        text = texts.read_document_text(network)
+        text = document_files.read_document_text(network)
         if kind_of(text) == "invite":
-            document = texts.read_document(Invite, network, text)
+            document = document_files.read_document(Invite, network, text)
         elif kind_of(text) == "card" and folder.read_charter() is not None:
-            all_cards.append(texts.read_document(Card, network, text))
+            all_cards.append(document_files.read_document(Card, network, text))
         else:
-            document = texts.read_document(Charter, network, text)
+            document = document_files.read_document(Charter, network, text)
     inputs = chartering.FounderInputs(
         all_cards, keys, builds or (), trust_keys, sys.stderr.isatty(), trusts_ptau=trust_ptau
     )
-    options = running.RunOptions(document, inputs, settings, afresh)
+    options = runner.RunOptions(document, inputs, settings, afresh)
     if prepare:
         with folder.hold_lock():
             summary = chartering.CharterShown(
-                _run_coroutine(running.accept_charter(folder, options, print_note))
+                _run_coroutine(runner.accept_charter(folder, options, print_note))
             )
         emit(summary.as_dict(), as_json=as_json, text=f"{folder.path} is ready to run")
         return
     log_to_stderr()
-    running.run_operator(folder, options, print_note)
+    runner.run_operator(folder, options, print_note)
 
 
 @verbs.command(epilog=format_epilog("operator publish", SIGNING_EXITS))
@@ -313,7 +313,7 @@ def propose(
 ) -> None:
     """Print a proposal for the next roster. The newcomers and a quorum must then agree to it."""
     from grail_operator import changes
-    from grail_operator.setting_up import read_image_pcrs
+    from grail_operator.initialization import read_image_pcrs
 
     images = [read_image_pcrs(path) for path in add_build or ()]
     change = changes.RosterChange(
@@ -339,9 +339,9 @@ def agree(
 ) -> None:
     """Agree to a proposal, in place of any earlier one. Give the newcomers' cards with it."""
     from grail.protocol.founding.proposal import Proposal
-    from grail_operator import changes, texts
+    from grail_operator import changes, document_files
 
-    summary = changes.ProposalShown(texts.read_document(Proposal, proposal))
+    summary = changes.ProposalShown(document_files.read_document(Proposal, proposal))
     if show_only:
         print_result(summary, as_json=as_json)
         return

@@ -45,7 +45,7 @@ from grail.storage.private_files import (
     write_private,
 )
 from grail_host.runtime.settings import NodeSettings, Settings, read_settings
-from grail_operator import texts
+from grail_operator import document_files
 
 FORMAT: Final = 1
 LOCK_SECONDS: Final = 1.0
@@ -137,7 +137,7 @@ class OperatorFolder:
 
     def read_card(self) -> Card:
         """Return the operator's card."""
-        return texts.read_document(Card, self / "card")
+        return document_files.read_document(Card, self / "card")
 
     def read_charter(self) -> Charter | None:
         """Return the charter that the operator has accepted."""
@@ -158,7 +158,7 @@ class OperatorFolder:
 
     def _read_document(self, kind: type[D]) -> D | None:
         path = self / kind.KIND
-        return texts.read_document(kind, path) if path.exists() else None
+        return document_files.read_document(kind, path) if path.exists() else None
 
     def save_document(self, document: Document) -> None:
         """Store the card, the charter or the proposal. Raises `Unavailable`."""

@@ -2,7 +2,7 @@
 
 Pyodide has no threads, sockets, users or OpenSSL. `import grail` calls `adapt` there, which fills
 the gaps that can be filled. A feature that cannot work raises `Unavailable`; no check is skipped.
-The event loop for one thread is in `grail.calls.one_thread`.
+The event loop for one thread is in `grail.calls.in_place_loop`.
 """
 
 from __future__ import annotations

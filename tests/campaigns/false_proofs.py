@@ -32,7 +32,7 @@ from grail.contract.audit.simulation import Coin, Refusal, State
 from grail.contract.plain.refusal import AMOUNT_OVERFLOW
 from grail.contract.values import Condition, Number
 from grail.errors import InvalidInput, Unsatisfied
-from grail.verification import samples, stored, stories
+from grail.verification import counterexamples, samples, stored
 from grail.verification.induction import HEIGHT
 from grail.verification.paths import Unreadable
 from grail.verification.smt import solver
@@ -122,7 +122,7 @@ def mutants(sources, most, seed=1):
         chain, broken = proof.model.chain, set()
         own = [each for each in promises(app) if each.name in proof.invariants]
         for played in random_steps(chain, seed, games=8, turns=30):
-            step = stories.build_plain_step(chain, *played)
+            step = counterexamples.build_plain_step(chain, *played)
             broken |= {each.name for each in own if each.name not in broken and each.broken(step)}
         counts.update({"mutants": 1, "broken": bool(broken), "broken invariants": len(broken)})
         if broken:
@@ -203,7 +203,7 @@ def in_circuits(app):
         for example in _examples(way.path.facts) if way.step.tx else ():
             try:
                 state = state_of(proof, example)
-                deed = stories.concretize_call(way.step.tx, example, state.height)
+                deed = counterexamples.concretize_call(way.step.tx, example, state.height)
             except (InvalidInput, ValueError):
                 counts["no argument of a wallet"] += 1
                 continue

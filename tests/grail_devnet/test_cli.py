@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from grail_devnet.cli import running as cli
+from grail_devnet.cli import manager_access as cli
 
 
 def test_long_work_says_a_line_a_minute(

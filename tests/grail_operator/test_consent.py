@@ -10,10 +10,10 @@ from charter_world import OTHER_BUILD, card_of, charter_of, folder_of
 from grail.errors import DecodeError, FoundingInvalid, InvalidInput, TooNew
 from grail.protocol.attestation.root import AWS_ROOT
 from grail.protocol.founding.card import Card
-from grail_operator import consent, emulated, running, texts
+from grail_operator import consent, document_files, emulated, runner
 from grail_operator.chartering import FounderInputs
 from grail_operator.folder import OperatorFolder
-from grail_operator.setting_up import resolve_listen_address
+from grail_operator.initialization import resolve_listen_address
 
 ANN, BOB, CAT = CARDS = card_of("ann"), card_of("bob"), card_of("cat")
 
@@ -99,8 +99,8 @@ def test_Z9_a_founder_accepts_keys_that_others_can_forge_only_if_he_says_so(lack
 
 
 def prepare(folder, charter=None, cards=CARDS, **more):
-    start = running.RunOptions(charter, FounderInputs(cards), **more)
-    return anyio.run(running.accept_charter, folder, start, print)
+    start = runner.RunOptions(charter, FounderInputs(cards), **more)
+    return anyio.run(runner.accept_charter, folder, start, print)
 
 
 def test_a_charter_is_stored_only_after_its_checks_and_is_not_replaced_by_another(tmp_path):
@@ -127,14 +127,16 @@ def test_R21_a_charter_with_other_keys_for_the_token_is_refused(tmp_path):
 def test_a_card_is_read_as_any_shell_saves_it(tmp_path, encoding):
     (tmp_path / "card").write_text(f"{ANN.text()}\r\n", encoding)
     assert (
-        texts.read_document(Card, tmp_path / "card") == texts.read_document(Card, ANN.text()) == ANN
+        document_files.read_document(Card, tmp_path / "card")
+        == document_files.read_document(Card, ANN.text())
+        == ANN
     )
 
 
 def test_an_empty_file_from_a_failed_command_is_named(tmp_path):
     (tmp_path / "bob.card").touch()
     with pytest.raises(DecodeError, match=r"bob\.card"):
-        texts.read_document(Card, tmp_path / "bob.card")
+        document_files.read_document(Card, tmp_path / "bob.card")
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ from grail.protocol.roster.state import RosterState
 from grail.storage.private_files import private_folder
 from grail.wallet.account import Account
 from grail_host.runtime.certificate import generate_tls_identity
-from grail_operator import afresh, changes, emulated, running, setting_up, wallet
+from grail_operator import changes, emulated, initialization, runner, store_reset, wallet
 from grail_operator.board import Board, Known
 from grail_operator.chartering import CharterShown
 from grail_operator.folder import Report, Trouble
@@ -70,23 +70,23 @@ def proposal_of(charter):
 def test_afresh_is_refused_until_who_left_has_handed_over(charter):
     both, everybody = rosters(OLD, NEW), (*OLD, "eve")
     done = board_of(charter, everybody, 1, settled=1)
-    afresh.check_share_not_needed(done, both, 2)
+    store_reset.check_share_not_needed(done, both, 2)
     for board, final in ((board_of(charter, everybody, 1), 2), (done, 1)):
         with pytest.raises(InvalidInput):
-            afresh.check_share_not_needed(board, both, final)
+            store_reset.check_share_not_needed(board, both, final)
 
 
 def test_afresh_does_not_believe_a_node_that_is_behind(charter):
-    afresh.check_share_not_needed(board_of(charter, ["eve"], 0), rosters(OLD), 1)
+    store_reset.check_share_not_needed(board_of(charter, ["eve"], 0), rosters(OLD), 1)
     with pytest.raises(InvalidInput):
-        afresh.check_share_not_needed(board_of(charter, ["eve"], 1), rosters(OLD), 1)
+        store_reset.check_share_not_needed(board_of(charter, ["eve"], 1), rosters(OLD), 1)
 
 
 def test_afresh_leaves_the_store_of_an_operator_who_deleted_his_board(charter, tmp_path):
     folder = folder_of(tmp_path, "ann", charter)
     store = private_folder(folder / emulated.STATE_FOLDERS[0])
     with pytest.raises(InvalidInput):
-        anyio.run(lambda: afresh.reset_enclave_store(folder, NODE, keeps_charter=True))
+        anyio.run(lambda: store_reset.reset_enclave_store(folder, NODE, keeps_charter=True))
     assert store.exists()
 
 
@@ -96,10 +96,10 @@ def test_afresh_is_refused_while_a_roster_with_this_key_can_be_published(charter
     newcomer = board_of(charter, ("eve", *OLD), 0, agreed=proposal.proposed.digest)
     for board in (founder, replace(newcomer, proposal=proposal)):
         with pytest.raises(InvalidInput):
-            afresh.check_no_pending_seat(board)
+            store_reset.check_no_pending_seat(board)
     lost = notice_of(charter, card_of("cat"), enclave("an empty store"), 2)
     others = founder.state.others[0], lost
-    afresh.check_no_pending_seat(replace(founder, state=replace(founder.state, others=others)))
+    store_reset.check_no_pending_seat(replace(founder, state=replace(founder.state, others=others)))
 
 
 def test_a_stopped_operator_does_not_publish_what_he_last_heard(charter, tmp_path, monkeypatch):
@@ -114,17 +114,17 @@ def test_init_restores_a_lost_file_and_replaces_no_key_or_image(tmp_path, monkey
         return None, None
 
     images = [card_of("ann").build]  # a second image cannot be made
-    monkeypatch.setattr(setting_up, "_check_node_and_save_login", no_node)
+    monkeypatch.setattr(initialization, "_check_node_and_save_login", no_node)
     monkeypatch.setattr(emulated, "make_image", lambda _: images.pop())
     folder = folder_of(tmp_path, "ann")
     (folder / "card").unlink()
-    options = setting_up.InitOptions("ann", "https://ann.invalid", NODE[0], listen="9443")
-    card, _ = anyio.run(setting_up.init_operator, folder, options)
+    options = initialization.InitOptions("ann", "https://ann.invalid", NODE[0], listen="9443")
+    card, _ = anyio.run(initialization.init_operator, folder, options)
     folder.save_document(replace(charter_of(card, card_of("bob")), authority=b"emulated"))
     before = {path: path.read_bytes() for path in folder.path.iterdir()}
     (folder / lost).unlink()
     anyio.run(
-        setting_up.init_operator,
+        initialization.init_operator,
         folder,
         replace(options, listen=None) if lost == "card" else options,
     )
@@ -209,10 +209,10 @@ def test_a_certificate_that_is_not_the_cards_is_refused_until_init_takes_it(tmp_
         return None, None
 
     def init(**changes):
-        options = setting_up.InitOptions("ann", "https://ann.invalid", NODE[0])
-        return anyio.run(setting_up.init_operator, folder, replace(options, **changes))[0]
+        options = initialization.InitOptions("ann", "https://ann.invalid", NODE[0])
+        return anyio.run(initialization.init_operator, folder, replace(options, **changes))[0]
 
-    monkeypatch.setattr(setting_up, "_check_node_and_save_login", no_node)
+    monkeypatch.setattr(initialization, "_check_node_and_save_login", no_node)
     monkeypatch.setattr(emulated, "make_image", lambda _: card_of("ann").build)
     folder = folder_of(tmp_path, "ann")
     (folder / "card").unlink()
@@ -220,16 +220,16 @@ def test_a_certificate_that_is_not_the_cards_is_refused_until_init_takes_it(tmp_
         replace(charter_of(first := init(), card_of("bob")), authority=b"emulated")
     )
     used = SimpleNamespace(public=SimpleNamespace(key="tls.key", certificate=folder / "tls.pem"))
-    running.check_certificate(folder, used)
+    runner.check_certificate(folder, used)
     with pytest.raises(InvalidInput):
         init(url="https://moved.invalid")  # the founders know him by the charter's card
     (folder / "tls.pem").write_bytes(generate_tls_identity().certificate_pem)
-    for refused in (init, lambda: running.check_certificate(folder, used)):
+    for refused in (init, lambda: runner.check_certificate(folder, used)):
         with pytest.raises(InvalidInput):
             refused()
     Known(0).save(folder)  # the deploy
     renewed = init()
-    running.check_certificate(folder, used)
+    runner.check_certificate(folder, used)
     (folder / "tls.key").unlink()
     assert len({card.certificate for card in (first, renewed, init())}) == 3
     assert folder.read_card().key == first.key

@@ -23,7 +23,7 @@ import yaml
 from skips import lacks
 
 from grail_devnet.image.eif_writer import encode_eif
-from grail_operator import setting_up
+from grail_operator import initialization
 from grail_operator.folder import OperatorFolder
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -124,10 +124,10 @@ class Machine:
         for name in re.findall(r"^stand_(\S+)\(\)", STAND_INS.read_text(), re.MULTILINE):
             (folder / "sbin" / name).symlink_to("stand-ins")
         self.rotate(PASSWORD, "first")
-        options = setting_up.InitOptions(
+        options = initialization.InitOptions(
             "ann", "https://ann.example.org", build=image, zones=[ZONE]
         )
-        asyncio.run(setting_up.init_operator(OperatorFolder(self.bucket / "home"), options))
+        asyncio.run(initialization.init_operator(OperatorFolder(self.bucket / "home"), options))
         (self.bucket / "home/charter").write_text("only the host reads it")
 
     def rotate(self, password, token):

@@ -6,7 +6,7 @@ import hashlib
 from dataclasses import replace
 from unittest.mock import AsyncMock, patch
 
-from grail.client.apps import others
+from grail.client.apps import related_apps
 from grail.contract import app_bytes, pooled_compiler
 
 
@@ -27,6 +27,6 @@ def deploy(wallet, app, edit=lambda same: same, **given):
     forged = edit(true(type(app)))
     with (
         patch.object(pooled_compiler, "describe", lambda c: forged if c is type(app) else true(c)),
-        patch.object(others, "check_app_field_classes", AsyncMock()),
+        patch.object(related_apps, "check_app_field_classes", AsyncMock()),
     ):
         return wallet.deploy(app, **given)

@@ -8,7 +8,7 @@ from proved_apps import induction, module_of
 from grail.contract.audit.simulation import OWNERS, Deed
 from grail.contract.audit.views import to_builtin_value
 from grail.contract.values import has_wide
-from grail.verification import samples, stories
+from grail.verification import counterexamples, samples
 from grail.verification.paths import Unreadable
 from grail.verification.steps import StateOnly, translate_invariant
 
@@ -82,7 +82,7 @@ def compared(texts):
     chain, wait = proof.model.chain, Deed(None)
     chain.used_names.update(names)
     state = chain.act(Deed(OWNERS[0], "deploy"), None).state
-    view = stories.build_plain_step(chain, state, wait, chain.act(wait, state)).after
+    view = counterexamples.build_plain_step(chain, state, wait, chain.act(wait, state)).after
     values, read, wrong = samples.build_evaluator(proof, state, wait), 0, []
 
     def in_model(invariant):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import typer
 
-from grail.commands.verb_groups import make_help_group_class
+from grail.commands.command_groups import make_help_group_class
 from grail_devnet.backend.systems import require_linux
 from grail_devnet.cli.chain import commands as chain
 from grail_devnet.cli.faults import commands as faults

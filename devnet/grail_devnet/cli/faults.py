@@ -8,7 +8,7 @@ import typer
 
 from grail.commands.shared_options import format_epilog
 from grail.commands.terminal import READ_EXITS, SIGNING_EXITS, Json, emit
-from grail_devnet.cli.running import NameOption, NodeArgument, attach_devnet
+from grail_devnet.cli.manager_access import NameOption, NodeArgument, attach_devnet
 
 if TYPE_CHECKING:
     pass

@@ -15,8 +15,8 @@ from typing import Final
 
 from grail.errors import Unavailable
 from grail_devnet.image import debian
+from grail_devnet.image.build_sandbox import BuildSandbox
 from grail_devnet.image.debian import Progress
-from grail_devnet.image.inside import BuildSandbox
 
 PATCHES: Final = (
     # Linux stops receiving from a vsock while much data waits to be sent. On Nitro, both ends of a

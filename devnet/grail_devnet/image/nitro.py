@@ -23,10 +23,10 @@ from grail.protocol.attestation.eif import registers, sections
 from grail.storage.private_files import cache_root, private_folder
 from grail_devnet.bitcoin_core.bitcoind_binary import alone, terminal_progress
 from grail_devnet.image import debian, kernel, launch
+from grail_devnet.image.build_sandbox import BuildSandbox
 from grail_devnet.image.cpio import CpioNode, build_cpio_archive, make_file_node, read_file_nodes
 from grail_devnet.image.debian import Progress
 from grail_devnet.image.eif_writer import encode_eif
-from grail_devnet.image.inside import BuildSandbox
 from grail_devnet.image.measure import APP_PREFIX
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -28,7 +28,7 @@ from grail_host.runtime.peers import Peers
 from grail_host.runtime.periodic import run_periodically
 from grail_host.storage.app_store import AppStore
 from grail_host.storage.file_store import store_proving_key
-from grail_host.storage.room import StorageArea, StorageClaim
+from grail_host.storage.storage_area import StorageArea, StorageClaim
 
 POLL_SECONDS = 2.0
 """Seconds between two calls of `fetch_missing_files`."""

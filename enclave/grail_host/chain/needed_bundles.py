@@ -37,7 +37,7 @@ from grail_host.chain.roster_spells import build_roster_record
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.off_loop import off_loop
 from grail_host.storage.app_store import AppStore
-from grail_host.storage.room import StorageClaim
+from grail_host.storage.storage_area import StorageClaim
 
 MAX_CLEARED = 50_000
 """Number of transactions to remember whose bundles are kept. An enclave remembers fewer."""

@@ -19,7 +19,7 @@ from grail.types import Txid
 from grail_host.chain.app_copier import AppCopier
 from grail_host.serving.quota import Quota
 from grail_host.storage.file_store import FileStore
-from grail_host.storage.room import StorageArea, StorageClaim
+from grail_host.storage.storage_area import StorageArea, StorageClaim
 
 QUOTA_DAYS = 7
 """Number of days in which one IP address may fill the share of each room, at a public host."""

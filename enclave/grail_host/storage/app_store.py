@@ -22,7 +22,7 @@ from grail.protocol.requests.apps import MAX_FAMILY, Part, Sizes
 from grail.protocol.requests.files import MAX_FILE
 from grail.storage.private_files import private_folder
 from grail_host.runtime.settings import APP_MEGABYTES
-from grail_host.storage.room import BlobFolder, StorageArea, StorageClaim
+from grail_host.storage.storage_area import BlobFolder, StorageArea, StorageClaim
 
 log = logging.getLogger("grail_host")
 

@@ -20,7 +20,7 @@ from grail.protocol.requests.files import MAX_FILE, PIECE, Piece, Upload
 from grail.storage.hashed_files import HashedFiles
 from grail.zk.snarkjs import Zkey
 from grail_host.storage.app_store import AppStore
-from grail_host.storage.room import StorageClaim
+from grail_host.storage.storage_area import StorageClaim
 
 MAX_UPLOADS = 16
 """Maximum number of unfinished uploads. The one that has paused for longest is dropped first."""

@@ -60,7 +60,7 @@ def open_network(network: str | None) -> Iterator[Connection]:
     """
     from grail import connect  # imported only now, so that `--help` starts quickly
     from grail.connection.joining import last_class
-    from grail.payments.joined import adapt_hint_to_network
+    from grail.payments.joined_network import adapt_hint_to_network
 
     with last_class(network) or connect(network) as connection:
         try:

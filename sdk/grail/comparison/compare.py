@@ -11,14 +11,14 @@ from functools import partial
 from typing import Any, overload
 
 from grail.calls.user_warnings import warn
-from grail.comparison.market import Traders, Walk, random_walk, resolve_seed
-from grail.comparison.play import (
+from grail.comparison.backtest import (
     Entry,
     Played,
     choose_sample_steps,
     normalize_rejection,
     run_backtest,
 )
+from grail.comparison.market import Traders, Walk, random_walk, resolve_seed
 from grail.comparison.prices import read_prices
 from grail.comparison.results import Comparison
 from grail.comparison.runs import Comparisons, run_in_parallel

@@ -10,8 +10,8 @@ from importlib import import_module
 from itertools import cycle
 from typing import Any
 
+from grail.comparison.backtest import DEPTH_RANGE
 from grail.comparison.estimates import Estimate
-from grail.comparison.play import DEPTH_RANGE
 from grail.display import Html, picture
 from grail.display.frames import import_optional
 

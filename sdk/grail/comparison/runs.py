@@ -9,8 +9,8 @@ from typing import Any
 
 from grail import browser
 from grail.comparison import plots
+from grail.comparison.backtest import MEASURES, Columns
 from grail.comparison.estimates import Estimate, estimate_mean
-from grail.comparison.play import MEASURES, Columns
 from grail.comparison.results import format_rejection_lines
 from grail.display import Cell, Html, Table, pandas
 from grail.display.user_input import as_given, nearest

@@ -18,7 +18,7 @@ from grail.contract.guarded import PooledApp
 from grail.contract.maps.hashes import Note
 from grail.display import Cell, Renderable
 from grail.errors import GrailError
-from grail.payments.joined import adapt_hint_to_network
+from grail.payments.joined_network import adapt_hint_to_network
 
 if TYPE_CHECKING:
     from grail.client import typed

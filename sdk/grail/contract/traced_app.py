@@ -17,12 +17,12 @@ from grail.contract.branches import list_successful_calls
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.checks import (
     all_mistakes,
-    differences,
     ignored_code,
     limits,
     record_writes,
     same_meaning,
     shared_lists,
+    unsigned_differences,
 )
 from grail.contract.checks.size_limits import CircuitSizeLimiter
 from grail.contract.debug import printing
@@ -47,7 +47,7 @@ from grail.contract.held import (
 )
 from grail.contract.language import edition, signs
 from grail.contract.language.doubts import Doubt
-from grail.contract.maps import removing
+from grail.contract.maps import key_removal
 from grail.contract.maps.journal import Journal
 from grail.contract.maps.recorder import build_journal
 from grail.contract.plain.leftovers import remove_simulated_values
@@ -92,7 +92,7 @@ class TracedApp:
             record_writes.check_methods(self.layout)
         self.shapes = [
             declared_map.shape
-            for declared_map in removing.resolve_maps(self.layout, must_remove).values()
+            for declared_map in key_removal.resolve_maps(self.layout, must_remove).values()
         ]
         codes = printing.list_released_code(self.layout.code)
         if edition.Correction.SAME_EVERYWHERE.applies:
@@ -147,11 +147,11 @@ class TracedApp:
             for method_paths in (self.action_paths | self.view_paths).values()
             for path in method_paths
         ]
-        differences.record_subtractions(
+        unsigned_differences.record_subtractions(
             app, (path[1].circuit for path in paths if isinstance(path, tuple))
         )
         self.recorders = [call.recorder for call in list_successful_calls(paths)]
-        self.must_remove = removing.find_maps_needing_removal(self.recorders)
+        self.must_remove = key_removal.find_maps_needing_removal(self.recorders)
         self.view_descriptions = {
             name: describe_method(
                 self.layout, view, name, describe_view_paths(self.layout, self.view_paths[name])

@@ -25,12 +25,12 @@ from grail.errors import DecodeError, InvalidInput, SpellIncorrect
 from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.public_inputs import Row, read_inputs
 from grail.types import TxOut, XOnlyKey
-from grail.wallet import watch
+from grail.wallet import tx_filter
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
 from grail.wallet.ledger import Ledger
 
-TERMS_PREFIX = watch.ESCROW_MARKER
+TERMS_PREFIX = tx_filter.ESCROW_MARKER
 """The first bytes of the output that publishes an escrow's terms."""
 
 DEFAULT_RECOVERY_DELAY = 1_008

@@ -14,8 +14,8 @@ from grail.contract.abi.types import Scalar
 from grail.display import Html, amount, tag, unit
 from grail.page.api.apps import App, Coin, Method
 from grail.page.api.arguments import Parameter
+from grail.page.api.formatting import format_app_value
 from grail.page.api.units import list_app_token_names
-from grail.page.api.words import format_app_value
 from grail.page.forms import (
     render_amount_field,
     render_docstring,

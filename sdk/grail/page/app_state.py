@@ -12,7 +12,7 @@ from grail.client.app_history import AppEvent
 from grail.client.maps.views import MapView, Record
 from grail.display import Cell, Html, Id, html_table, tag, text_of
 from grail.page.api.apps import iter_map_entries
-from grail.page.api.words import (
+from grail.page.api.formatting import (
     INTERNAL_FIELDS,
     format_app_value,
     format_change_rows,

@@ -25,9 +25,9 @@ from grail.page.api.apps import (
     to_api_app,
     to_api_coin,
 )
+from grail.page.api.formatting import format_holdings
 from grail.page.api.units import list_app_token_names
 from grail.page.api.values import format_app_id, format_app_name, resolve_contract
-from grail.page.api.words import format_holdings
 from grail.page.exchanges import fetch_price_series, summarize_exchange
 from grail.page.forms import render_docstring
 from grail.page.names import abbreviate_id, find_view_path

@@ -8,7 +8,7 @@ from grail.bitcoin.tx import Tx
 from grail.client.tracing.from_chain import list_actions_in_tx
 from grail.display import Html, amount, html_table, tag
 from grail.errors import InvalidInput
-from grail.page.api import words
+from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
 from grail.page.api.values import format_app_name
 from grail.page.names import abbreviate_id, find_view_path
@@ -157,8 +157,8 @@ async def _render_effects(session: Session, tx: Tx) -> AsyncIterator[Html]:
     """A section for each app that acts: the changed fields, the writes to maps, and the events."""
     for index, (contract, action) in enumerate(list_actions_in_tx(session, tx)):
         if effects := await read_action_effects(session, contract, tx):
-            rows = words.format_change_rows(effects.before, effects.after, effects.published)
-            if rows := rows + words.format_event_rows(effects.published):
+            rows = formatting.format_change_rows(effects.before, effects.after, effects.published)
+            if rows := rows + formatting.format_event_rows(effects.published):
                 title = f"What {action} did in {abbreviate_id(format_app_name(session, contract))}"
                 yield section(f"effects-{index}", facts(*rows), title=title)
 

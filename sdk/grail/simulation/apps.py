@@ -26,12 +26,12 @@ from grail.simulation import old_handles
 from grail.simulation.arguments import Owned, Parameters
 from grail.simulation.call_warnings import can_leak_secret, warn_of_leaks
 from grail.simulation.history import build_history
-from grail.simulation.lacking import raise_needs_chain
 from grail.simulation.options import split_options
 from grail.simulation.other_apps import build_call_context
 from grail.simulation.payees import check_payments_to_apps
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import SimulatedPreview, format_size_warning
+from grail.simulation.unsupported_features import raise_needs_chain
 from grail.simulation.views import Views
 from grail.simulation.world import Deployed, World
 

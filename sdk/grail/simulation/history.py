@@ -27,7 +27,7 @@ from grail.contract.abi.scalars import OWNER, U64, U128
 from grail.contract.abi.types import Scalar
 from grail.contract.any_token.amounts import insert_before_sats
 from grail.contract.call import DEPLOY
-from grail.contract.debug.of_python import record_acceptance
+from grail.contract.debug.python_records import record_acceptance
 from grail.contract.debug.trace import (
     CallTraceBuilder,
     Trace,

@@ -23,12 +23,12 @@ from grail.simulation.apps import SimulatedApp
 from grail.simulation.changes import commit, compute_balances
 from grail.simulation.compiling import Checked, compile_all_apps, is_edited
 from grail.simulation.history import build_trace, list_receipts
-from grail.simulation.lacking import raise_missing_attribute
 from grail.simulation.once import pay_once
 from grail.simulation.options import check_ignored_options
 from grail.simulation.receipts import SimulatedPayment
 from grail.simulation.replay import Replay, replay_history
 from grail.simulation.shipped.network import MarketViews
+from grail.simulation.unsupported_features import raise_missing_attribute
 from grail.simulation.wallet import SimulatedWallet
 from grail.simulation.world import SATS_NUMBER, Directory, World
 from grail.types import MAX_MONEY

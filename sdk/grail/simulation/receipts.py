@@ -26,8 +26,8 @@ from grail.display import Cell, Html
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.payments.receipt import Issued, Receipt
 from grail.protocol.charms.app import App
-from grail.simulation.lacking import REAL_NETWORK_HINT, raise_missing_attribute
 from grail.simulation.plans import Plan, Trial
+from grail.simulation.unsupported_features import REAL_NETWORK_HINT, raise_missing_attribute
 from grail.simulation.views import Views
 from grail.simulation.world import World
 

@@ -54,7 +54,6 @@ from grail.simulation.call_warnings import warn_of_large_trade, warn_of_leaks, w
 from grail.simulation.changes import BalanceChange, Effect, commit, compute_balances
 from grail.simulation.compiling import report_all_errors, warn_if_undeployable
 from grail.simulation.keeping.backend import InSimulation
-from grail.simulation.lacking import raise_missing_attribute, raise_needs_chain
 from grail.simulation.log import Row
 from grail.simulation.once import find_earlier_deploy, make_call_identity, pay_once
 from grail.simulation.options import (
@@ -77,6 +76,7 @@ from grail.simulation.receipts import (
 from grail.simulation.shipped.pools import PoolCalls
 from grail.simulation.shipped.zkbtc import ZkbtcCalls
 from grail.simulation.signers import derive_signing_secret
+from grail.simulation.unsupported_features import raise_missing_attribute, raise_needs_chain
 from grail.simulation.world import (
     ADDRESS_PREFIX,
     SATS_NUMBER,

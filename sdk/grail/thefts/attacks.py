@@ -25,7 +25,7 @@ from grail.protocol.requests.key_frames import commit_frame
 from grail.protocol.rounds.messages import Refusal, Vote
 from grail.quorum.transport import Transport
 from grail.thefts import transactions
-from grail.thefts.refusals import poll_operators, request_until_synced
+from grail.thefts.operator_poll import poll_operators, request_until_synced
 from grail.wallet.account import Account
 
 

@@ -26,7 +26,7 @@ from grail.protocol.charms.app import Contract
 from grail.protocol.requests.frames import vote_frame
 from grail.thefts import gates, transactions
 from grail.thefts.gates import SILENT
-from grail.thefts.refusals import poll_operators
+from grail.thefts.operator_poll import poll_operators
 from grail.wallet.account import Account
 from grail.wallet.names import Pool
 from grail.wallet.payee import HasScript

@@ -28,7 +28,7 @@ from grail.payments.session import Session
 from grail.protocol.requests.frames import Frame, vote_frame
 from grail.protocol.rounds.messages import Scope
 from grail.quorum.transport import Transport
-from grail.thefts.refusals import poll_operators, request_until_synced, run_for_each_operator
+from grail.thefts.operator_poll import poll_operators, request_until_synced, run_for_each_operator
 from grail.types import Txid
 from grail.wallet.account import Account
 

@@ -7,7 +7,7 @@
 - `reach`: prints and copied classes, by which a simulation may differ from a circuit.
 - `arguments`, `calls`, `steps`: one call, and what an invariant sees of it.
 - `induction`: the proof. `samples`: the model's check against plain Python.
-- `stories`, `program`: calls that break an invariant. `report`: the verdicts.
+- `counterexamples`, `program`: calls that break an invariant. `report`: the verdicts.
 
 The author's code never runs on terms itself. The interpreter reads its source, and raises
 `Unreadable` for each form, function and type that it does not list. Two rules keep proofs true:

@@ -21,7 +21,7 @@ from grail.display.progress import showing
 from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput
 from grail.simulation.network import simulate
-from grail.verification import samples, stories
+from grail.verification import counterexamples, samples
 from grail.verification.induction import FAILS, GAVE_UP, Induction, Outcome, ProofFailure
 from grail.verification.model import Model
 from grail.verification.paths import Unreadable
@@ -112,7 +112,7 @@ def _check_vacuity(search: Search, proof: Induction) -> tuple[str, ...]:
     """Warn of invariants that check less than they seem to, and return the messages."""
     checker = VacuityChecker(search.chain)
     checker.observe_calls(search.accepted)
-    checker.observe_deploys(stories.solve_deploys(proof))
+    checker.observe_deploys(counterexamples.solve_deploys(proof))
     for name, used in proof.model.used_names.items():
         checker.add_names(name, used)
     return issue_warnings(checker.list_doubts())
@@ -151,7 +151,7 @@ def check_model(
     for state, call in steps:
         try:
             outcome = chain.act(call, state)
-            step = stories.build_plain_step(chain, state, call, outcome)
+            step = counterexamples.build_plain_step(chain, state, call, outcome)
             for name, holds in samples.evaluate_invariants(proof, state, call, outcome.state):
                 if holds and invariants[name].broken(step):
                     raise samples.Differs(f"{name} is true only in the model")  # noqa: TRY301
@@ -172,7 +172,7 @@ def _find_violations(
     for moment, call in sorted(chained(*accepted.values()), key=lambda each: each[0].steps):
         with suppress(Refusal):
             outcome = chain.act(call, moment.state)
-            step = stories.build_plain_step(chain, moment.state, call, outcome)
+            step = counterexamples.build_plain_step(chain, moment.state, call, outcome)
             for name, invariant in invariants.items():
                 if len(violations[name]) < MAX_COUNTEREXAMPLES and invariant.broken(step):
                     violations[name].append([*moment.story(), call])
@@ -191,7 +191,7 @@ def _decide_verdict(
         return Verdict(invariant.name, PROVED, actions)
     verdict = Verdict(invariant.name, NOT_DECIDED, actions)
     failing = [action for action, why in actions.items() if depth and why in {FAILS, GAVE_UP}]
-    solved = stories.solve_counterexamples(proof, invariant.name, failing, depth)
+    solved = counterexamples.solve_counterexamples(proof, invariant.name, failing, depth)
     broken = _confirm_counterexample(
         proof.model.chain, invariant, verdict, chained(violations, solved)
     )
@@ -213,11 +213,12 @@ def _confirm_counterexample(
 ) -> Verdict | None:
     """Return a verdict whose counterexample plain Python, and ideally a simulation, confirms."""
     confirmed = filter(
-        None, (stories.shrink_counterexample(chain, invariant, steps) for steps in candidates)
+        None,
+        (counterexamples.shrink_counterexample(chain, invariant, steps) for steps in candidates),
     )
     refused = None
     for steps in islice(confirmed, MAX_COUNTEREXAMPLES + 2):
-        violation = stories.find_violation(chain, invariant, steps)
+        violation = counterexamples.find_violation(chain, invariant, steps)
         note = violation.says if violation and violation.raised else ""
         with suppress(Unreadable):
             counterexample = build_counterexample(chain, steps)

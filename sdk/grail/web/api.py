@@ -31,7 +31,7 @@ from grail.errors import (
     RuleBroken,
     Unavailable,
 )
-from grail.payments.joined import adapt_hint_to_network
+from grail.payments.joined_network import adapt_hint_to_network
 from grail.payments.session import Session
 from grail.web.hints import rewrite_hint_for_api
 from grail.web.site import Network

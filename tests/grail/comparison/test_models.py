@@ -13,7 +13,7 @@ from concentrated_liquidity import Q96, RangePool
 
 import grail
 from grail import U64, Call, Token, action
-from grail.comparison.play import FEE_MEASURES, Backtest
+from grail.comparison.backtest import FEE_MEASURES, Backtest
 
 
 class Unstated(grail.PooledApp):
@@ -143,7 +143,7 @@ def judged(kind, seed, *, stated, steps=12):
 
     with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
-        patch.setattr("grail.comparison.play.Backtest", Watched)
+        patch.setattr("grail.comparison.backtest.Backtest", Watched)
         [found] = grail.compare([app], walk, traders=traders).measured.values()
     true, warned = books[0].figures(), " ".join(str(each.message) for each in said)
     assert found["result"][-1] == pytest.approx(float(true["result"]), abs=1e-14)

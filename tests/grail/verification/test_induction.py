@@ -6,7 +6,7 @@ from proved_apps import Boxes, Exchange, Lender, induction, proved, written
 from random_expressions import NUMBERS, compared, expressions
 
 from grail.verification import samples
-from grail.verification.stories import build_plain_step
+from grail.verification.counterexamples import build_plain_step
 
 MAP, LOANS = "m: Map[U64, U64] = Map()", "m: Map[U64, Loan] = Map()"
 BUYS, BACKED = (

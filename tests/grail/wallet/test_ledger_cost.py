@@ -9,7 +9,7 @@ from grail.bitcoin.script import op_return
 from grail.bitcoin.tx import Tx, TxIn
 from grail.protocol.charms import envelope
 from grail.types import OutPoint, Txid, TxOut
-from grail.wallet import watch
+from grail.wallet import tx_filter
 from grail.wallet.ledger import Ledger
 
 
@@ -20,7 +20,7 @@ def test_a_stranger_s_many_inputs_from_one_parent_cost_linear_time(monkeypatch) 
     inputs = tuple(TxIn(OutPoint(parent.txid, n)) for n in range(count))
     says = envelope._says_spell
     monkeypatch.setattr(envelope, "_says_spell", lambda raw: looked.append(raw) or says(raw))
-    assert watch.select_relevant_txs(
+    assert tx_filter.select_relevant_txs(
         [parent, Tx(2, inputs, (plain,))], (), {parent.txid: parent}
     ) == [0]
     ledger = Ledger.__new__(Ledger)

@@ -17,9 +17,9 @@ from ramdisks import check_files, unpacked
 from grail.errors import DecodeError, Unavailable
 from grail.protocol.attestation.eif import CRC, FIRST, HEAD, registers, sections
 from grail_devnet.image import debian, nitro
+from grail_devnet.image.build_sandbox import BuildSandbox
 from grail_devnet.image.cpio import CpioNode, build_cpio_archive, make_file_node
 from grail_devnet.image.eif_writer import encode_eif
-from grail_devnet.image.inside import BuildSandbox
 from grail_devnet.image.measure import Image
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -19,7 +19,7 @@ from grail.errors import InvalidInput, TooNew
 from grail.storage.private_files import private_folder
 from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.devnet import end_network
-from grail_devnet.network import ending
+from grail_devnet.network import teardown
 from grail_devnet.network.state import Claim, StateFolder, clear_unnamed
 from grail_host.runtime.settings import MIN_TOKEN_LENGTH
 
@@ -76,7 +76,7 @@ def test_a_network_whose_folder_was_removed_can_be_ended(tmp_path: Path) -> None
     backend.start("operator-01", {"host": ["sleep", "60"]})
     [process] = backend.processes()
     shutil.rmtree(claim.folder.path)
-    ending.shut_down_network(claim, backend, Portal(), [])
+    teardown.shut_down_network(claim, backend, Portal(), [])
     assert not process.alive
     assert not claim.folder.path.exists()
 

@@ -24,10 +24,10 @@ from grail.protocol.requests import apps
 from grail.protocol.requests.apps import Sizes
 from grail.types import Txid
 from grail_host.serving.files import FileService
-from grail_host.storage import app_store, room
+from grail_host.storage import app_store, storage_area
 from grail_host.storage.app_store import AppStore
 from grail_host.storage.file_store import FileStore
-from grail_host.storage.room import StorageArea, StorageClaim
+from grail_host.storage.storage_area import StorageArea, StorageClaim
 
 ABOUT = b"how to use it" * 100
 
@@ -176,7 +176,7 @@ def test_S36_room_is_held_for_the_description_of_an_admitted_bundle(monkeypatch)
         store.put_description(late.vk, compression.pack(ABOUT))
     store.put_description(mine.vk, compression.pack(ABOUT))
     left = store.get_free_bytes()
-    monkeypatch.setattr(room, "RESERVED_SECONDS", 0)
+    monkeypatch.setattr(storage_area, "RESERVED_SECONDS", 0)
     store.reserve_upload_space(late)
     assert store.get_free_bytes() == left, "a reservation lapses"
 
@@ -184,13 +184,17 @@ def test_S36_room_is_held_for_the_description_of_an_admitted_bundle(monkeypatch)
 def test_S36_uploads_leave_disk_space_for_requests_and_these_for_the_sealed_store(
     tmp_path, monkeypatch
 ):
-    store, usage, free = AppStore(tmp_path / "apps"), shutil.disk_usage(tmp_path), room.DISK_RESERVE
+    store, usage, free = (
+        AppStore(tmp_path / "apps"),
+        shutil.disk_usage(tmp_path),
+        storage_area.DISK_RESERVE,
+    )
     monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(total=10**12, free=free))
     assert store.get_free_bytes() == (0, 0, 0)
     with full():
         store.put_bundle(app(), StorageClaim.CONFIRMED)
     store.put_bundle(app(), StorageClaim.URGENT)
-    free -= free // room.URGENT_SHARE
+    free -= free // storage_area.URGENT_SHARE
     with full():
         store.put_bundle(app(kind=1), StorageClaim.URGENT)
 

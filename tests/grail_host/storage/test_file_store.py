@@ -24,7 +24,7 @@ from grail.zk.snarkjs import Zkey
 from grail_host.storage import file_store
 from grail_host.storage.app_store import AppStore
 from grail_host.storage.file_store import FileStore
-from grail_host.storage.room import StorageClaim
+from grail_host.storage.storage_area import StorageClaim
 
 
 def sha(raw):

@@ -31,7 +31,7 @@ from grail.quorum import app_uploads
 from grail.storage import hashed_files
 from grail_host.chain import app_copier
 from grail_host.serving.files import FileService
-from grail_host.storage.room import StorageClaim
+from grail_host.storage.storage_area import StorageClaim
 
 SMALL = Sizes(1, 4, 1)
 

@@ -8,7 +8,7 @@ from grail.bitcoin.tx import Tx
 from grail.client.app_coins import CoinViews
 from grail.client.app_reader import AppReader
 from grail.client.app_results import CalledApp, find_spent_coins
-from grail.client.apps import others, past_calls
+from grail.client.apps import past_calls, related_apps
 from grail.client.apps.changes import CoinChanges
 from grail.client.trade_limits import stale
 from grail.display import amount
@@ -48,7 +48,7 @@ def describe_callees_in_tx(session: Session, caller: Contract, tx: Tx) -> tuple[
     action_numbers = {tx_spell.contracts[proof.contract]: proof.action for proof in tx_spell.proofs}
 
     def describe_callee(app: Contract) -> CalledApp:
-        if (description := others.load_description(session, app)) is None:
+        if (description := related_apps.load_description(session, app)) is None:
             raise Unavailable(f"this machine lacks the description of the callee {app}")
         reader = AppReader(session, description, app)
         views = reader.views(reader.before_deploy())

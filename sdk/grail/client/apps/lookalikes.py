@@ -9,7 +9,7 @@ import hashlib
 from collections.abc import Iterator
 from dataclasses import replace
 
-from grail.client.apps import known_here
+from grail.client.apps import local_trust
 from grail.contract import app_bytes
 from grail.contract.description import Description
 from grail.contract.keys.key_file import has_seeded_keys
@@ -128,9 +128,9 @@ def has_unchecked_keys(session: Session, app: Description, contract: Contract) -
     """Whether an app claims keys from a ceremony, and the user has no reason to trust it."""
     return not (
         has_seeded_keys(app.compiled.bundle)
-        or known_here.is_trusted(session, contract)
-        or known_here.was_deployed(session, contract)
-        or known_here.is_verified(session, contract)
+        or local_trust.is_trusted(session, contract)
+        or local_trust.was_deployed(session, contract)
+        or local_trust.is_verified(session, contract)
     )
 
 

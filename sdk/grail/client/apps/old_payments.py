@@ -13,7 +13,7 @@ from typing import cast
 
 from grail.calls.user_warnings import warn
 from grail.client.name_clashes import AppWarning
-from grail.contract.any_token.refusals import ADDED_TO_PAYMENT
+from grail.contract.any_token.rejections import ADDED_TO_PAYMENT
 from grail.contract.description import Description, ExecutionPath, TokenOf
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.fact_list import OWN, Name

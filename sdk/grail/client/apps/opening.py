@@ -11,7 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from grail.client.apps import lookalikes, others, own_tokens
+from grail.client.apps import lookalikes, own_tokens, related_apps
 from grail.contract.description import Description
 from grail.draft.app_call import AppOnChain
 from grail.draft.interfaces import Opener
@@ -70,7 +70,7 @@ def _require_description(session: Session, contract: Contract) -> Description | 
     """Return an app's description, or None if it can have none. Raises `NotFetched`."""
     if is_only_token(session, contract.token):
         return None
-    if (description := others.load_description(session, contract)) is None:
+    if (description := related_apps.load_description(session, contract)) is None:
         error = NotFetched(
             f"the call needs the app {session.labels.show(contract.token)}, whose description this "
             "machine lacks: nothing was paid",
@@ -89,7 +89,7 @@ def _check_app_usable(session: Session, name: str, app: AppOnChain) -> None:
         raise ChainFull(
             f"{name} was deployed a moment ago, and no block has it yet", hint=WAIT_FOR_BLOCK_HINT
         )
-    for field_index, peer in others.find_peer_contracts(
+    for field_index, peer in related_apps.find_peer_contracts(
         session, app.description, app.pool_fields
     ).items():
         if field_index in app.peers:
@@ -106,7 +106,7 @@ async def fetch_missing_descriptions(session: Session, dry_run: Callable[[], obj
                 dry_run()
             except NotFetched as exc:
                 if (
-                    await others.fetch_description(session, exc.contract, with_bundle=True)
+                    await related_apps.fetch_description(session, exc.contract, with_bundle=True)
                     is not None
                 ):
                     continue

@@ -15,7 +15,7 @@ from pathlib import Path
 import anyio
 
 from grail.client.app_reader import AppReader
-from grail.client.apps import children, known_here, others
+from grail.client.apps import children, local_trust, related_apps
 from grail.client.keys import folder
 from grail.client.maps import first_entries
 from grail.contract import compression
@@ -60,7 +60,7 @@ async def rebuild_app(
         if rebuilt[0].compiled.vk == contract.vk:
             await children.store_descriptions(session, rebuilt)
             for member in rebuilt if keys is not None else ():
-                known_here.record_verified(session, member.compiled.vk)
+                local_trust.record_verified(session, member.compiled.vk)
             return
     raise InvalidInput(
         f"{app.__name__} with these keys and first entries is not the app "
@@ -82,7 +82,7 @@ async def _add_first_entries(
             0
         ]
     if first_entries.find_deploy_maps(description) and (
-        stored := await others.fetch_description(session, contract)
+        stored := await related_apps.fetch_description(session, contract)
     ):
         return first_entries.replace_first_entries(
             description, {m.name: m.first for m in stored.maps}
@@ -154,7 +154,7 @@ async def _find_missing_vks(session: Session, contract: Contract) -> set[bytes]:
         else:
             with suppress(GrailError):
                 member_contract = member.contract or Contract(bytes(32), member.vk)
-                descriptions[member.vk] = await others.fetch_description(
+                descriptions[member.vk] = await related_apps.fetch_description(
                     session, member_contract, with_bundle=True
                 )
             if known_apps.get_description(member.vk) is None:

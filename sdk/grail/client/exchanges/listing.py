@@ -8,8 +8,8 @@ from weakref import WeakKeyDictionary
 
 import anyio
 
-from grail.client.apps import others
-from grail.client.apps.known_here import is_trusted
+from grail.client.apps import related_apps
+from grail.client.apps.local_trust import is_trusted
 from grail.client.async_app import AsyncDeployedApp
 from grail.contract.description import Description, ExecutionPath
 from grail.draft.app_call import AppOnChain
@@ -90,7 +90,9 @@ async def _parse_and_cache(
     Returns the bytes of its circuits and first entries. A malformed one may have had any size.
     """
     try:
-        description = await anyio.to_thread.run_sync(others.load_description, session, contract)
+        description = await anyio.to_thread.run_sync(
+            related_apps.load_description, session, contract
+        )
         if description and description.trades and not accepts_single_party(session.configuration):
             # for `check_app`
             await anyio.to_thread.run_sync(hides_public_seed, description.compiled)
@@ -131,7 +133,7 @@ async def _fetch_related_apps(
             try:
                 for contract in contracts if slots_left[root] >= 0 else ():
                     description = await anyio.to_thread.run_sync(
-                        others.load_description, session, contract
+                        related_apps.load_description, session, contract
                     )
                     level[root] += _list_related_apps(session, contract, description)
             except GrailError:
@@ -154,6 +156,6 @@ def _list_related_apps(
     )
     contracts: list[Contract] = []
     for fields in (chain.pool_fields for chain in chains):
-        contracts += others.find_peer_contracts(session, description, fields).values()
-        contracts += others.find_app_values(session, description, fields)
+        contracts += related_apps.find_peer_contracts(session, description, fields).values()
+        contracts += related_apps.find_app_values(session, description, fields)
     return contracts

@@ -10,7 +10,7 @@ from functools import partial
 
 from grail.apps.pool.quotes import PoolPort, Side, quote_swap
 from grail.client.app_arguments import Arguments
-from grail.client.apps.known_here import has_declared_trades, is_trusted
+from grail.client.apps.local_trust import has_declared_trades, is_trusted
 from grail.client.apps.lookalikes import find_own_token_problems
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.exchanges.budget import SearchBudget

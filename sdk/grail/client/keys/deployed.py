@@ -8,7 +8,7 @@ from os import PathLike
 
 import anyio
 
-from grail.client.apps import others
+from grail.client.apps import related_apps
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.keys import folder, sending
 from grail.contract.compiler import CompiledApp
@@ -109,7 +109,9 @@ async def _fetch_ceremony_members(app: AsyncDeployedApp) -> list[tuple[str, Comp
         description = None
         if member.vk is not None:
             contract = Contract(bytes(32), member.vk)
-            description = await others.fetch_description(app.session, contract, with_bundle=True)
+            description = await related_apps.fetch_description(
+                app.session, contract, with_bundle=True
+            )
         if description is None:
             raise Unavailable(f"no host has {app.name}.{path}", hint="try again later")
         descriptions[description.compiled.vk] = description
@@ -142,7 +144,7 @@ async def send_keys(
         seen_vks.add(member.vk)
         name = ".".join((app.name, *member.path))
         contract = member.contract or Contract(bytes(32), member.vk or bytes(32))
-        description = descriptions.get(contract.vk) or await others.fetch_description(
+        description = descriptions.get(contract.vk) or await related_apps.fetch_description(
             session, contract, with_bundle=True
         )
         if description is None:

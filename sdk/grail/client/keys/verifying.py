@@ -15,7 +15,7 @@ import anyio
 
 from grail.apps.shipped import network_apps
 from grail.client.app_reader import AppReader
-from grail.client.apps import children, known_here, lookalikes, others
+from grail.client.apps import children, local_trust, lookalikes, related_apps
 from grail.client.keys import folder
 from grail.client.maps.first_entries import find_deploy_maps, replace_first_entries
 from grail.contract.ceremony import layout
@@ -131,7 +131,7 @@ async def verify_app(
             )
         member_contract = member.contract or Contract(bytes(32), member.vk)
         if (
-            description := await others.fetch_description(
+            description := await related_apps.fetch_description(
                 session, member_contract, with_bundle=True
             )
         ) is None:
@@ -150,7 +150,7 @@ async def verify_app(
     for problem in lookalikes.find_own_token_problems(name, on_chain):
         raise _make_mismatch_error(problem)
     for vk in descriptions:
-        known_here.record_verified(session, vk)
+        local_trust.record_verified(session, vk)
     return VerifiedApp(tuple(members))
 
 

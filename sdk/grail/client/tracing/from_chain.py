@@ -11,7 +11,7 @@ from grail.client.find_app import find_app
 from grail.client.maps.index import load_trees_at
 from grail.contract.any_token.amounts import Other, TokenPosition
 from grail.contract.bytes32.halves import join_field_pieces
-from grail.contract.debug.of_circuit import ESCROW
+from grail.contract.debug.circuit_records import ESCROW
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded
 from grail.contract.maps.journal import EventShape, MapShape, Numbers
 from grail.draft.draft import CARRIER

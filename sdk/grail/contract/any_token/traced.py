@@ -14,7 +14,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import Any
 
-from grail.contract.any_token import refusals
+from grail.contract.any_token import rejections
 from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.chosen_tokens import Chosen, Units
 from grail.contract.held import Held, Layout, fields_of, get_stored_value, units_of
@@ -112,7 +112,7 @@ class AnyTokens:
         """Raise `InvalidInput` if two tokens in the dict of `tx.open` may be equal."""
         tokens = [token for token in holding if isinstance(token, Token)]
         if len(tokens) > 1 and any(token.ref is None for token in tokens):
-            refusals.reject_ambiguous_keys()
+            rejections.reject_ambiguous_keys()
 
     def record_payment(self, coin: Held, token: object) -> None:
         """Record a payment out of a coin, which lets it forward a token that it cannot keep."""
@@ -206,28 +206,28 @@ class AnyTokens:
         for token, amount in units.others.items():
             line = units.lines[token]
             if not self.named and not self._list_app_tokens():
-                _reject_unnamed_token(refusals.UNNAMED_PAYMENT, line)
+                _reject_unnamed_token(rejections.UNNAMED_PAYMENT, line)
             self._require_named_or_zero(
-                amount.uint, token, self.named.values(), refusals.UNNAMED_PAYMENT, line
+                amount.uint, token, self.named.values(), rejections.UNNAMED_PAYMENT, line
             )
 
     def _constrain_final_balances(self, coin: Held) -> None:
         units = units_of(coin)
         coin_tokens = list(dict.fromkeys(self._get_coin_tokens(coin).values()))
-        holder = refusals.format_holder(type(coin).__name__, is_main_utxo=coin is self._pool())
+        holder = rejections.format_holder(type(coin).__name__, is_main_utxo=coin is self._pool())
         lines = list(units.lines.values())
         last_line = lines[-1] if lines else ("", 0)
         if units.lines and not (coin_tokens or self._list_app_tokens() or id(coin) in self._paying):
-            _reject_unnamed_token(refusals.format_unnamed_token(holder), last_line)
+            _reject_unnamed_token(rejections.format_unnamed_token(holder), last_line)
         for token, amount in units.others.items():
             line = units.lines.get(token, last_line)
             self._require_named_or_zero(
-                amount.uint, token, coin_tokens, refusals.format_unnamed_token(holder), line
+                amount.uint, token, coin_tokens, rejections.format_unnamed_token(holder), line
             )
         for token in coin_tokens:
             if token not in self.named.values():
                 amount = Number(token.get_other_balance(units))
-                message = refusals.format_replaced_coin(holder)
+                message = rejections.format_replaced_coin(holder)
                 self._require_named_or_zero(
                     amount.uint, token, self.named.values(), message, last_line
                 )

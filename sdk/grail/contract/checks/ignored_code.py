@@ -13,13 +13,13 @@ from types import FunctionType
 from typing import Any, TypeGuard
 
 from grail.contract import source
-from grail.contract.checks import differences
+from grail.contract.checks import unsigned_differences
 from grail.contract.debug import printing
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import attributes_of, is_action, is_invariant, place
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
-from grail.contract.maps import removing
+from grail.contract.maps import key_removal
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
 from grail.zk import location
@@ -73,8 +73,8 @@ def warn_about_suspect_code(code: AppCode) -> None:
         _find_ignored_coin_methods,
         _find_decorators_ignoring_kwargs,
         _find_unchecked_handlers,
-        removing.find_soft_deletes,
-        differences.find_underflowing_sign_tests,
+        key_removal.find_soft_deletes,
+        unsigned_differences.find_underflowing_sign_tests,
     )
     findings = [finding for check in checks for finding in check(code)]
     for (file, line), problem, hint in dict.fromkeys(findings):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from grail.contract.action_spec import ActionSpec
-from grail.contract.any_token.refusals import make_escrow_error
+from grail.contract.any_token.rejections import make_escrow_error
 from grail.contract.bytes32.halves import list_high_field_names
 from grail.contract.held import (
     Held,

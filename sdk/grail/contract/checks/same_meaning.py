@@ -16,7 +16,7 @@ from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from grail.contract.checks.draws import ComparisonHint, Genes
-from grail.contract.checks.reach import SampleCoverage
+from grail.contract.checks.sample_coverage import SampleCoverage
 from grail.contract.checks.sample_runs import (
     REJECTED,
     PythonRun,

@@ -9,13 +9,13 @@ from typing import Any, NamedTuple, cast
 
 from grail.contract.abi.results import Results, iter_leaves, parse_result_type
 from grail.contract.abi.scalars import I64
-from grail.contract.any_token import refusals
+from grail.contract.any_token import rejections
 from grail.contract.bytes32.halves import split_field_values, strip_piece_suffix
 from grail.contract.call import DEPLOY
 from grail.contract.checks.draws import ComparisonHint, NoSample
 from grail.contract.checks.samples import MockAppResolver, Route, Sample, SampledApp
-from grail.contract.debug import of_python
-from grail.contract.debug.of_circuit import CircuitCallRecorder
+from grail.contract.debug import python_records
+from grail.contract.debug.circuit_records import CircuitCallRecorder
 from grail.contract.debug.recorded import Effects
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.description import ExecutionPath, FactKey, Method, Outcome
@@ -40,7 +40,7 @@ SampleResult = dict[str, Any]
 
 REJECTED = "the call is refused"
 
-_OUTPUT_REJECTIONS = AMOUNT_OVERFLOW, refusals.NO_SUCH_TOKEN, refusals.OWN_SHARES
+_OUTPUT_REJECTIONS = AMOUNT_OVERFLOW, rejections.NO_SUCH_TOKEN, rejections.OWN_SHARES
 """The refusals that only an app's own outputs show, and so not the circuit of its caller."""
 
 _make_fact = lru_cache(4096)(Fact)
@@ -79,7 +79,7 @@ def run_as_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
         if is_reentry_message(rejection.message) or is_callee_output_rejected:
             raise NoSample(rejection.message) from None
         return _summarize_rejection(rejection)
-    effects = of_python.record_acceptance(tx).effects
+    effects = python_records.record_acceptance(tx).effects
     assert effects is not None
     shape = _classify_acceptance(pool, tx, effects)
     result = _summarize_effects(plain, method, effects)

@@ -288,7 +288,7 @@ class Entries:
         self._set(key, value if self._of.record else [value])
 
     def __delitem__(self, key: object) -> None:
-        """Remove a key. `maps.removing` says in which maps it stays, with the empty value."""
+        """Remove a key. `maps.key_removal` says in which maps it stays, with the empty value."""
         if self._shape.is_set:
             self.remove(key)
         else:

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from grail.contract.any_token import refusals
+from grail.contract.any_token import rejections
 from grail.contract.any_token.amounts import Amounts, Other, TokenPosition
 from grail.contract.plain.coins import Coin, Places
 from grail.contract.plain.ids import PlainToken
@@ -71,7 +71,7 @@ class AnyPlaces(Places):
         """Raise `InvalidInput` if two tokens in the dict of `tx.open` might have been equal."""
         slots = [self[token] for token in holding if isinstance(token, PlainToken)]
         if len(slots) > 1 and not self._of_pool.issuperset(slots):
-            refusals.reject_ambiguous_keys()
+            rejections.reject_ambiguous_keys()
 
     def finalize_holdings(self, tx: Any) -> None:
         """Check what the coins and payments of a `PlainCall` hold, and add it to `tx.after`."""
@@ -83,7 +83,7 @@ class AnyPlaces(Places):
             if input_counts[coin.kind] < 0 or not coin.kind:
                 named_tokens.update(amounts.named(*coin[:2]))
         for live_coin, coin in zip((*tx.live, *tx.answered), (*tx.after, *tx.payouts), strict=True):
-            holder = refusals.format_holder(
+            holder = rejections.format_holder(
                 type(live_coin).__name__, is_main_utxo=live_coin is tx.pool
             )
             for token, line in self._iter_changed_tokens(
@@ -91,16 +91,18 @@ class AnyPlaces(Places):
                 is_main_utxo=live_coin is tx.pool,
             ):
                 if token not in amounts.named(*coin[:2]):
-                    raise Refusal(refusals.format_unnamed_token(holder)).at(line)
+                    raise Refusal(rejections.format_unnamed_token(holder)).at(line)
                 if token not in named_tokens:
-                    raise Refusal(refusals.format_replaced_coin(holder)).at(line)
+                    raise Refusal(rejections.format_replaced_coin(holder)).at(line)
                 if token in (0, self._tokens[0]):
-                    raise Refusal(refusals.OWN_SHARES if token else refusals.NO_SUCH_TOKEN).at(line)
+                    raise Refusal(rejections.OWN_SHARES if token else rejections.NO_SUCH_TOKEN).at(
+                        line
+                    )
         for slot, line in tx.paid_at:
             if slot not in self._of_pool and (
                 token := self._get_token(slot)
             ) not in named_tokens - {0}:
-                raise Refusal(refusals.UNNAMED_PAYMENT if token else refusals.NO_SUCH_TOKEN).at(
+                raise Refusal(rejections.UNNAMED_PAYMENT if token else rejections.NO_SUCH_TOKEN).at(
                     line
                 )
         for index, live_coin in enumerate(tx.live):
@@ -111,7 +113,7 @@ class AnyPlaces(Places):
         movements = amounts.build_token_order((*tx.before, *tx.after), tx.paid, tx.received)
         if movements.tokens or any(isinstance(slot, Other) for _, slot, _ in tx.paid):
             if tx.answered:
-                raise refusals.make_escrow_error(tx.inputs[1])
+                raise rejections.make_escrow_error(tx.inputs[1])
             tx.moved = movements
 
     def _get_token(self, slot: TokenPosition) -> int:

@@ -40,7 +40,7 @@ from grail.contract.held import (
 from grail.contract.interfaces.signatures import add_interfaces_to_layout, find_child_classes
 from grail.contract.interfaces.written_bounds import count_bounds
 from grail.contract.language.edition import get_variant, use_edition
-from grail.contract.maps.removing import resolve_maps
+from grail.contract.maps.key_removal import resolve_maps
 from grail.contract.other_apps.rules import check_app_fields
 from grail.contract.own_tokens import identity
 from grail.contract.plain import brought, edits, interfaces, other_apps

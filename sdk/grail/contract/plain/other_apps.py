@@ -16,7 +16,7 @@ from typing import Any, NoReturn, cast
 from grail.contract.call import STATE, validate_result
 from grail.contract.declarations.list_parameters import Items, ListType
 from grail.contract.forms.containers import get_raw_attribute
-from grail.contract.forms.passing import localize_enum_members, unpack_incoming
+from grail.contract.forms.conversions import localize_enum_members, unpack_incoming
 from grail.contract.forms.references import release_records
 from grail.contract.held import FIELD_CLASSES, SATS, Pooled, coins_of, get_own_tokens
 from grail.contract.other_apps import reads, rules

@@ -42,7 +42,7 @@ from grail.contract.held import (
     questions_of,
     several_of,
 )
-from grail.contract.maps import removing
+from grail.contract.maps import key_removal
 from grail.contract.maps.declared import Map, Set
 from grail.contract.maps.journal import Journal
 from grail.contract.own_tokens import identity
@@ -77,7 +77,9 @@ def describe_without_circuits(layout: Layout) -> Description:
         else CoinClass(escrow_type.__name__, terms, (U64.name,) * len(terms))
     )
     journal = Journal(
-        tuple(map_declaration.shape for map_declaration in removing.resolve_maps(layout).values()),
+        tuple(
+            map_declaration.shape for map_declaration in key_removal.resolve_maps(layout).values()
+        ),
         (),
         0,
     )

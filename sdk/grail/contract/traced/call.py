@@ -52,9 +52,9 @@ from grail.contract.language.texts import clean_message
 from grail.contract.maps import entries
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import Note
+from grail.contract.maps.key_removal import resolve_maps
 from grail.contract.maps.proven import Proven
 from grail.contract.maps.recorder import Recorder
-from grail.contract.maps.removing import resolve_maps
 from grail.contract.merging import conditions, numbers, plan
 from grail.contract.merging import running as merged
 from grail.contract.merging.enum_tests import replace_enum_contains

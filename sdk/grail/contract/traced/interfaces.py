@@ -14,7 +14,7 @@ from functools import partial
 from itertools import combinations
 from typing import Any, cast
 
-from grail.contract.any_token.refusals import ADDED_TO_PAYMENT
+from grail.contract.any_token.rejections import ADDED_TO_PAYMENT
 from grail.contract.any_token.traced import is_same_token
 from grail.contract.bytes32.traced import Split
 from grail.contract.call import DEPLOY

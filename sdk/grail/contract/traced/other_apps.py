@@ -27,8 +27,8 @@ from grail.contract.declarations.list_parameters import ListType, make_length_in
 from grail.contract.declarations.methods import find_property_getter
 from grail.contract.description import Description, ExecutionPath
 from grail.contract.forms.containers import get_raw_attribute
+from grail.contract.forms.conversions import unpack_incoming
 from grail.contract.forms.packed import unpack_value
-from grail.contract.forms.passing import unpack_incoming
 from grail.contract.functions.text_length import patch_len
 from grail.contract.held import (
     FIELD_CLASSES,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from grail.contract.any_token.refusals import ADDED_TO_PAYMENT
+from grail.contract.any_token.rejections import ADDED_TO_PAYMENT
 from grail.contract.circuits.circuit_bytes import TracedBytes
 from grail.contract.description import (
     Claim,

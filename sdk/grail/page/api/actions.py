@@ -22,10 +22,10 @@ from grail.display import amount
 from grail.display.user_input import SLIPPAGE, outpoint
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, InvalidInput
-from grail.page.api import words
+from grail.page.api import formatting
 from grail.page.api.apps import Changed, Coin, diff_states, open_requested_app, to_api_coin
 from grail.page.api.arguments import parse_json_arguments
-from grail.page.api.refusals import explain_rejections
+from grail.page.api.rejections import explain_rejections
 from grail.page.api.values import (
     Amount,
     Change,
@@ -241,21 +241,23 @@ def _format_preview_rows(
     ]
     for name, sign in (("minimum", 1), ("maximum", -1)):
         if bound := {t: abs(n) for t, n in limits.items() if outcome.gets[t] * sign > 0}:
-            rows.append((name, f"{words.format_holdings(bound)}, or the action is refused"))
+            rows.append((name, f"{formatting.format_holdings(bound)}, or the action is refused"))
     rows += [
-        (f"{payee} gets", words.format_holdings(gets))
+        (f"{payee} gets", formatting.format_holdings(gets))
         for payee, gets in outcome.paid.items()
         if gets
     ]
-    rows += words.format_change_rows(before, outcome.state, outcome)
+    rows += formatting.format_change_rows(before, outcome.state, outcome)
     rows += [
-        *words.format_coin_rows(outcome.coins, outcome.ended),
-        *words.format_callee_rows(outcome.called),
+        *formatting.format_coin_rows(outcome.coins, outcome.ended),
+        *formatting.format_callee_rows(outcome.called),
     ]
     rows += (
-        [] if outcome.returned is None else [("result", words.format_app_value(outcome.returned))]
+        []
+        if outcome.returned is None
+        else [("result", formatting.format_app_value(outcome.returned))]
     )
-    return [*rows, *words.format_event_rows(outcome), ("miners' fee", amount(outcome.fee))]
+    return [*rows, *formatting.format_event_rows(outcome), ("miners' fee", amount(outcome.fee))]
 
 
 async def use(call: ApiCall, body: Use) -> Receipt:

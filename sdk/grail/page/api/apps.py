@@ -17,9 +17,9 @@ from grail.client.find_app import find_app
 from grail.client.maps.views import MapView, shown_key
 from grail.contract.call import DEPLOY, STATE
 from grail.errors import InvalidInput
-from grail.page.api import words
+from grail.page.api import formatting
 from grail.page.api.arguments import Parameter, describe_parameters, parse_json_arguments
-from grail.page.api.refusals import explain_rejections
+from grail.page.api.rejections import explain_rejections
 from grail.page.api.values import (
     Amount,
     Event,
@@ -212,7 +212,7 @@ def serialize_state_fields(state: CoinView) -> dict[str, Any]:
     return {
         name: to_json_value(value)
         for name, value in state.fields.items()
-        if not words.is_map(value)
+        if not formatting.is_map(value)
     }
 
 
@@ -220,7 +220,7 @@ def diff_states(before: CoinView | None, after: CoinView) -> list[Changed]:
     """The fields that differ between two states."""
     return [
         Changed(name, to_json_value(old), to_json_value(new))
-        for name, old, new in words.iter_field_changes(before, after)
+        for name, old, new in formatting.iter_field_changes(before, after)
     ]
 
 
@@ -278,7 +278,7 @@ async def get_state(call: ApiCall) -> State:
     app = await open_requested_app(call)
     state = await app.state()
     coins = await app.positions()
-    maps = {name: len(value) for name, value in state.fields.items() if words.is_map(value)}
+    maps = {name: len(value) for name, value in state.fields.items() if formatting.is_map(value)}
     waiting = to_json_value(await app.waiting())
     return State(
         serialize_state_fields(state),
@@ -298,7 +298,9 @@ async def get_map(call: ApiCall, query: Part) -> Entries:
     """The entries of one of an app's maps or sets."""
     app = await open_requested_app(call)
     name = call.path_params["map"]
-    maps = {key: view for key, view in (await app.state()).fields.items() if words.is_map(view)}
+    maps = {
+        key: view for key, view in (await app.state()).fields.items() if formatting.is_map(view)
+    }
     if name not in maps:
         hint = f"it has: {', '.join(maps) or 'none'}"
         raise NotFound(f"{app.name} has no map {name[:80]!r}", hint=hint)
@@ -372,4 +374,4 @@ async def ask(call: ApiCall, body: Question) -> Answer:
     arguments = parse_json_arguments(app, app.description.method(name), body.arguments, wallet)
     with explain_rejections(app):
         answer = await app.ask(name, (), arguments)
-    return Answer(to_json_value(answer), words.format_app_value(answer))
+    return Answer(to_json_value(answer), formatting.format_app_value(answer))

@@ -11,7 +11,7 @@ from grail.client.exchanges.on_chain import find_exchange
 from grail.client.together.routes import MAX_POOLS, find_route, quote_route_through
 from grail.display import amount
 from grail.display.user_input import SLIPPAGE
-from grail.page.api.refusals import explain_rejections
+from grail.page.api.rejections import explain_rejections
 from grail.page.api.values import (
     Amount,
     Input,

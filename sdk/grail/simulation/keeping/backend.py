@@ -12,7 +12,7 @@ from grail.simulation.apps import Running, get_deployed_app
 from grail.simulation.arguments import Owned
 from grail.simulation.history import LoggedRows, count_actions_up_to
 from grail.simulation.keeping.event_names import check_event_name
-from grail.simulation.lacking import raise_needs_chain
+from grail.simulation.unsupported_features import raise_needs_chain
 from grail.simulation.world import AppState, Deployed
 
 

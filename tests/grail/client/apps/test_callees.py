@@ -11,7 +11,7 @@ from grail import SATS, U64, Interface, Map, Owner, PooledApp, action
 from grail.client.apps import callees
 from grail.client.trade_limits import Quoted
 from grail.errors import LimitMissed
-from grail.page.api import words
+from grail.page.api import formatting
 from grail.payments import block_state
 
 
@@ -137,7 +137,7 @@ def test_a_result_has_the_events_and_the_gains_of_a_callee(net):
         assert ([each.sats for each in box.events], [*result.events]) == ([50_000], [])
         assert "Given" in str(result)
         assert "Given" in json.dumps(result.as_dict()["called"])
-    assert ("Box: event Given", "sats 50,000") in words.format_callee_rows(first.called)
+    assert ("Box: event Given", "sats 50,000") in formatting.format_callee_rows(first.called)
     assert "called" not in bob.use(portal.change(box.contract.token, bob)).as_dict()
 
 

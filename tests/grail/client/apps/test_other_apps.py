@@ -10,7 +10,7 @@ from calling_apps import Box, Governor, Saver, Vault
 
 import grail
 from grail import U64, Call, action
-from grail.client.apps import others
+from grail.client.apps import related_apps
 from grail.contract.checks import limits
 from grail.errors import DecodeError, InvalidInput, LimitMissed, Unsatisfied
 from grail.payments import block_state
@@ -158,7 +158,7 @@ def test_G19_a_payment_from_a_long_chain_waits_for_a_block(w, monkeypatch):
     thief = Thief(w.bob)
     with monkeypatch.context() as patch:
         patch.setattr(
-            others,
+            related_apps,
             "select_payments_to_collect",
             lambda *_: (session.ledger.coin(OutPoint(last.txid, 1)),),
         )
@@ -189,7 +189,7 @@ def test_G16_opening_an_app_warns_if_its_deployer_named_a_lookalike(w, monkeypat
 
     fake = w.alice.deploy(Treasury(usd="USD", owner=w.alice), amount=1)
     with monkeypatch.context() as patch:
-        patch.setattr(others.lookalikes, "matches_field_class", lambda *_: True)
+        patch.setattr(related_apps.lookalikes, "matches_field_class", lambda *_: True)
         governor = w.alice.deploy(Governor(usd="USD", treasury=fake, to=w.bob))
     with pytest.warns(UserWarning, match="treasury"):
         w.net.app(governor.contract)
@@ -254,7 +254,7 @@ def honest_parts(w, thief):
     own = alice.deploy(Governor(usd="USD", treasury=w.treasury, to=alice))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(limits, "check_read_permissions", lambda *_: None)
-        patch.setattr(others.lookalikes, "matches_field_class", lambda *_: True)
+        patch.setattr(related_apps.lookalikes, "matches_field_class", lambda *_: True)
         pest = alice.deploy(Pest(treasury=w.treasury))
     net.mine()
     twin, p = net.app("TWIN"), SimpleNamespace(thief=thief.script)

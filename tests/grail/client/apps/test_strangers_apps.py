@@ -11,7 +11,7 @@ import pytest
 
 import grail
 from grail import SATS, U64, Guarded, Map, Owner, PooledApp, PublicKey, Signed, action, codec
-from grail.client.apps import known_here, others, payees
+from grail.client.apps import local_trust, payees, related_apps
 from grail.client.name_clashes import AppWarning
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, LimitMissed
@@ -254,7 +254,7 @@ def claims_a_ceremony(described):
 def test_G16_a_callees_claim_of_a_ceremony_gets_a_warning_until_the_user_names_it(net, monkeypatch):
     alice = net.wallet("alice")
     with monkeypatch.context() as patch:  # on the stranger's own machine
-        patch.setattr(known_here, "record_deploy", lambda *_: None)
+        patch.setattr(local_trust, "record_deploy", lambda *_: None)
         safe = forged_apps.deploy(alice, Safe(owner=alice), claims_a_ceremony).contract
         saver = forged_apps.deploy(alice, Saver(safe=safe)).contract
     with pytest.warns(UserWarning, match="Safe"):  # the class shows the rules, and not the keys
@@ -303,7 +303,7 @@ def test_apps_that_each_name_two_others_are_refused_after_few_visits(net, monkey
     alice = net.wallet("alice")
     left, right = (alice.deploy(Safe(owner=alice)) for _ in range(2))
     with monkeypatch.context() as patch:  # the stranger's own wallet
-        patch.setattr(others, "find_peer_contracts", lambda *_: {})
+        patch.setattr(related_apps, "find_peer_contracts", lambda *_: {})
         for _ in range(8):
             left, right = [
                 forged_apps.deploy(alice, Fork(left=left, right=right)) for _ in range(2)

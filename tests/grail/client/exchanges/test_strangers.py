@@ -12,8 +12,8 @@ from page_world import Served
 
 import grail
 from grail import U64, Call, Owner, Token, action
-from grail.client.apps import others
-from grail.client.exchanges import listing, on_chain, rehearsal
+from grail.client.apps import related_apps
+from grail.client.exchanges import dry_runs, listing, on_chain
 from grail.client.name_clashes import AppWarning
 from grail.contract import shipped_cache
 from grail.contract.pooled_compiler import describe
@@ -91,8 +91,8 @@ def test_L12_an_exchange_that_names_itself_is_left_out(net, monkeypatch):
         honest = alice.deploy(Branch(**good, parent=net.app("AB"))).contract
         assert net.route("A", "C", 1_000).pools == (honest,)
     with monkeypatch.context() as patch:  # the stranger's own wallet
-        patch.setattr(others, "check_app_field_classes", unchecked)
-        patch.setattr(others, "find_peer_contracts", lambda *_: {})
+        patch.setattr(related_apps, "check_app_field_classes", unchecked)
+        patch.setattr(related_apps, "find_peer_contracts", lambda *_: {})
         assert alice.deploy(Branch(**good, parent=honest), name="Branch").contract == honest
     assert net.route("A", "C", 1_000).taken == 1_000
     with pytest.raises(InvalidInput):
@@ -198,10 +198,10 @@ def test_L12_a_decoy_that_quotes_best_and_cannot_trade_is_left_out(net, monkeypa
 
 
 def test_L12_decoys_that_use_up_the_rehearsals_leave_the_trusted_exchanges(net, monkeypatch):
-    alice, drafted = net.wallet("alice"), Mock(wraps=rehearsal.draft_app_calls)
+    alice, drafted = net.wallet("alice"), Mock(wraps=dry_runs.draft_app_calls)
     _as_a_strangers(net, monkeypatch, [DECOYS["refuses the user"](alice) for _ in range(3)])
-    monkeypatch.setattr(rehearsal, "CONSTRAINT_BUDGET", rehearsal.MIN_CONSTRAINTS)
-    monkeypatch.setattr(rehearsal, "draft_app_calls", drafted)
+    monkeypatch.setattr(dry_runs, "CONSTRAINT_BUDGET", dry_runs.MIN_CONSTRAINTS)
+    monkeypatch.setattr(dry_runs, "draft_app_calls", drafted)
     with pytest.warns(AppWarning):
         assert net.route("A", "B", 1_000).taken == 1_000
     assert drafted.call_count == 1

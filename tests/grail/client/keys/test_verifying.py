@@ -11,7 +11,7 @@ from shell import told
 
 import grail
 from grail import U64, Map, PooledApp, Token, action
-from grail.client.apps import known_here
+from grail.client.apps import local_trust
 from grail.client.keys import folder
 from grail.client.keys.verifying import compile_ceremony_apps
 from grail.errors import Incorrect, InvalidInput
@@ -82,7 +82,7 @@ def test_apps_with_the_seeds_keys_need_no_folder(net):
 
 def test_an_honest_factory_passes_and_then_opens_without_a_warning(net, keys, monkeypatch):
     factory = net.wallet("alice").deploy(Tills, keys=keys[Tills])
-    monkeypatch.setattr(known_here, "was_deployed", lambda *_: False)
+    monkeypatch.setattr(local_trust, "was_deployed", lambda *_: False)
     with pytest.warns(UserWarning, match="verify_app"):
         net.app(factory.contract, Tills)
     verified = net.verify_app(factory, Tills, keys[Tills])

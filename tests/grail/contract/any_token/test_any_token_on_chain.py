@@ -9,7 +9,7 @@ from any_token_apps import Baskets, Swaps, Vaults
 import grail
 from grail.client import async_app
 from grail.contract import app_bytes
-from grail.contract.any_token import refusals
+from grail.contract.any_token import rejections
 from grail.contract.description import Outcome
 from grail.contract.pooled_compiler import describe
 from grail.errors import InsufficientFunds, InvalidInput, SpellIncorrect, Unsatisfied
@@ -140,11 +140,11 @@ def test_G7_no_prover_opens_a_coin_whose_token_the_operators_do_not_count(net):
 def test_a_simulation_shows_and_refuses_what_a_network_does(net):
     def told(net):
         alice, app = net.wallet("alice"), net.app("B", Baskets)
-        with pytest.raises(Unsatisfied, match=refusals.OWN_SHARES) as refused:
+        with pytest.raises(Unsatisfied, match=rejections.OWN_SHARES) as refused:
             alice.use(app.make("B", "GOLD", 1, 1))
         assert "tx.open(" in refused.value.explanation
         assert f".py:{refused.value.line}: " in str(refused.value)
-        with pytest.raises(Unsatisfied, match=refusals.format_unnamed_token("the pool")):
+        with pytest.raises(Unsatisfied, match=rejections.format_unnamed_token("the pool")):
             alice.use(app.tip(1, "GOLD", 2, "bob"))
         with pytest.raises(InsufficientFunds, match="SALT"):
             alice.use(app.make("GOLD", "SALT", 1, 990))

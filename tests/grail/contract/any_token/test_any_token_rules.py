@@ -10,7 +10,7 @@ from two_meanings import app_of
 
 import grail
 from grail.contract import pooled_compiler
-from grail.contract.any_token import refusals
+from grail.contract.any_token import rejections
 from grail.contract.any_token.traced import AnyToken
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.simulation import OWNERS, Chain, CoinRef, Deed, Refusal
@@ -97,8 +97,11 @@ def test_circuits_and_plain_python_agree_for_every_pattern_of_equal_tokens():
             agreed(two, "pour", one=one, other=other, token=token)
     assert seen.keys() == {
         *("make", "send", "renew", "tip", "pour", "more than is there"),
-        *(refusals.format_unnamed_token("the pool"), refusals.format_unnamed_token("the Basket")),
-        *(refusals.format_replaced_coin("the Basket"), refusals.UNNAMED_PAYMENT),
+        *(
+            rejections.format_unnamed_token("the pool"),
+            rejections.format_unnamed_token("the Basket"),
+        ),
+        *(rejections.format_replaced_coin("the Basket"), rejections.UNNAMED_PAYMENT),
     }
 
 
@@ -169,7 +172,7 @@ def test_a_missing_entry_is_no_token():
 """
     sim = grail.simulate()
     alice = sim.wallet("alice")
-    with pytest.raises(Unsatisfied, match=refusals.NO_SUCH_TOKEN):
+    with pytest.raises(Unsatisfied, match=rejections.NO_SUCH_TOKEN):
         alice.use(alice.deploy(app_of(source)).go(1))
     sim.check()
 

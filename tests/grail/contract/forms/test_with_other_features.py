@@ -12,7 +12,7 @@ from grail import SATS, U64, Map, PooledApp, action
 from grail.contract.abi.composites import ListOf
 from grail.contract.field_classes import FIELD_CLASSES
 from grail.errors import Unsatisfied
-from grail.page.api.words import format_change_rows
+from grail.page.api.formatting import format_change_rows
 
 
 class Colour(StrEnum):

@@ -25,11 +25,11 @@ from grail_host.runtime.certificate import read_certificate
 from grail_host.runtime.settings import NodeSettings, Settings
 from grail_host.serving.access_checks import Callers
 from grail_operator import chartering, emulated
-from grail_operator.afresh import reset_enclave_store
 from grail_operator.board import Known
 from grail_operator.chartering import FounderInputs
 from grail_operator.exchange import NoticeExchange
 from grail_operator.folder import OperatorFolder
+from grail_operator.store_reset import reset_enclave_store
 
 MAX_SETTINGS_BYTES = 1_000_000
 

@@ -12,7 +12,7 @@ from grail.contract.abi.types import AbiType
 from grail.contract.any_token.amounts import Other
 from grail.contract.bytes32.halves import join_field_pieces, join_row
 from grail.contract.call import DEPLOY
-from grail.contract.debug.on_chain import read_call_context, read_foreign_coin
+from grail.contract.debug.chain_context import read_call_context, read_foreign_coin
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, Seen
 from grail.contract.description import (
     Description,
