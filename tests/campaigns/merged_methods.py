@@ -22,7 +22,8 @@ from grail import native
 from grail.contract import branches, pooled_compiler
 from grail.contract.checks.sample_runs import REJECTED, run_as_python, run_on_circuits
 from grail.contract.checks.samples import SampledApp, SampleGenerator
-from grail.contract.held import Layout, get_own_tokens, get_stored_types, maps_of
+from grail.contract.held import get_own_tokens, get_stored_types, maps_of
+from grail.contract.layout import Layout
 from grail.contract.maps.recorder import build_journal
 from grail.contract.plain import outline
 from grail.contract.traced.other_apps import CompiledClass

@@ -41,7 +41,8 @@ from tqdm import tqdm
 
 import grail
 from grail.contract.compiler import compile_app
-from grail.contract.held import KEPT, actions_of, defaults_of, fields_of, parameters
+from grail.contract.held import KEPT, actions_of, defaults_of, fields_of
+from grail.contract.parameters import parameters
 from grail.contract.pooled_compiler import describe
 from grail.contract.values import Condition, Number, Owner, Text, Token
 from grail.contract.zkapp import ZkApp
@@ -116,7 +117,7 @@ def identify(app: type) -> dict:
 @pytest.fixture(autouse=True)
 def _written_classes(request, monkeypatch):
     """Log the source of the classes that a test writes as text. Skip the rest of the test."""
-    from grail.contract.held import Layout
+    from grail.contract.layout import Layout
 
     original, sources = Layout.__init__, []
 

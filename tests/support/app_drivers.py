@@ -14,7 +14,8 @@ import pytest
 import grail
 from grail.contract.audit.invariant import Step, View, promises
 from grail.contract.audit.simulation import OWNERS, Chain, CoinRef, Deed, Quote, Refusal
-from grail.contract.held import coins_of, fields_of, parameters
+from grail.contract.held import coins_of, fields_of
+from grail.contract.parameters import parameters
 from grail.contract.price import Price
 from grail.contract.values import Token
 from grail.errors import Unsatisfied

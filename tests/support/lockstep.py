@@ -13,7 +13,8 @@ from random import Random
 from unittest import mock
 
 import grail
-from grail.contract.held import actions_of, coins_of, parameters, questions_of
+from grail.contract.held import actions_of, coins_of, questions_of
+from grail.contract.parameters import parameters
 from grail.errors import GrailError, Unsatisfied
 
 ORACLE = grail.Oracle(bytes(32))

@@ -36,7 +36,8 @@ from grail import native
 from grail.contract import branches, pooled_compiler
 from grail.contract.description import ExecutionPath, FailingPath, Method, Outcome
 from grail.contract.guarded import PooledApp
-from grail.contract.held import CARRIER, Layout, maps_of
+from grail.contract.held import CARRIER, maps_of
+from grail.contract.layout import Layout
 from grail.contract.maps.journal import WORD_BITS, EventShape
 from grail.contract.maps.tree import Tree
 from grail.contract.plain.app import PlainApp

@@ -13,6 +13,8 @@ name. If the value is a shim in this package, the row is a pair: the shim, and w
     Module -> the modules that now have its names. The first module that has a name wins.
 `names.NAMES`
     `module:name` -> `module:name`. For an old module, a row comes before the new module's own name.
+`names.MOVED`
+    `module:name` -> the module that has it now. Unlike the other rows, these give no warning.
 `names.MEMBERS`
     `module:Class.member` -> the member's new name, which may have dots: `access.transport`. Or the
     value is a shim: a function, property, classmethod or constant, which acts as if the class had

@@ -15,7 +15,7 @@ from types import ModuleType
 from typing import Any
 
 from grail.compat.modules import MODULES, SPLIT
-from grail.compat.names import ARGUMENTS, MEMBERS, NAMES
+from grail.compat.names import ARGUMENTS, MEMBERS, MOVED, NAMES
 from grail.compat.removed import REMOVED
 from grail.runtime.old_names import old_members
 
@@ -43,7 +43,9 @@ def name_in(module: str, name: str) -> object:
             return import_module(f"{module}.{name}")
         raise AttributeError(f"module {module!r} has no attribute {name!r}")
     target, advice = home
-    if advice or module not in MODULES:  # the import of an old module has already warned
+    # The import of an old module has already warned.
+    is_silent = module in MODULES or f"{module}:{name}" in MOVED
+    if advice or not is_silent:
         warn(f"{module}.{name}", advice or target.replace(":", "."))
     return resolve(target)
 
@@ -133,6 +135,8 @@ def _home(module: str, name: str) -> tuple[str, str] | None:
         return f"{module}:{name}", ""
     if (key := f"{module}:{name}") in REMOVED:
         raise ImportError(f"{module}.{name} was removed: {REMOVED[key]}", name=module)
+    if key in MOVED:
+        return _home(MOVED[key], name)
     if key in NAMES:
         target, advice = _parts(NAMES[key])
         home = _home(*target.split(":"))

@@ -2,6 +2,13 @@
 
 LAPSE = "nothing: a lock ends with the next block"
 
+MOVED = {
+    "grail.contract.held:Layout": "grail.contract.layout",
+    "grail.contract.held:TAKEN": "grail.contract.layout",
+    "grail.contract.held:parameters": "grail.contract.parameters",
+}
+"""Names that their old module cannot import without a cycle. Pickles use them, so none warns."""
+
 NAMES: dict[str, str | tuple[str, str]] = {
     "grail.apps.batch.book:Market": ("grail.compat.drafts:Market", "DeployedApp and CoinView"),
     "grail.apps.batch.book:Placed": ("grail.compat.drafts:Placed", "DeployedApp and CoinView"),

@@ -27,19 +27,11 @@ from grail.contract.call import DEPLOY, STATE
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.description import FailingPath, Input
 from grail.contract.escrow import escrows_of
-from grail.contract.held import (
-    Layout,
-    Pooled,
-    elements_of,
-    get_stored_types,
-    is_action,
-    parameters,
-    place,
-    units_of,
-)
+from grail.contract.held import Pooled, elements_of, get_stored_types, is_action, place, units_of
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import NeedsValue
 from grail.contract.language.texts import clean_message
+from grail.contract.layout import Layout
 from grail.contract.maps import recorder
 from grail.contract.merging import plan
 from grail.contract.merging.plan import CannotMerge, Plan
@@ -49,6 +41,7 @@ from grail.contract.merging.running import (
     trace_without_leaks,
 )
 from grail.contract.merging.running import TooManyWays as TooManyWays  # noqa: PLC0414
+from grail.contract.parameters import parameters
 from grail.contract.traced import results
 from grail.contract.traced.call import RefusedHere, TracedCall
 from grail.contract.traced.inputs import Places

@@ -35,21 +35,21 @@ from grail.contract.description import (
 from grail.contract.description_checks.sales import find_declared_trades
 from grail.contract.escrow import escrow_class
 from grail.contract.held import (
-    Layout,
     Pooled,
     actions_of,
     collect_app_code,
     fields_of,
-    parameters,
     place,
     questions_of,
     refresh_class_caches,
 )
 from grail.contract.language import edition, signs
 from grail.contract.language.doubts import Doubt
+from grail.contract.layout import Layout
 from grail.contract.maps import key_removal
 from grail.contract.maps.journal import Journal
 from grail.contract.maps.recorder import build_journal
+from grail.contract.parameters import parameters
 from grail.contract.plain.leftovers import remove_simulated_values
 from grail.contract.plain.outline import (
     describe_method,

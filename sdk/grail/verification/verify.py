@@ -16,7 +16,8 @@ from grail.contract.audit.simulation import Chain, Deed, Moment, Refusal
 from grail.contract.audit.vacuity.checker import VacuityChecker, issue_warnings
 from grail.contract.audit.vacuity.definitions import find_ignored_invariants
 from grail.contract.call import DEPLOY, check_asserts
-from grail.contract.held import Layout, Pooled, actions_of, attributes_of, is_invariant
+from grail.contract.held import Pooled, actions_of, attributes_of, is_invariant
+from grail.contract.layout import Layout
 from grail.display.progress import showing
 from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput

@@ -10,7 +10,7 @@ from wide_apps import E18, RAY, Indexes
 import grail
 from grail.contract import branches
 from grail.contract.audit.simulation import OWNERS, Chain, Deed, Refusal
-from grail.contract.held import Layout
+from grail.contract.layout import Layout
 from grail.errors import InvalidInput, Unsatisfied
 
 

@@ -14,8 +14,9 @@ from typing import TYPE_CHECKING
 
 from grail.contract.call import Call
 from grail.contract.guarded import PooledApp
-from grail.contract.held import Layout, action, invariant
+from grail.contract.held import action, invariant
 from grail.contract.language.trades import Trades
+from grail.contract.layout import Layout
 from grail.contract.values import U64, Token, isqrt, mul_div, where
 
 if TYPE_CHECKING:

@@ -17,7 +17,8 @@ from typing import Any
 from grail.contract.any_token import rejections
 from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.chosen_tokens import Chosen, Units
-from grail.contract.held import Held, Layout, fields_of, get_stored_value, units_of
+from grail.contract.held import Held, fields_of, get_stored_value, units_of
+from grail.contract.layout import Layout
 from grail.contract.values import Number, Token, mark_used
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import IN, OWN, FieldRef, Name, NextRef

@@ -25,8 +25,9 @@ from grail.contract.audit.simulation import (
     State,
 )
 from grail.contract.audit.unknown_apps import WorstCaseApps
-from grail.contract.held import Layout, Pooled, collect_app_code, fields_of, get_app_fields
+from grail.contract.held import Pooled, collect_app_code, fields_of, get_app_fields
 from grail.contract.interfaces.signatures import uses_app_values
+from grail.contract.layout import Layout
 from grail.contract.plain.around import (
     CallContext,
     ResolvedApp,

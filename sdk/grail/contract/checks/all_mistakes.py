@@ -23,13 +23,12 @@ from grail.contract.held import (
     attributes_of,
     classes_in,
     collect_app_code,
-    find_reserved_names,
     given_defaults,
-    list_parameter_names,
     questions_of,
-    resolve_parameter_type,
 )
+from grail.contract.layout import find_reserved_names
 from grail.contract.list_fields import Several, get_own_annotations
+from grail.contract.parameters import list_parameter_names, resolve_parameter_type
 from grail.contract.reflection import class_lines
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput

@@ -12,7 +12,6 @@ from grail.contract.any_token.rejections import make_escrow_error
 from grail.contract.bytes32.halves import list_high_field_names
 from grail.contract.held import (
     Held,
-    Layout,
     Pooled,
     coins_in,
     defaults_of,
@@ -21,6 +20,7 @@ from grail.contract.held import (
     place,
     several_of,
 )
+from grail.contract.layout import Layout
 from grail.contract.traced.call import TracedCall
 from grail.contract.traced.other_apps import CompiledClass
 from grail.errors import InvalidInput, Unsatisfied

@@ -10,9 +10,10 @@ from typing import Any
 from grail.calls.user_warnings import PrivacyWarning
 from grail.contract import source
 from grail.contract.checks import branch_advice, revealing_rules
-from grail.contract.held import Pooled, collect_app_code, parameters
+from grail.contract.held import Pooled, collect_app_code
 from grail.contract.interfaces.signatures import get_interface_actions, get_result_tuple_class
 from grail.contract.language.doubts import Doubt
+from grail.contract.parameters import parameters
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.traced.call import TracedCall
 from grail.contract.traced.payments import find_refunded_payments

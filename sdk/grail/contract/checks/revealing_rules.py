@@ -10,8 +10,9 @@ import inspect
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from grail.contract import source
-from grail.contract.held import Pooled, actions_of, parameters
+from grail.contract.held import Pooled, actions_of
 from grail.contract.maps.hashes import Note
+from grail.contract.parameters import parameters
 from grail.contract.traced.call import TracedCall
 
 Line = tuple[str, int]

@@ -10,7 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from grail.contract.call import DEPLOY
-from grail.contract.held import Held, Layout, several_of
+from grail.contract.held import Held, several_of
+from grail.contract.layout import Layout
 from grail.contract.list_fields import Cells, get_loaded_lists
 from grail.contract.traced.call import TracedCall
 from grail.contract.watching.outside import ExternalContainers

@@ -16,7 +16,7 @@ from weakref import WeakKeyDictionary
 from grail.contract.bytes32.halves import PIECE_BITS
 from grail.contract.bytes32.long_texts import LongText
 from grail.contract.forms.containers import FormedMap
-from grail.contract.held import Layout
+from grail.contract.layout import Layout
 from grail.contract.maps import entries
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.plain.ids import PlainText

@@ -15,7 +15,6 @@ from grail.contract.held import (
     defaults_of,
     fields_of,
     get_app_fields,
-    parameters,
     several_of,
 )
 from grail.contract.interfaces.constructors import given_to
@@ -26,6 +25,7 @@ from grail.contract.interfaces.signatures import (
 )
 from grail.contract.language.public_names import described
 from grail.contract.other_apps.rules import Pending, bind_arguments, reject_unknown_child
+from grail.contract.parameters import parameters
 from grail.contract.values import misused
 from grail.zk import location
 

@@ -18,7 +18,6 @@ from grail.contract.forms.packed import is_structured_type
 from grail.contract.held import (
     FIELD_CLASSES,
     Held,
-    Layout,
     Pooled,
     actions_of,
     attributes_of,
@@ -28,12 +27,13 @@ from grail.contract.held import (
     get_app_fields,
     get_own_tokens,
     maps_of,
-    parameters,
     place,
     questions_of,
 )
 from grail.contract.language import public_names
+from grail.contract.layout import Layout
 from grail.contract.list_fields import get_own_annotations
+from grail.contract.parameters import parameters
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.values import misused
 from grail.display.user_input import as_given

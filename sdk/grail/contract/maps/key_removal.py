@@ -13,8 +13,9 @@ from types import CodeType
 from weakref import WeakKeyDictionary
 
 from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import Layout, Pooled, collect_app_code, maps_of
+from grail.contract.held import Pooled, collect_app_code, maps_of
 from grail.contract.language.doubts import Doubt
+from grail.contract.layout import Layout
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.recorder import Recorder
 from grail.contract.reflection.instructions import summarize_bytecode

@@ -12,9 +12,10 @@ from typing import Any
 from grail.contract import branches, source
 from grail.contract.description import OPPOSITE, Description
 from grail.contract.escrow import Escrow
-from grail.contract.held import Layout, Pooled, TokenRef, units_of
+from grail.contract.held import Pooled, TokenRef, units_of
 from grail.contract.language.formula_text import simplify_formula
 from grail.contract.language.running import current_flow
+from grail.contract.layout import Layout
 from grail.contract.merging.guards import Guard
 from grail.contract.pooled_compiler import compile_dependencies
 from grail.contract.traced.call import TracedCall

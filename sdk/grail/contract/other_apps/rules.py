@@ -11,16 +11,9 @@ from dataclasses import dataclass
 from typing import Any, NoReturn
 
 from grail.contract.declarations.list_parameters import ListType
-from grail.contract.held import (
-    FIELD_CLASSES,
-    Pooled,
-    coins_in,
-    coins_of,
-    get_app_fields,
-    is_action,
-    parameters,
-)
+from grail.contract.held import FIELD_CLASSES, Pooled, coins_in, coins_of, get_app_fields, is_action
 from grail.contract.language.public_names import described
+from grail.contract.parameters import parameters
 from grail.contract.values import misused
 from grail.errors import InvalidInput
 from grail.protocol.charms.call_rules import AnApp, reads_in_no_order

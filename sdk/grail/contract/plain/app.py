@@ -27,22 +27,22 @@ from grail.contract.forms.references import release_records
 from grail.contract.held import (
     FIELD_CLASSES,
     Guarded,
-    Layout,
     Pooled,
     actions_of,
     coins_of,
     find_app_field_for_coin,
     get_app_fields,
     is_static,
-    parameters,
     questions_of,
 )
 from grail.contract.interfaces.signatures import add_interfaces_to_layout, find_child_classes
 from grail.contract.interfaces.written_bounds import count_bounds
 from grail.contract.language.edition import get_variant, use_edition
+from grail.contract.layout import Layout
 from grail.contract.maps.key_removal import resolve_maps
 from grail.contract.other_apps.rules import check_app_fields
 from grail.contract.own_tokens import identity
+from grail.contract.parameters import parameters
 from grail.contract.plain import brought, edits, interfaces, other_apps
 from grail.contract.plain.any_token import AnyPlaces
 from grail.contract.plain.around import CallContext

@@ -31,7 +31,8 @@ from typing import Any, Generic, cast
 from grail.contract import source
 from grail.contract.forms.packed import Packed, is_record
 from grail.contract.forms.runs import ORIGINAL_CLASS_ATTRIBUTE, member_in
-from grail.contract.held import Held, Layout
+from grail.contract.held import Held
+from grail.contract.layout import Layout
 from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_plain_data, is_table
 from grail.contract.plain.frozen import ClassCopier, Constants, is_python_class, is_reserved
 

@@ -13,7 +13,8 @@ from typing import Any
 
 from grail.contract import branches
 from grail.contract.description import Description
-from grail.contract.held import Layout, get_app_fields
+from grail.contract.held import get_app_fields
+from grail.contract.layout import Layout
 from grail.contract.values import DIVISION, misused
 from grail.errors import InvalidInput
 from grail.zk import location

@@ -26,7 +26,6 @@ from grail.contract.description_checks.sales import attach_trades, find_declared
 from grail.contract.escrow import escrow_class, escrows_of
 from grail.contract.held import (
     Held,
-    Layout,
     Pooled,
     Sats,
     actions_of,
@@ -38,14 +37,15 @@ from grail.contract.held import (
     get_own_tokens,
     given_defaults,
     maps_of,
-    parameters,
     questions_of,
     several_of,
 )
+from grail.contract.layout import Layout
 from grail.contract.maps import key_removal
 from grail.contract.maps.declared import Map, Set
 from grail.contract.maps.journal import Journal
 from grail.contract.own_tokens import identity
+from grail.contract.parameters import parameters
 from grail.contract.traced.call import TracedCall
 
 

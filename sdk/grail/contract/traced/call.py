@@ -21,7 +21,6 @@ from grail.contract.held import (
     SATS,
     Guarded,
     Held,
-    Layout,
     Pooled,
     Sats,
     TokenRef,
@@ -32,7 +31,6 @@ from grail.contract.held import (
     is_action,
     is_static,
     maps_of,
-    parameters,
     place,
     set_field,
     several_of,
@@ -49,6 +47,7 @@ from grail.contract.language.running import (
     require_fork,
 )
 from grail.contract.language.texts import clean_message
+from grail.contract.layout import Layout
 from grail.contract.maps import entries
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import Note
@@ -62,6 +61,7 @@ from grail.contract.merging.flow import Log, MergedFlow
 from grail.contract.merging.states import TrackedAttributes
 from grail.contract.other_apps import rules as other_apps
 from grail.contract.own_tokens import identity
+from grail.contract.parameters import parameters
 from grail.contract.reflection import traced_code
 from grail.contract.traced.inputs import WRONG_PATH_MESSAGE, Places, TracedInputs
 from grail.contract.traced.payments import Move

@@ -13,12 +13,9 @@ from grail.contract.bytes32.traced import Split, read_argument
 from grail.contract.call import STATE
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.description import Description
-from grail.contract.held import (
-    CARRIER,
-    SATS,
-    Layout,
-)
+from grail.contract.held import CARRIER, SATS
 from grail.contract.language.running import require_fork
+from grail.contract.layout import Layout
 from grail.contract.merging.plan import Plan
 from grail.contract.other_apps import rules
 from grail.contract.other_apps.links import make_input_prefix

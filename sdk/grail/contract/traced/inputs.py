@@ -22,7 +22,6 @@ from grail.contract.held import (
     SATS,
     FieldClass,
     Held,
-    Layout,
     Pooled,
     TokenRef,
     carrier_of,
@@ -30,12 +29,13 @@ from grail.contract.held import (
     defaults_of,
     fields_of,
     find_app_field_for_coin,
-    parameters,
     set_field,
     units_of,
 )
 from grail.contract.language.edition import Correction
+from grail.contract.layout import Layout
 from grail.contract.own_tokens import identity
+from grail.contract.parameters import parameters
 from grail.contract.traced.protocols import Brought, Facts, Others
 from grail.contract.traced.refusals import RefusedHere
 from grail.contract.values import (

@@ -33,7 +33,6 @@ from grail.contract.functions.text_length import patch_len
 from grail.contract.held import (
     FIELD_CLASSES,
     Held,
-    Layout,
     Pooled,
     Sats,
     actions_of,
@@ -50,6 +49,7 @@ from grail.contract.held import (
 )
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import get_branch_guard, require_fork
+from grail.contract.layout import Layout
 from grail.contract.merging.numbers import finalize_result
 from grail.contract.other_apps import reads, rules
 from grail.contract.other_apps.links import Links, Use

@@ -7,13 +7,8 @@ from collections.abc import Callable
 from typing import Any
 
 from grail.contract import zkapp
-from grail.contract.held import (
-    CARRIER,
-    SATS,
-    Layout,
-    fields_of,
-    units_of,
-)
+from grail.contract.held import CARRIER, SATS, fields_of, units_of
+from grail.contract.layout import Layout
 from grail.contract.traced.call import TracedCall
 from grail.contract.view import Transaction
 from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, FieldRef, Name

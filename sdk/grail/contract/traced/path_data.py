@@ -17,12 +17,8 @@ from grail.contract.description import (
     Terms,
     TokenOf,
 )
-from grail.contract.held import (
-    CARRIER,
-    SATS,
-    Layout,
-    units_of,
-)
+from grail.contract.held import CARRIER, SATS, units_of
+from grail.contract.layout import Layout
 from grail.contract.other_apps.links import NO_LINKS
 from grail.contract.traced import results
 from grail.contract.traced.call import TracedCall

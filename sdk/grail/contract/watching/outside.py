@@ -15,8 +15,9 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from grail.contract import source
-from grail.contract.held import Layout, attributes_of
+from grail.contract.held import attributes_of
 from grail.contract.language.edition import Correction
+from grail.contract.layout import Layout
 from grail.contract.reflection import debuggers
 from grail.errors import InvalidInput
 from grail.zk import location

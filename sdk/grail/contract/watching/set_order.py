@@ -21,9 +21,9 @@ from typing import Any
 from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.debug.recompile import build_hook_call, read_file_source, recompile_function
-from grail.contract.held import Layout
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
+from grail.contract.layout import Layout
 from grail.contract.reflection import traced_code
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.values import Id

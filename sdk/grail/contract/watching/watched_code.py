@@ -27,18 +27,11 @@ from grail.contract import source, syntax
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.references import is_tracked
 from grail.contract.functions.text_length import length
-from grail.contract.held import (
-    Held,
-    Layout,
-    actions_of,
-    attributes_of,
-    is_invariant,
-    maps_of,
-    parameters,
-    questions_of,
-)
+from grail.contract.held import Held, actions_of, attributes_of, is_invariant, maps_of, questions_of
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.running import branch_decider, current_flow, current_traced_call
+from grail.contract.layout import Layout
+from grail.contract.parameters import parameters
 from grail.contract.plain.numbers import PlainNumber
 from grail.contract.reflection import debuggers
 from grail.contract.reflection.instructions import summarize_bytecode, summarize_own_bytecode

@@ -13,7 +13,7 @@ from grail.apps.batch.rules import Exchange
 from grail.apps.pool.rules import Pool
 from grail.contract import app_bytes, compression
 from grail.contract.description_checks.sales import resolve_first_pair
-from grail.contract.held import Layout
+from grail.contract.layout import Layout
 from grail.contract.pooled_compiler import describe, describe_without_circuits
 from grail.errors import DecodeError, InvalidInput
 

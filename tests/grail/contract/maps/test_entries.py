@@ -9,7 +9,7 @@ import pytest
 import grail
 from grail import U64, Escrow, Guarded, Map, Note, Owner, PooledApp, Set, action
 from grail.contract import branches
-from grail.contract.held import Layout
+from grail.contract.layout import Layout
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput
 

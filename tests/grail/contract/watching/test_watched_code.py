@@ -17,8 +17,8 @@ import pytest
 from grail import NOBODY, U64, Map, Owner, PooledApp, action
 from grail.apps.lending.bank import Bank
 from grail.apps.pool.rules import Pool
-from grail.contract.held import Layout
 from grail.contract.language.edition import Edition
+from grail.contract.layout import Layout
 from grail.contract.pooled_compiler import describe, describe_as_released
 from grail.contract.watching import watched_code
 from grail.errors import InvalidInput

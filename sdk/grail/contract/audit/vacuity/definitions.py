@@ -13,8 +13,9 @@ from typing import Any
 from grail.contract import source
 from grail.contract.audit.vacuity.names import find_reachable_values
 from grail.contract.checks.ignored_code import find_lost_decorators
-from grail.contract.held import Layout, Pooled, attributes_of, is_invariant
+from grail.contract.held import Pooled, attributes_of, is_invariant
 from grail.contract.language.doubts import Doubt
+from grail.contract.layout import Layout
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.reflection.source_text import text_of
 
