@@ -190,11 +190,12 @@ class ExecutionPath:
         others: OtherAppResolver | None = None,
     ) -> tuple[Outcome, int | None]:
         """Run the circuit. Returns the outcome, and the first constraint that fails."""
-        for request in self.links.requests if others is not None else ():
+        if others is None:
+            return self._run_with_maps(facts, private, trees, None)
+        for request in self.links.requests:
             outcome, failed = self._run_with_maps(facts, private, trees, others)
             if failed is not None and failed < request.first:
                 return outcome, failed
-            assert others is not None
             private = {**private, **others.answer(request, outcome)}
         return self._run_with_maps(facts, private, trees, others)
 
@@ -262,9 +263,13 @@ class ExecutionPath:
     def run_once(self, facts: Mapping[FactKey, int], private: Mapping[str, int]) -> CircuitRun:
         """Run the circuit with all its private inputs, those of its maps included."""
         work.charge_run(self.raw)
-        return self.circuit.run(
-            [private[n] if isinstance(n, str) else facts.get(n, 0) if n else 0 for n in self.inputs]
-        )
+        values = []
+        for key in self.inputs:
+            if isinstance(key, str):
+                values.append(private[key])
+            else:
+                values.append(facts.get(key, 0) if key else 0)
+        return self.circuit.run(values)
 
     @property
     def r1cs(self) -> bytes:
@@ -352,9 +357,8 @@ class Outcome:
         held_tokens = {
             token for coin in self.way.coins for token in self.evaluate_chosen_amounts(coin.units)
         }
-        if 0 in held_tokens or any(
-            0 in self.evaluate_chosen_amounts(payment.units) for payment in self.way.payments
-        ):
+        payments = (self.evaluate_chosen_amounts(payment.units) for payment in self.way.payments)
+        if 0 in held_tokens or any(0 in amounts for amounts in payments):
             return rejections.NO_SUCH_TOKEN
         return rejections.OWN_SHARES if own_token in held_tokens else ""
 

@@ -6,11 +6,10 @@ import typing
 import warnings
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
-from itertools import takewhile
 from types import MappingProxyType
 from typing import Any
 
-from grail.contract.action_spec import Kind
+from grail.contract.action_spec import FieldType, Kind
 from grail.contract.declarations.list_parameters import (
     ListType,
 )
@@ -80,9 +79,11 @@ class Layout:
             Kind(number, tuple(get_stored_types(coin_class).items()))
             for number, coin_class in enumerate(self.classes)
         ]
-        self.identity, self.wanted = None if own is None else sorted(own), set[str]()
+        self.wanted: set[str] = set()
+        self.identity = None if own is None else sorted(own)
         """The pool's hidden fields of `identity`. None until a trace has found what is `wanted`."""
-        self.kinds[0] = Kind(0, (*self.kinds[0].fields, *((n, "id") for n in self.identity or ())))
+        hidden: list[tuple[str, FieldType]] = [(name, "id") for name in self.identity or ()]
+        self.kinds[0] = Kind(0, (*self.kinds[0].fields, *hidden))
         self.own_names = identity.resolve_token_names(self.code, get_unused_token_names(app))
         self.holds_own = bool(self.own_names) if own is None else identity.TOKEN in own
         """Whether the app names its own token, which then counts among the tokens of its pool."""
@@ -106,7 +107,8 @@ class Layout:
 
     def add_journal(self, journal: Journal) -> None:
         """Add a journal's hidden fields to the main UTXO, which must have none yet."""
-        self.journal, words = journal, [(name, Wide.TYPE) for name in journal.fields]
+        self.journal = journal
+        words = [(name, Wide.TYPE) for name in journal.fields]
         self.kinds[0] = Kind(0, (*self.kinds[0].fields, *words))
 
     @cached_property
@@ -139,15 +141,12 @@ class Layout:
         composites = [hint for hint in hints if isinstance(hint, ListType | messages.MessageType)]
         hints += [part for hint in composites for part in hint.parts]
         hints += [hint for coin_class in self.classes for hint in fields_of(coin_class).values()]
-        hints += [
-            hint for coin_class in self.classes for hint in resolve_type_hints(coin_class).values()
-        ]
-        hints += [
-            t
-            for declared_map in maps_of(self.app).values()
-            for t in (*declared_map.keys, *declared_map.values, declared_map.form)
-        ]
-        return [*iter_nested_types(part for h in hints for part in (h, *typing.get_args(h)))]
+        for coin_class in self.classes:
+            hints += resolve_type_hints(coin_class).values()
+        for declared_map in maps_of(self.app).values():
+            hints += [*declared_map.keys, *declared_map.values, declared_map.form]
+        with_arguments = (part for hint in hints for part in (hint, *typing.get_args(hint)))
+        return list(iter_nested_types(with_arguments))
 
     @property
     def refs(self) -> tuple[str | FieldRef, ...]:
@@ -177,11 +176,8 @@ def _check_names(app: type[Pooled]) -> None:
     methods = {**actions_of(app), **questions_of(app)}
     classes = (app, *coins_in(app))
     names = [*methods, *(name for method in methods.values() for name in names_of(method))]
-    names += [
-        name
-        for coin_class in classes
-        for name in (coin_class.__name__, *get_own_annotations(coin_class))
-    ]
+    for coin_class in classes:
+        names += [coin_class.__name__, *get_own_annotations(coin_class)]
     for name in names:
         try:
             check_alphabet(name)
@@ -196,18 +192,17 @@ def find_reserved_names(coin_class: type[Held]) -> Iterator[tuple[type, str, Inv
     """Yield each member with a reserved name: its declaring class, its name and an error."""
     hint = "choose another name"
     private = {"_units", "_stored"} if Correction.WHOLE_CLASS.applies else set()
-    for base in takewhile(
-        lambda ancestor: ancestor not in {Held, Guarded, Pooled}, coin_class.__mro__
-    ):
+    for base in coin_class.__mro__:
+        if base in {Held, Guarded, Pooled}:
+            break
         fields = get_own_annotations(base).keys()
-        for name in sorted((KEPT | {"holds"}) & {*vars(base), *fields} | (private & fields)):
+        redefined = (KEPT | {"holds"}) & {*vars(base), *fields}
+        for name in sorted(redefined | (private & fields)):
             message = f"{base.__name__}.{name} is maintained by the SDK"
             yield base, name, InvalidInput(message, hint=hint)
-    methods = (
-        (*actions_of(coin_class), *questions_of(coin_class))
-        if issubclass(coin_class, Pooled)
-        else ()
-    )
+    if not issubclass(coin_class, Pooled):
+        return
+    methods = (*actions_of(coin_class), *questions_of(coin_class))
     for name in sorted(TAKEN.intersection(methods)):
         message = (
             f"{coin_class.__name__}.{name}: every deployed app already has an attribute {name!r}"

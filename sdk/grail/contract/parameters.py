@@ -63,10 +63,10 @@ def list_parameter_names(method: Callable[..., object], app: type[Pooled]) -> Se
     names = names_of(method)
     types = get_own_annotations(method)
     is_view = is_view_method(method.__name__, getattr(app, method.__name__, None))
-    implicit_count = 1 - is_static(app, method.__name__) if is_view else 2
-    if implicit_count and (
-        len(names) < implicit_count or types.get(names[implicit_count - 1]) in FIELD_TYPES
-    ):
+    if is_view and is_static(app, method.__name__):
+        return names
+    implicit_count = 1 if is_view else 2  # `self`, and an action's `tx`
+    if len(names) < implicit_count or types.get(names[implicit_count - 1]) in FIELD_TYPES:
         raise InvalidInput(
             f"{place(method)}: {method.__name__} has no parameter for its transaction",
             hint=f"write def {method.__name__}(self, tx, ..)",

@@ -23,7 +23,8 @@ from grail.contract.list_fields import get_own_annotations
 from grail.contract.reflection.instructions import AttributePath, summarize_bytecode
 from grail.contract.reflection.source_text import restore_source
 
-SELF_POSITION, TX_POSITION = 0, 1
+SELF_POSITION = 0
+TX_POSITION = 1
 """The positions of `self` and `tx` among an action's parameters."""
 
 _DYNAMIC_LOOKUPS = frozenset({"getattr", "hasattr", "attrgetter", "methodcaller"})
@@ -153,42 +154,26 @@ class AppCode:
     @cached_property
     def _methods(self) -> list[FunctionType]:
         """The app's methods and properties, without their decorators."""
-        members = (
-            member.fget if isinstance(member, property) else member
-            for member in _collect_members(self.app).values()
-        )
-        methods = (
-            member
-            for member in members
-            if isinstance(member, FunctionType) and _may_be_app_logic(member)
-        )
-        return [
-            function
-            for function in map(inspect.unwrap, methods)
-            if isinstance(function, FunctionType)
-        ]
+        functions = []
+        for member in _collect_members(self.app).values():
+            method = member.fget if isinstance(member, property) else member
+            if isinstance(method, FunctionType) and _may_be_app_logic(method):
+                functions.append(inspect.unwrap(method))
+        return [function for function in functions if isinstance(function, FunctionType)]
 
     def _may_parameter_escape(self, position: int) -> bool:
         """Return whether code outside `_methods`, or another variable, may get this parameter."""
-        members = _collect_members(self.app).values()
-        instance_members = (
-            member
-            for member in members
-            if not isinstance(member, staticmethod | classmethod | type)
-        )
-        if any(
-            isinstance(member, cached_property | partialmethod) or _get_wrapped_function(member)
-            for member in instance_members
-        ):
-            return True
+        for member in _collect_members(self.app).values():
+            if isinstance(member, staticmethod | classmethod | type):
+                continue
+            if isinstance(member, cached_property | partialmethod) or _get_wrapped_function(member):
+                return True
         for method in self._methods:
             code = summarize_bytecode(method.__code__)
             is_variadic = method.__code__.co_flags & inspect.CO_VARARGS
-            if (
-                is_variadic
-                or "super" in code.globals
-                or names_of(method)[position:][:1] in code.paths
-            ):
+            # A path without attributes means that the method uses the parameter as a whole.
+            bare_path = names_of(method)[position : position + 1]
+            if is_variadic or "super" in code.globals or bare_path in code.paths:
                 return True
         return False
 
@@ -236,7 +221,8 @@ class _ReferenceWalk:
         return self
 
     def _pop_referenced_members(self) -> Iterator[object]:
-        self.attributes |= self.strings if self.has_lookup else set()
+        if self.has_lookup:  # any string may then name an attribute
+            self.attributes |= self.strings
         members = self._unreferenced
         self._unreferenced = []
         for name, member in members:
@@ -246,10 +232,10 @@ class _ReferenceWalk:
                 self._unreferenced.append((name, member))
         for owner, name in self._supers:
             for mro in (class_.__mro__ for class_ in self._classes if owner in class_.__mro__):
-                inherited = (
-                    vars(base)[name] for base in mro[mro.index(owner) + 1 :] if name in vars(base)
-                )
-                if type(member := next(inherited, None)) not in _SCALARS:
+                later_bases = mro[mro.index(owner) + 1 :]
+                inherited = (vars(base)[name] for base in later_bases if name in vars(base))
+                member = next(inherited, None)
+                if type(member) not in _SCALARS:
                     yield member
 
     def _is_user_defined(self, value: Any) -> bool:
@@ -327,13 +313,12 @@ class _ReferenceWalk:
             elif name not in skipped and source.unwrap_function(member):
                 yield member
         for base in bases:
-            yield from self._iter_annotation_classes(
-                base, getattr(sys.modules.get(base.__module__), "__dict__", {})
-            )
+            scope = getattr(sys.modules.get(base.__module__), "__dict__", {})
+            yield from self._iter_annotation_classes(base, scope)
 
     def _iter_annotation_classes(self, annotated: object, scope: dict[str, Any]) -> Iterator[type]:
         """Yield the classes in annotations, such as those of a map's values or of a message."""
-        hints = [*get_own_annotations(annotated).values()]
+        hints = list(get_own_annotations(annotated).values())
         names = set[str]()
         for hint in hints:
             if isinstance(text := getattr(hint, "__forward_arg__", hint), str):

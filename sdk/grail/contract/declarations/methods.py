@@ -55,10 +55,8 @@ def given_defaults(
         number_class = type_ if isinstance(type_, type) and issubclass(type_, Number) else Number
         if hasattr(type_, "ABI"):
             stored_value = cast(Any, type_).assigned(value)
-            defaults[name] = join_pieces(
-                piece.value
-                for piece in getattr(stored_value, "pieces", None) or [stored_value.element]
-            )
+            pieces = getattr(stored_value, "pieces", None) or [stored_value.element]
+            defaults[name] = join_pieces(piece.value for piece in pieces)
         elif isinstance(value, str):
             defaults[name] = text_number(value, getattr(type_, "SIZE", MAX_TEXT))
         elif value is NOBODY and isinstance(type_, type) and issubclass(type_, Owner | AppId):

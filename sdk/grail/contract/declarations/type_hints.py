@@ -84,7 +84,8 @@ def _unwrap_aliases(hint: Any) -> Any:
 def _resolve_sized_texts(hint: Any) -> Any:
     if "MaxBytes" not in repr(hint) or (origin := typing.get_origin(hint)) is None:
         return hint
-    inner, *metadata = parts = typing.get_args(hint)
+    parts = typing.get_args(hint)
+    inner, *metadata = parts
     if origin is not typing.Annotated:
         return origin[tuple(map(_resolve_sized_texts, parts))]
     for size in (item.most for item in metadata if isinstance(item, MaxBytes)):

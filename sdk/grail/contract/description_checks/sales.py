@@ -79,7 +79,8 @@ def resolve_pairs(app: Description, trades: Trades) -> list[tuple[Sale, Sale]]:
     pool = app.coins[0]
     fields = enumerate(zip(pool.fields, pool.types, strict=True))
     tokens = {name: index for index, ((name, _), type_) in fields if type_ is TOKEN}
-    items = [*takewhile(tokens.__contains__, (f"{trades.first}_{index}" for index in count()))]
+    item_names = (f"{trades.first}_{index}" for index in count())
+    items = list(takewhile(tokens.__contains__, item_names))
     if trades.first == trades.second and len(items) > 1:
         return _resolve_list_pairs(app, trades, [tokens[name] for name in items])
     token_names = ", ".join(tokens) or "it has none"
@@ -95,9 +96,7 @@ def resolve_pairs(app: Description, trades: Trades) -> list[tuple[Sale, Sale]]:
     def resolve_sale(field: str, action: str, *, is_first: bool) -> Sale:
         method = app.method(action)
         required = {n: t for n, t in method.types.items() if n not in method.defaults}
-        amounts = [n for n, t in required.items() if t in AMOUNT_TYPES] or _find_parameters_of_type(
-            method, AMOUNT_TYPES
-        )
+        amounts = _find_amount_parameters(method)
         directions = [n for n, t in required.items() if t in _DIRECTION_TYPES]
         if len(trades.actions) == 1:
             directions = directions or _find_parameters_of_type(method, _DIRECTION_TYPES)
@@ -120,9 +119,7 @@ def _resolve_list_pairs(
 ) -> list[tuple[Sale, Sale]]:
     method = app.method(trades.actions[0])
     required = [name for name in method.types if name not in method.defaults]
-    amounts = [
-        name for name in required if method.types[name] in AMOUNT_TYPES
-    ] or _find_parameters_of_type(method, AMOUNT_TYPES)
+    amounts = _find_amount_parameters(method)
     token_parameters = _find_parameters_of_type(method, frozenset({TOKEN}))
     fits = (len(trades.actions), len(amounts), len(token_parameters)) == (1, 1, 2)
     if not (method.is_action and fits and {*required} <= {*amounts, *token_parameters}):
@@ -136,6 +133,13 @@ def _resolve_list_pairs(
         (sale._replace(field=first), sale._replace(field=second, is_first=False))
         for first, second in combinations(fields, 2)
     ]
+
+
+def _find_amount_parameters(method: Method) -> list[str]:
+    """Return the integer parameters without a default; if there are none, those with one."""
+    amounts = _find_parameters_of_type(method, AMOUNT_TYPES)
+    required = [name for name in amounts if name not in method.defaults]
+    return required or amounts
 
 
 def _find_parameters_of_type(method: Method, types: frozenset[Scalar]) -> list[str]:

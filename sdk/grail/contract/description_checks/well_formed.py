@@ -73,10 +73,10 @@ def _check_path(app: Description, method: Method, path: ExecutionPath) -> None:
         _are_of_type(int, *(coin.kind for coin in path.coins)), "a kind of coin that is no number"
     )
     _require_valid(bool(path.action) or not method.is_action, "an action without a circuit")
-    units = (
-        output.units for outputs in (path.coins, path.payments, path.payouts) for output in outputs
-    )
-    refs = (ref for amounts in units for ref, _ in amounts if not isinstance(ref, TokenOf))
+    refs = []
+    for outputs in (path.coins, path.payments, path.payouts):
+        for output in outputs:
+            refs += [ref for ref, _ in output.units if not isinstance(ref, TokenOf)]
     _require_valid(
         all(_is_token_ref(app, ref) for ref in refs), "units of a token that no field names"
     )
@@ -108,7 +108,8 @@ def _check_path(app: Description, method: Method, path: ExecutionPath) -> None:
 
 def _iter_facts(path: ExecutionPath) -> Iterator[Fact]:
     for entry in path.inputs:
-        if isinstance(fact := entry[0] if isinstance(entry, tuple) else entry, Fact):
+        fact = entry[0] if isinstance(entry, tuple) else entry
+        if isinstance(fact, Fact):
             yield fact
 
 

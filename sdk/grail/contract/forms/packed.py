@@ -102,7 +102,9 @@ class Packed(Split):
 
     def _group_words_by_part(self) -> dict[str, list[Field]]:
         rest = iter(self.pieces)
-        return {name: [*islice(rest, count_words(part))] for name, part in self.ABI.parts.items()}
+        return {
+            name: list(islice(rest, count_words(part))) for name, part in self.ABI.parts.items()
+        }
 
     def read_parts(self, name: str = "") -> list[Any]:
         """Return the parts, as fields of their types have them. Errors show the `name`."""
@@ -170,13 +172,10 @@ def unpack_value(value: Any, name: str = "", *, is_argument: bool = False) -> An
         return current_plain_call.get().types[packed_class].read(cast(PlainPacked, value).number)
     if packed_class.RECORD is None and value.is_none():
         return None
-    pairs = zip(packed_class.PARTS, value.read_parts(name), strict=True)
-    parts = [
-        unpack_value(
-            part, _format_part_name(packed_class, name, part_name), is_argument=is_argument
-        )
-        for part_name, part in pairs
-    ]
+    parts = []
+    for part_name, part in zip(packed_class.PARTS, value.read_parts(name), strict=True):
+        path = _format_part_name(packed_class, name, part_name)
+        parts.append(unpack_value(part, path, is_argument=is_argument))
     if packed_class.RECORD is None:
         if isinstance(inner := parts[1], Id) and not isinstance(inner, Text | Choice):
             vars(inner)["_is_true"] = True  # for `if self.leader:`
@@ -207,10 +206,7 @@ _POST_INIT_HINT = "only check the parts in __post_init__, and compute others in 
 
 def validate_initial_value(value: Packed | PlainPacked) -> None:
     """Run each `__post_init__` of a field that the deployer gives, as for an argument."""
-    if any(
-        hasattr(getattr(type_, "RECORD", None), "__post_init__")
-        for type_ in iter_nested_types([value.form])
-    ):
+    if any(hasattr(record, "__post_init__") for record in _iter_record_classes([value.form])):
         check_record_constructors([value.form])
         unpack_value(value, is_argument=True)
 
@@ -264,10 +260,8 @@ def _materialise_unguarded(value: Field) -> Field:
 
 
 def _zero_unless(value: Field, condition: Field) -> Field:
-    return Field(
-        _compute_once(value, runs.make_wire_key(condition), lambda: (condition * value).terms),
-        value.circuit,
-    )
+    terms = _compute_once(value, runs.make_wire_key(condition), lambda: (condition * value).terms)
+    return Field(terms, value.circuit)
 
 
 def _read_part(type_: Any, words: Sequence[Field], name: str) -> Any:
@@ -360,18 +354,28 @@ def _build_packed_class(record: Any, parts: tuple[tuple[str, Any], ...]) -> type
         )
     options = getattr(record, "__dataclass_params__", None)
     is_mutable = options is not None and not options.frozen
-    for name in ("__getattribute__", *["__setattr__"] * is_mutable) if options else ():
-        if getattr(record, name) is not getattr(object, name):
-            raise InvalidInput(f"the record {abi.written} defines {name}", hint="use a property")
-    if options and record.__eq__ is object.__eq__:
-        message = f"the record {abi.written} compares identity, which a chain does not store"
-        raise InvalidInput(message, hint="leave out eq=False")
-    if options and any(isinstance(getattr(record, n, None), cached_property) for n in dir(record)):
-        raise InvalidInput(f"the record {abi.written} has a cached_property", hint="use a property")
+    if options is not None:
+        _check_dataclass(record, is_mutable=is_mutable)
     row = namedtuple("Row", [*types], rename=True)  # type: ignore[misc]  # noqa: PYI024
     namespace = {"ABI": abi, "PARTS": dict(parts), "RECORD": record, "ROW": row}
     namespace |= {"IS_MUTABLE": is_mutable, "COUNT": abi.pieces, "BITS": abi.bits}
     return type(abi.name, (Packed,), {"__module__": __name__, **namespace})
+
+
+def _check_dataclass(record: Any, *, is_mutable: bool) -> None:
+    """Raise `InvalidInput` if a dataclass behaves in a way that its stored fields cannot."""
+    label = f"the record {record.__name__}"
+    hooks = ["__getattribute__"]
+    if is_mutable:  # a frozen dataclass has a generated `__setattr__`
+        hooks.append("__setattr__")
+    for name in hooks:
+        if getattr(record, name) is not getattr(object, name):
+            raise InvalidInput(f"{label} defines {name}", hint="use a property")
+    if record.__eq__ is object.__eq__:
+        message = f"{label} compares identity, which a chain does not store"
+        raise InvalidInput(message, hint="leave out eq=False")
+    if any(isinstance(getattr(record, name, None), cached_property) for name in dir(record)):
+        raise InvalidInput(f"{label} has a cached_property", hint="use a property")
 
 
 def find_mutable_record(type_: Any) -> type[Packed] | None:
@@ -391,26 +395,30 @@ def iter_nested_types(types: Iterable[Any]) -> Iterator[Any]:
             yield from iter_nested_types(type_.PARTS.values())
 
 
+def _iter_record_classes(types: Iterable[Any]) -> Iterator[Any]:
+    """Yield the author's class of each record among these types, at any depth."""
+    for type_ in iter_nested_types(types):
+        if record := getattr(type_, "RECORD", None):
+            yield record
+
+
 def check_record_constructors(types: Iterable[Any]) -> None:
     """Raise `InvalidInput` if a record's constructor has logic that a caller could skip."""
 
     def reject_constructor(label: str) -> NoReturn:
         raise InvalidInput(f"a caller need not run {label}", hint=_POST_INIT_HINT)
 
-    for record in filter(
-        None, (getattr(type_, "RECORD", None) for type_ in iter_nested_types(types))
-    ):
+    for record in _iter_record_classes(types):
+        class_names = tuple(base.__name__ for base in record.__mro__)
         for name in ("__new__", "__init__"):
             code = getattr(getattr(record, name), "__code__", None)
-            if code is not None and code.co_qualname.rpartition(".")[0].endswith(
-                tuple(base.__name__ for base in record.__mro__)
-            ):
+            # The code of a generated constructor is not named after its class.
+            if code is not None and code.co_qualname.rpartition(".")[0].endswith(class_names):
                 reject_constructor(f"{record.__name__}.{name}")
         if post_init := getattr(record, "__post_init__", None):
             bytecode = summarize_bytecode(post_init.__code__)
-            stores = "STORE_ATTR" in bytecode.opnames or {"setattr", "__setattr__"} & {
-                *bytecode.names
-            }
+            calls_setattr = not {"setattr", "__setattr__"}.isdisjoint(bytecode.names)
+            stores = "STORE_ATTR" in bytecode.opnames or calls_setattr
             if stores or post_init.__code__.co_argcount > 1:
                 reject_constructor(f"{record.__name__}.__post_init__, which sets a part")
         fields = dataclasses.fields(record) if dataclasses.is_dataclass(record) else ()

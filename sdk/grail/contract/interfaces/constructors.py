@@ -22,12 +22,14 @@ def given_to(app: Pooled) -> dict[str, object]:
     """
     values = dict(vars(app).get("_given", {}))
     app_class = type(app)
-    for name, value in vars(app).items() if Correction.WHOLE_CLASS.applies else ():
+    if not Correction.WHOLE_CLASS.applies:
+        return values
+    for name, value in vars(app).items():
         default = inspect.getattr_static(app_class, name, ABSENT)
-        default = [*default.start] if isinstance(default, Several) else default
-        is_fixed = name in defaults_of(app_class) or (
-            isinstance(default, list) and ... not in default
-        )
+        if isinstance(default, Several):
+            default = list(default.start)
+        is_filled_list = isinstance(default, list) and ... not in default
+        is_fixed = name in defaults_of(app_class) or is_filled_list
         is_field = name in resolve_type_hints(app_class)
         is_same = value is default or (type(value) is type(default) and (value == default) is True)
         if is_same or not (is_field or isinstance(default, int | str | tuple)):
@@ -51,7 +53,8 @@ def get_initial_values(app: object) -> dict[str, object] | None:
 
 def _warn_of_skipped_constructor(app: type[Pooled]) -> None:
     """Warn if a class is deployed as it is, so that its own constructor does not run."""
-    for name in ("__init__", "__post_init__")[: 1 + is_dataclass(app)]:
+    constructors = ["__init__", "__post_init__"] if is_dataclass(app) else ["__init__"]
+    for name in constructors:
         method = source.unwrap_function(source.get_static_attribute(app, name))
         if method and source.is_outside_sdk(method) and not source.is_generated(method):
             message = f"{app.__name__}.{name} does not run, because deploy got the class itself"

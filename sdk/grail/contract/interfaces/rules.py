@@ -80,9 +80,8 @@ def read_bounds(pay: object, get: object) -> list[TransferBound]:
                 f"{name}= got {described(amounts)}, expected amounts by token",
                 f"write {name}={{self.usd: amount}}",
             )
-        limits += [
-            TransferBound(token, amount, name == "pay") for token, amount in (amounts or {}).items()
-        ]
+        for token, amount in (amounts or {}).items():
+            limits.append(TransferBound(token, amount, is_maximum=name == "pay"))
     return limits
 
 
@@ -101,11 +100,13 @@ def bind_deploy_arguments(
     """Return the type and the value of each open field of a child, and of `start`'s parameters."""
     label = f"{DEPLOY} of {app.__name__}"
     arguments = dict(kwargs)
-    for name, value in given_to(child).items() if isinstance(child, Pooled) else ():
+    initial_values = given_to(child) if isinstance(child, Pooled) else {}
+    for name, value in initial_values.items():
         if arguments.setdefault(name, value) is not value:
             misused(f"{label}: {name} is given twice", "give it once")
     for name, list_field in several_of(app).items():
-        arguments |= list_field.map_to_field_names(arguments.pop(name)) if name in arguments else {}
+        if name in arguments:
+            arguments |= list_field.map_to_field_names(arguments.pop(name))
     fields = {n: type_ for n, type_ in fields_of(app).items() if n not in defaults_of(app)}
     hints, defaults = _inspect_start(cast(type, app), app.start)
     start_types = {}
@@ -129,9 +130,9 @@ def bind_deploy_arguments(
         )
     for name, other in get_app_fields(app).items():
         arguments[name] = _get_fixed_app_token(f"{label}: {name}", other, arguments[name])
-    return {n: (t, arguments[n]) for n, t in fields.items()}, {
-        n: (t, arguments[n]) for n, t in start_types.items()
-    }
+    field_arguments = {name: (type_, arguments[name]) for name, type_ in fields.items()}
+    start_arguments = {name: (type_, arguments[name]) for name, type_ in start_types.items()}
+    return field_arguments, start_arguments
 
 
 @lru_cache(maxsize=64)
@@ -143,7 +144,7 @@ def _inspect_start(app: Any, start: Any) -> tuple[Sequence[tuple[str, Any]], dic
         for parameter in declared
         if parameter.default is not parameter.empty
     }
-    return [*parameters(start, app)], defaults
+    return list(parameters(start, app)), defaults
 
 
 def _get_fixed_app_token(label: str, expected_class: type, value: Any) -> object:

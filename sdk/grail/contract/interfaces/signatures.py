@@ -57,24 +57,23 @@ class ActionSignature(NamedTuple):
     @property
     def text(self) -> str:
         """The canonical signature for caller and callee, such as `on_swap(Number)Number`."""
-        arguments, results = (
-            ",".join(get_stored_type_name(type_) for type_ in types)
-            for types in (self.parameters.values(), self.results)
-        )
+        arguments = ",".join(map(get_stored_type_name, self.parameters.values()))
+        results = ",".join(map(get_stored_type_name, self.results))
         return f"{self.name}({arguments}){results}"
 
     @property
     def written(self) -> str:
         """The action with the types that authors write, such as `on_swap(U64, bool) -> U64`."""
-        arguments, results = (
-            ", ".join(map(public_names.type_name, types))
-            for types in (self.parameters.values(), self.results)
-        )
-        return f"{self.name}({arguments})" + f" -> {results}" * bool(results)
+        arguments = ", ".join(map(public_names.type_name, self.parameters.values()))
+        results = ", ".join(map(public_names.type_name, self.results))
+        call = f"{self.name}({arguments})"
+        return f"{call} -> {results}" if results else call
 
     def values(self, result: object) -> Sequence[Any]:
         """Return the single values of what a method has returned. Raises `InvalidInput`."""
-        values = () if result is None else result if isinstance(result, tuple) else (result,)
+        values: Sequence[Any] = ()
+        if result is not None:
+            values = result if isinstance(result, tuple) else (result,)
         if len(values) != len(self.results):
             raise InvalidInput(
                 f"{self.name} returns {len(values)} values, but its interface declares "
@@ -117,7 +116,8 @@ def get_interface_actions(declared: type) -> dict[str, ActionSignature]:
                 hint="let an action return the value",
             )
         for name, method in actions_of(interface).items():
-            expected = signatures[name] = _read_signature(interface, method)
+            expected = _read_signature(interface, method)
+            signatures[name] = expected
             if issubclass(declared, Held):
                 _check_implements(declared, interface, expected)
     return signatures
@@ -165,7 +165,7 @@ def _split_return_type(hint: Any) -> tuple[Sequence[Any], Any]:
     if typing.get_origin(hint) is tuple:
         return typing.get_args(hint), tuple
     if isinstance(hint, type) and hasattr(hint, "_fields"):
-        return [*resolve_type_hints(hint).values()], hint
+        return list(resolve_type_hints(hint).values()), hint
     return ((), None) if hint is NoneType else ((hint,), None)
 
 
@@ -208,11 +208,11 @@ def find_child_classes(app: type[Pooled], code: AppCode | None = None) -> list[t
     )
     if not mentions_deploy and not code.may_read_attribute(TX_POSITION, "deploy"):
         return []
-    referenced = [
-        *attributes_of(app).values(),
-        *(v for function in code.named for v in source.iter_referenced_values(function)),
-    ]
-    referenced += code.other_apps if code.may_read_attribute(TX_POSITION, "deploy") else ()
+    referenced = list(attributes_of(app).values())
+    for function in code.named:
+        referenced += source.iter_referenced_values(function)
+    if code.may_read_attribute(TX_POSITION, "deploy"):
+        referenced += code.other_apps
     classes = (
         value for value in referenced if isinstance(value, type) and issubclass(value, Pooled)
     )
@@ -243,11 +243,9 @@ def check_app_offers(label: str, declared: type, name: str, offers: Collection[s
             f"{label}: got the token {name}, expected an app",
             hint=f"deploy an app of {declared.__name__} first, and give the result",
         )
-    if missing := [
-        signature.written
-        for signature in get_interface_actions(declared).values()
-        if signature.text not in offers
-    ]:
+    signatures = get_interface_actions(declared).values()
+    missing = [signature.written for signature in signatures if signature.text not in offers]
+    if missing:
         raise InvalidInput(
             f"{label}: {name} does not offer {', '.join(missing)}",
             hint=f"give an app whose class derives from {declared.__name__}",
@@ -259,14 +257,10 @@ def uses_app_values(app: type[Pooled], code: AppCode | None = None) -> bool:
     methods = (app.start, *actions_of(app).values(), *questions_of(app).values())
     hints = [hint for method in methods for _, hint in parameters(method, app)]
     hints += [part for hint in hints for part in getattr(hint, "parts", ())]
-    hints += [
-        type_ for coin_class in (app, *coins_in(app)) for type_ in fields_of(coin_class).values()
-    ]
-    hints += [
-        part
-        for declared_map in maps_of(app).values()
-        for part in (*declared_map.keys, *declared_map.values)
-    ]
+    for coin_class in (app, *coins_in(app)):
+        hints += fields_of(coin_class).values()
+    for declared_map in maps_of(app).values():
+        hints += [*declared_map.keys, *declared_map.values]
     has_value = any(isinstance(hint, type) and issubclass(hint, AppId) for hint in hints)
     return (
         has_value
@@ -279,10 +273,8 @@ def add_interfaces_to_layout(layout: Layout) -> None:
     """Record in a layout what its app offers and deploys. Raises `InvalidInput`."""
     if find_child_classes(layout.app, layout.code):
         check_children(layout.app)
-    layout.offers, layout.is_open = (
-        get_interface_actions(layout.app),
-        uses_app_values(layout.app, layout.code),
-    )
+    layout.offers = get_interface_actions(layout.app)
+    layout.is_open = uses_app_values(layout.app, layout.code)
     layout.any_token |= layout.is_open
 
 

@@ -27,8 +27,10 @@ def hash_public_key(public: babyjub.Point) -> int:
 
 def derive_storable_key(secret: bytes) -> babyjub.SigningKey:
     """Derive a key whose number fits a field's 253 bits. A third of all hashes are longer."""
-    while hash_public_key((key := babyjub.SigningKey(secret)).public) >> 253:
+    key = babyjub.SigningKey(secret)
+    while hash_public_key(key.public) >> 253:
         secret = sha256(secret).digest()
+        key = babyjub.SigningKey(secret)
     return key
 
 

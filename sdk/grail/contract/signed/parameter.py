@@ -133,7 +133,8 @@ class _Traced(Signed[Any]):
 
     def require_signed(self, key: Any) -> None:
         require_fork("a signature's check")  # else a check on one side would count for both
-        self._is_checked, call = True, self._call
+        self._is_checked = True
+        call = self._call
         key_and_scope = PublicKey.assigned(key).field, call.fact(Name.SELF), call.fact(Name.NET)
         if not call.leaves_out(self._verify_signature, *key_and_scope, *self._inputs):
             self._verify_signature(*key_and_scope)
@@ -141,9 +142,8 @@ class _Traced(Signed[Any]):
     def _verify_signature(self, key: Field, *scope: Field) -> None:
         *fields, x, y, rx, ry, s = self._inputs
         poseidon([x, y]).assert_equal(key, WRONG_KEY)
-        constrain_signatures(
-            WRONG_SCOPE, (poseidon(self._shape.list_hash_inputs(scope, fields)), (x, y, rx, ry, s))
-        )
+        digest = poseidon(self._shape.list_hash_inputs(scope, fields))
+        constrain_signatures(WRONG_SCOPE, (digest, (x, y, rx, ry, s)))
 
     def check_used(self) -> None:
         """Raise `InvalidInput` if the method read the message without verifying its signature."""
