@@ -124,7 +124,7 @@ class TracedApp:
         self.children = {
             app: child.of.description for run in runs for app, child in run.created.items()
         }
-        self.layout.deploys = [*self.children]
+        self.layout.deploys = list(self.children)
         limits.check_identity_capacity(self.layout)
         limits.check_execution_paths(app, self.actions, self.runs)
         limits.check_read_permissions(self.actions, self.runs, self.others)
@@ -135,13 +135,12 @@ class TracedApp:
         self.type_queries = (
             watched_code.check_traced_code(self.layout, self._summarize_paths) if is_watched else []
         )
-        for method_paths in (
-            self.action_paths.values() if edition.Correction.ONE_SIGN.applies else ()
-        ):
-            successful = (path for path in method_paths if not isinstance(path, FailingPath))
-            self.doubts += signs.check_consistent_signs(
-                (call.signs, trial.circuit, len(trial.inputs)) for call, trial in successful
-            )
+        if edition.Correction.ONE_SIGN.applies:
+            for method_paths in self.action_paths.values():
+                successful = (path for path in method_paths if not isinstance(path, FailingPath))
+                self.doubts += signs.check_consistent_signs(
+                    (call.signs, trial.circuit, len(trial.inputs)) for call, trial in successful
+                )
         paths = [
             path
             for method_paths in (self.action_paths | self.view_paths).values()
@@ -163,14 +162,7 @@ class TracedApp:
             (self._describe_coins(), self._describe_escrow(), layout.journal, layout.has_wide)
         )
         self._shared_key += repr((self.app_rules, self._describe_children(), edition.get_variant()))
-        self.fingerprints = {
-            make_path_name(
-                name, path[0], list_successful_calls(method_paths)
-            ): self._fingerprint_path(name, *path)
-            for name, method_paths in (self.action_paths | self.view_paths).items()
-            for path in method_paths
-            if not isinstance(path, FailingPath)
-        }
+        self.fingerprints = self._fingerprint_all_paths()
 
     def _describe_children(self) -> tuple[tuple[str, bytes], ...]:
         return tuple(
@@ -206,13 +198,12 @@ class TracedApp:
         )
 
     def _trace_all_methods(self) -> branches.TracedPaths:
-        paths_by_method = self._trace_methods(self.actions, trial=True) | self._trace_methods(
-            self.views, trial=False
-        )
-        return [path for paths in paths_by_method.values() for path in paths]
+        action_paths = self._trace_methods(self.actions, trial=True)
+        view_paths = self._trace_methods(self.views, trial=False)
+        return [path for paths in (action_paths | view_paths).values() for path in paths]
 
     def _summarize_paths(self) -> object:
-        return [*map(branches.summarize_path, self._trace_all_methods())]
+        return list(map(branches.summarize_path, self._trace_all_methods()))
 
     def _summarize_and_hash_paths(self) -> set_order.Outline:
         paths = self._trace_all_methods()
@@ -225,9 +216,9 @@ class TracedApp:
             )
             for call, trial in successful
         )
-        return [*map(branches.summarize_path, paths)], [
-            PathFingerprint.of(*run, None).key for run in runs
-        ]
+        summaries = [branches.summarize_path(path) for path in paths]
+        hashes = [PathFingerprint.of(*run, None).key for run in runs]
+        return summaries, hashes
 
     def _build_journal(self) -> Journal | None:
         runs = [
@@ -242,19 +233,27 @@ class TracedApp:
         links = (call.others.build_links() for call in calls if call.others)
         uses = (use for call_links in links for use in (*call_links.uses, *call_links.requests))
         # Only a description with a journal has the short form that Merkle paths need.
-        return journal or (
-            Journal((), (), 0) if any(getattr(use, "accesses", 0) for use in uses) else None
-        )
+        if not journal and any(getattr(use, "accesses", 0) for use in uses):
+            return Journal((), (), 0)
+        return journal
+
+    def _fingerprint_all_paths(self) -> dict[str, PathFingerprint]:
+        fingerprints = {}
+        for name, paths in (self.action_paths | self.view_paths).items():
+            calls = list_successful_calls(paths)
+            for path in paths:
+                if not isinstance(path, FailingPath):
+                    call, trial = path
+                    path_name = make_path_name(name, call, calls)
+                    fingerprints[path_name] = self._fingerprint_path(name, path_name, call, trial)
+        return fingerprints
 
     def _fingerprint_path(
-        self, name: str, call: TracedCall, trial: branches.Trial
+        self, name: str, path_name: str, call: TracedCall, trial: branches.Trial
     ) -> PathFingerprint:
         layout = self.layout
         method = (self.actions | self.views)[name]
-        path_name = make_path_name(
-            name, call, list_successful_calls((self.action_paths | self.view_paths)[name])
-        )
-        parameter_types = [] if name == STATE else [*parameters(method, layout.app)]
+        parameter_types = [] if name == STATE else list(parameters(method, layout.app))
         parameter_types = [
             (parameter, format_parameter_type(hint, layout.app))
             for parameter, hint in parameter_types
@@ -339,9 +338,10 @@ def record_circuit_size(sizes: CircuitSizeLimiter, name: str, circuit: Circuit) 
 
 def make_path_name(name: str, call: TracedCall, calls: Sequence[TracedCall]) -> str:
     """Return an execution path's name in the bundle."""
-    return (
-        name if len(calls) == 1 else f"{name}.{''.join('ny'[decision] for decision in call.went)}"
-    )
+    if len(calls) == 1:
+        return name
+    decisions = "".join("y" if decision else "n" for decision in call.went)
+    return f"{name}.{decisions}"
 
 
 def describe_view_paths(

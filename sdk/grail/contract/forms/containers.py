@@ -51,9 +51,9 @@ class _PackedCell:
 
     def load(self) -> Sequence[Any]:
         stored = self.read()
-        parts: list[Any] = (stored if self.form.RECORD else stored.read_parts()[1]).read_parts(
-            self.name
-        )
+        if self.form.RECORD is None:
+            _is_set, stored = stored.read_parts()
+        parts: list[Any] = stored.read_parts(self.name)
         return parts
 
     def store(self, record: Any, part: str) -> None:
@@ -69,9 +69,9 @@ def _reject_foreign_write(name: str, *_: object) -> NoReturn:
 
 def unpack_foreign_value(name: str, stored: Any) -> Any:
     """Return a read-only snapshot of another app's packed value."""
-    return _PackedCell(
-        object(), (), name, stored.form, lambda: stored, partial(_reject_foreign_write, name)
-    ).value()
+    reject_write = partial(_reject_foreign_write, name)
+    cell = _PackedCell(object(), (), name, stored.form, lambda: stored, reject_write)
+    return cell.value()
 
 
 @dataclass(frozen=True)
@@ -131,7 +131,9 @@ class PackedListField:
         return value._items if isinstance(value, PackedList) else value
 
     def track_argument(self, coin: object, value: Any) -> None:  # noqa: D102
-        for index, item in enumerate(value) if find_mutable_record(self.form) else ():
+        if not find_mutable_record(self.form):
+            return
+        for index, item in enumerate(value):
             self.get(coin)._make_cell(index).put(item, lambda: None)
 
     def wrap_stored_value(self, stored: object) -> PackedList:  # noqa: D102
@@ -205,7 +207,7 @@ class PackedList(MutableSequence[Any]):
 
     def index(self, value: Any, *span: Any) -> int:
         """As `list.index`."""
-        return [*self].index(value, *span)
+        return list(self).index(value, *span)
 
     def sort(self, **options: Any) -> None:
         """Sort the items in place."""
@@ -213,7 +215,7 @@ class PackedList(MutableSequence[Any]):
 
     def copy(self) -> list[Any]:
         """Return a new list with the same items."""
-        return [*self]
+        return list(self)
 
     def __add__(self, other: Sequence[Any]) -> list[Any]:
         return [*self, *other]
@@ -222,7 +224,7 @@ class PackedList(MutableSequence[Any]):
         return [*other, *self]
 
     def __eq__(self, other: object) -> bool:
-        return [*self] == ([*other] if isinstance(other, PackedList) else other)
+        return list(self) == (list(other) if isinstance(other, PackedList) else other)
 
     __hash__ = None  # type: ignore[assignment]
 
@@ -319,9 +321,8 @@ class FormedMap:
         ):
             return None
         container = id(entries) if isinstance(entries, Entries) else object()
-        key = runs.to_stored_elements(
-            declaration.keys, flat_key if len(declaration.keys) > 1 else [flat_key]
-        )
+        key_parts = flat_key if len(declaration.keys) > 1 else [flat_key]
+        key = runs.to_stored_elements(declaration.keys, key_parts)
         if declaration.form is not None:
             return _RecordEntry(container, key, declaration.form, entries, flat_key)
 
@@ -342,14 +343,16 @@ class FormedMap:
             inner = FormedMap(self._of, self._entries, self._extend_key(key))
             inner._is_from_get = self._is_from_get
             return inner
-        place = self._locate_entry(flat_key := self._flatten_key(key, ""))
+        flat_key = self._flatten_key(key, "")
+        place = self._locate_entry(flat_key)
         if enum := self._of.without_zero:
             name = self._of.shape.name
             state_that(self.has(key), f"the key is not in {name}, and {enum} has no default member")
         return self._entries[flat_key] if place is None else place.value()
 
     def __setitem__(self, key: object, value: object) -> None:
-        place = self._locate_entry(flat_key := self._flatten_key(key, "assign"))
+        flat_key = self._flatten_key(key, "assign")
+        place = self._locate_entry(flat_key)
         if place is None:
             self._entries[flat_key] = value
         else:
@@ -423,7 +426,9 @@ class FormedMap:
 
     def __repr__(self) -> str:
         return (
-            f"{self._of.shape.name}{[*self._outer_key]}" if self._outer_key else repr(self._entries)
+            f"{self._of.shape.name}{list(self._outer_key)}"
+            if self._outer_key
+            else repr(self._entries)
         )
 
 

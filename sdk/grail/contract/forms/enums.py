@@ -71,7 +71,7 @@ class Choice(Id):
     @classmethod
     def member_at(cls, number: int) -> Any:
         """The reverse of `number_of`."""
-        return [*cls.ENUM][number]
+        return list(cls.ENUM)[number]
 
     @classmethod
     def stored_numbers(cls) -> Sequence[int]:
@@ -141,7 +141,9 @@ class Choice(Id):
             return self.member_at(self.field.value)
         if self._known is None:
             *leading, last = self.stored_numbers()
-            self._known = self.member_at(next((n for n in leading if self._has_number(n)), last))
+            # Each test forks. The last member needs none.
+            number = next((number for number in leading if self._has_number(number)), last)
+            self._known = self.member_at(number)
         return self._known
 
     def _is_same_enum(self, other: object) -> bool:
@@ -272,9 +274,8 @@ class Flags(Choice):
             misused(f"{cls.ABI.written} takes any number", "take the flags as a parameter")
         bits = as_number(value) & cls.ABI.mask
         state_that(bits == value, format_no_member(cls.ABI.written))
-        return cls(
-            bits.element if (condition := get_branch_guard()) is None else condition * bits.element
-        )
+        guard = get_branch_guard()
+        return cls(bits.element if guard is None else guard * bits.element)
 
     def _truth(self) -> Any:
         return ~self._has_number(0)
@@ -330,7 +331,7 @@ def _build_enum_class(enum: type[Enum], names: tuple[str, ...]) -> type[Choice]:
         raise InvalidInput(f"the enum {enum.__name__} {problem}", hint=hint)
 
     is_flag = issubclass(enum, Flag)
-    members = [*enum]
+    members = list(enum)
     if (
         not members
         or len(names) > MAX_MEMBERS

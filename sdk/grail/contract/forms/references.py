@@ -61,9 +61,10 @@ class _Slot:
 
     @property
     def is_reached(self) -> bool:
-        return (
-            self.since is None or ((flow := current_flow.get()) and flow.holds(self.since)) is True
-        )
+        if self.since is None:
+            return True
+        flow = current_flow.get()
+        return flow is not None and flow.holds(self.since)
 
     @property
     def holds(self) -> Value:
@@ -94,11 +95,9 @@ class RecordTracker:
         for slot in self._list_sibling_slots(place):
             is_alias = _logical_and(slot.holds, _are_keys_equal(slot.place.key, place.key))
             identity = _select_element(is_alias, slot.identity, identity)
-        return self._track_record(
-            packed_class.record(place.load()),
-            packed_class,
-            self._add_slot(place, packed_class, identity),
-        )
+        record = packed_class.record(place.load())
+        new_slot = self._add_slot(place, packed_class, identity)
+        return self._track_record(record, packed_class, new_slot)
 
     def put(
         self,
@@ -126,16 +125,15 @@ class RecordTracker:
             )
             slot.is_kept = _logical_and(slot.is_kept, 1 - is_replaced)
         if tracked is not None:
-            tracked.slot.is_shared = self._add_slot(
-                place, packed_class, tracked.slot.identity
-            ).is_shared = True
+            new_slot = self._add_slot(place, packed_class, tracked.slot.identity)
+            new_slot.is_shared = True
+            tracked.slot.is_shared = True
         elif record is not None:
             parts = {name: object.__getattribute__(record, name) for name in packed_class.PARTS}
             self._borrowed.append((record, type(record), parts))
             _set_raw_attributes(record, dict(zip(packed_class.PARTS, place.load(), strict=True)))
-            self._track_record(
-                record, packed_class, self._add_slot(place, packed_class, len(self._slots))
-            )
+            new_slot = self._add_slot(place, packed_class, len(self._slots))
+            self._track_record(record, packed_class, new_slot)
 
     def set_attribute(self, record: Any, name: str, value: object) -> None:
         """Execute `record.name = value`, also on the record's aliases and stored copies."""
@@ -166,12 +164,10 @@ class RecordTracker:
             slot for slot in self._slots if slot.is_shared and slot.form.ABI == tracked.form.ABI
         ]
         for slot in dict.fromkeys([tracked.slot, *shared]):
-            is_own = slot is tracked.slot
-            holds = (
-                slot.is_kept
-                if is_own
-                else _logical_and(slot.holds, _are_keys_equal([slot.identity], identity))
-            )
+            if slot is tracked.slot:
+                holds = slot.is_kept
+            else:
+                holds = _logical_and(slot.holds, _are_keys_equal([slot.identity], identity))
             test = holds if isinstance(holds, int) else Condition(Bool(holds))
             runs.run_branch(test, partial(slot.place.store, record, name), lambda: None)
 
@@ -203,7 +199,8 @@ class RecordTracker:
 def get_record_tracker() -> RecordTracker:
     """Return the running method's `RecordTracker`."""
     run = current_plain_call.get() or current_traced_call.get()
-    tracker = run._references = getattr(run, "_references", None) or RecordTracker()  # noqa: SLF001
+    tracker = getattr(run, "_references", None) or RecordTracker()
+    run._references = tracker  # noqa: SLF001
     return tracker
 
 
@@ -227,11 +224,9 @@ def _make_tracking_class(record_class: type, packed_class: type[Packed]) -> type
         if name == "__class__":
             return record_class
         value = object.__getattribute__(record, name)
-        return (
-            unpack_value(value, name)
-            if name in packed_class.PARTS and _is_method_running()
-            else value
-        )
+        if name in packed_class.PARTS and _is_method_running():
+            return unpack_value(value, name)
+        return value
 
     def create_untracked(_: type, /, *args: object, **kwargs: object) -> object:
         return record_class(*args, **kwargs)  # the result of `type(self)(..)` is not stored yet
@@ -292,7 +287,8 @@ def _are_keys_equal(left: Sequence[Value], right: Sequence[Value]) -> Value:
         if isinstance(difference := _fold_constant(a - b), int):
             result = _logical_and(result, int(not difference))
         else:
-            mark_used(test := equal(a, b).field)
+            test = equal(a, b).field
+            mark_used(test)
             result = _logical_and(result, test)
     return result
 
@@ -306,11 +302,6 @@ def _select_element(condition: Value, new: Value, old: Value) -> Value:
 def _select_typed_value(type_: Any, condition: Value, new: Any, old: Any) -> Any:
     if isinstance(condition, int):
         return new if condition else old
-    elements = [
-        *map(
-            partial(select_as_wire, Bool(condition)),
-            to_checked_elements([new]),
-            to_checked_elements([old]),
-        )
-    ]
+    select = partial(select_as_wire, Bool(condition))
+    elements = list(map(select, to_checked_elements([new]), to_checked_elements([old])))
     return type_.of(*elements) if issubclass(type_, Split) else type_.read(*elements)

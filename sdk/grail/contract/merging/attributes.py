@@ -67,7 +67,7 @@ def _are_always_equal(a: Any, b: Any) -> bool:
     if a is b or type(a) is not type(b):
         return a is b
     if isinstance(a, tuple | list | dict):
-        x, y = ([*n.items()] if isinstance(n, dict) else n for n in (a, b))
+        x, y = (list(n.items()) if isinstance(n, dict) else n for n in (a, b))
         return len(x) == len(y) and all(map(_are_always_equal, x, y))
     if type(a) in {Number, Signed}:
         return bool(a.element.terms == b.element.terms) and not states.is_unrounded_quotient(b)

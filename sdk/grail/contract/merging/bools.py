@@ -11,7 +11,8 @@ from typing import Any, NoReturn
 from grail.contract.merging.plan import NO_ORIGINS, CannotMerge, Origins, get_merge_origins
 from grail.contract.values import Condition, as_condition
 
-TRUE, FALSE = as_condition(True), as_condition(False)
+TRUE = as_condition(True)
+FALSE = as_condition(False)
 """The results of `or` and `and` where their first operand, a condition, decides."""
 
 Operator = Callable[[Any, Any], Condition]

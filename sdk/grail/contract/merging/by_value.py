@@ -70,7 +70,7 @@ def operand(value: Any) -> Any:
 
 def arithmetic(name: str, left: Any, right: Any) -> Any:
     """Apply the function of `operator` with this name."""
-    if may_be_bool(left) and isinstance(right, Number) and [*split_by_kind(right)] != [Kind.INT]:
+    if may_be_bool(left) and isinstance(right, Number) and list(split_by_kind(right)) != [Kind.INT]:
         misused(  # `bool.__mul__` would compute it in a simulation, without the app's checks
             "the bool of `in`, `not` or bool() cannot come before a number of the app",
             "convert it first, as in int(not done) * amount",
@@ -120,12 +120,12 @@ def look_up_symbolic_key(
             f"the table has {len(table):,} items, expected at most {MAX_TABLE_SIZE:,}",
             "keep them in a Map, and give its entries to deploy",
         )
-    keys = [*table]
+    keys = list(table)
     flow = current_flow.get()
     if not isinstance(table, dict):
         key = _convert_to_index(operand(key))
-        is_unsigned = [*split_by_kind(key)] == [Kind.UNSIGNED]
-        keys = [*range(0 if is_unsigned else -len(table), len(table))]
+        is_unsigned = list(split_by_kind(key)) == [Kind.UNSIGNED]
+        keys = list(range(0 if is_unsigned else -len(table), len(table)))
 
     def search_keys() -> Any:
         for candidate in keys:

@@ -45,9 +45,8 @@ def evaluate_contains(item: Any, container: Any) -> Any:
         return boolean(container.has(item))
     if isinstance(container, Cells) and container.items and isinstance(container[0], Id):
         return boolean(reduce(operator.or_, [candidate == item for candidate in container]))
-    if isinstance(container, tuple | list | Cells | range) and isinstance(
-        item, Number | Id | Condition | int | str | tuple
-    ):
+    is_sequence = isinstance(container, tuple | list | Cells | range)
+    if is_sequence and isinstance(item, Number | Id | Condition | int | str | tuple):
         if isinstance(container, range) and not isinstance(item, Number):
             return item in container
         return evaluate_any(compare_items_equal(candidate, item) for candidate in container)
@@ -106,9 +105,12 @@ def _compare_enum_members(op_name: str, a: Any, b: Any) -> Any:
     if op_name in {"Is", "IsNot"} or (is_same_enum and op_name in {"Eq", "NotEq"}):
         test = is_same_enum and truth(member == other)
         return boolean(test if op_name in {"Is", "Eq"} else negated(test))
-    return member._cases(  # noqa: SLF001
-        lambda m: evaluate_comparison(op_name, *((m, b) if member is a else (a, m)))
-    )
+
+    def compare_case(case: Enum) -> Any:
+        operands = (case, b) if member is a else (a, case)
+        return evaluate_comparison(op_name, *operands)
+
+    return member._cases(compare_case)  # noqa: SLF001
 
 
 def evaluate_comparison(op_name: str, a: Any, b: Any) -> Any:
@@ -131,10 +133,8 @@ def evaluate_comparison(op_name: str, a: Any, b: Any) -> Any:
         return op_name == "NotEq"
 
     def finish_at_difference(x: Any, y: Any) -> None:
-        flow.jump(
-            "decided",
-            boolean(evaluate_comparison(op_name, x, y)) if is_order else op_name == "NotEq",
-        )
+        result = boolean(evaluate_comparison(op_name, x, y)) if is_order else op_name == "NotEq"
+        flow.jump("decided", result)
 
     def compare_itemwise() -> Any:
         for x, y in zip(a, b, strict=False):

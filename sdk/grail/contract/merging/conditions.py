@@ -36,8 +36,10 @@ def reject_call(message: object) -> NoReturn:
 
 def truth(value: Any) -> Condition | bool:
     """As `bool`, but a condition that is unknown stays a condition."""
-    value = value != 0 if isinstance(value, Number) else value
-    value = value._truth() if isinstance(value, Choice) else value  # noqa: SLF001
+    if isinstance(value, Number):
+        value = value != 0
+    if isinstance(value, Choice):
+        value = value._truth()  # noqa: SLF001
     is_undecided = isinstance(value, Condition) and value.answer is None
     return value if is_undecided and not value.element.is_constant else bool(value)
 
@@ -65,7 +67,8 @@ def select_value(test: Any, if_true: object, if_false: object) -> Any:
 
 def boolean(value: Any = False, /) -> Any:
     """`bool(value)`. Python can compute with the result, so it is a merged constant."""
-    result = select_value(test := truth(value), if_true=True, if_false=False)
+    test = truth(value)
+    result = select_value(test, if_true=True, if_false=False)
     if isinstance(result, Condition) and isinstance(test, Condition):
         result.compared = test.compared
     return result
@@ -123,12 +126,15 @@ def evaluate_any(items: Iterable[Any]) -> Any:
 
 def evaluate_all(items: Iterable[Any]) -> Any:
     """`all(items)`."""
-    return boolean(negated(truth(evaluate_any(negated(truth(item)) for item in items))))
+    has_false_item = evaluate_any(negated(truth(item)) for item in items)
+    return boolean(negated(truth(has_false_item)))
 
 
 def iter_conjuncts(condition: Any) -> Iterator[Any]:
     """Yield the conditions that `and` has joined."""
     parts = getattr(condition, "__dict__", {}).get("conjuncts")
-    yield from (
-        (conjunct for part in parts for conjunct in iter_conjuncts(part)) if parts else [condition]
-    )
+    if not parts:
+        yield condition
+        return
+    for part in parts:
+        yield from iter_conjuncts(part)

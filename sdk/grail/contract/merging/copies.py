@@ -55,7 +55,7 @@ class FrozenLists:
     def __init__(self, shared: list[ListSnapshot]) -> None:
         """`shared` has the lists that stay frozen from one function of the call to the next."""
         self._shared = shared
-        self._lists = [*shared]
+        self._lists = list(shared)
         self._merged_lists: dict[int, tuple[int, MergedList]] = {}
 
     def add(self, merged_lists: Iterable[MergedList], site: Site) -> None:
@@ -66,23 +66,26 @@ class FrozenLists:
             ]
             self._merged_lists[id(merged_list.copy)] = len(self._merged_lists), merged_list
 
+    def _get_merge_index(self, list_id: int) -> int:
+        """Return when a merge created this list, or -1 for a list that the method created."""
+        return self._merged_lists[list_id][0] if list_id in self._merged_lists else -1
+
     def keep_aliased_lists(self, get_live_ids: Callable[[], Container[int]]) -> None:
         """Keep frozen those live lists that are aliases of each other on some side."""
 
         @cache
-        def may_alias(*pair: int) -> bool:
-            if pair[0] == pair[1]:
+        def may_alias(first_id: int, second_id: int) -> bool:
+            if first_id == second_id:
                 return True
-            (_, older), (_, newer) = sorted((self._merged_lists.get(n, (-1,))[0], n) for n in pair)
+            older, newer = sorted((first_id, second_id), key=self._get_merge_index)
             if newer not in self._merged_lists:
                 return False
-            merged_list = self._merged_lists[newer][1]
+            _, merged_list = self._merged_lists[newer]
             other_ids = [older, older]
-            if (
-                older in self._merged_lists
-                and (sibling := self._merged_lists[older][1]).selector is merged_list.selector
-            ):
-                other_ids = [*map(id, sibling.sides)]
+            if older in self._merged_lists:
+                _, sibling = self._merged_lists[older]
+                if sibling.selector is merged_list.selector:  # both take the same side
+                    other_ids = [id(side) for side in sibling.sides]
             return any(map(may_alias, map(id, merged_list.sides), other_ids))
 
         live_ids = get_live_ids() if self._merged_lists else ()
@@ -90,12 +93,12 @@ class FrozenLists:
             id(snapshot[0]): snapshot for snapshot in self._lists if id(snapshot[0]) in live_ids
         }
         for a, b in combinations(live_snapshots, 2):
-            self._shared += [live_snapshots[a], live_snapshots[b]] if may_alias(a, b) else []
+            if may_alias(a, b):
+                self._shared += [live_snapshots[a], live_snapshots[b]]
 
     def check_unchanged(self) -> None:
         """Raise `CannotMerge` if one of the lists has changed."""
         for current_items, saved_items, site in self._lists:
-            if len(current_items) != len(saved_items) or not all(
-                map(operator.is_, current_items, saved_items)
-            ):
+            has_same_length = len(current_items) == len(saved_items)
+            if not (has_same_length and all(map(operator.is_, current_items, saved_items))):
                 raise CannotMerge([site], "a choice between lists, of which one is changed later")

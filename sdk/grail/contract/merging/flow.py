@@ -141,7 +141,7 @@ class MergedFlow:
         self._coin_attributes: dict[int, tuple[Held, set[str]]] = {}
         """The coins of the waiting states, with the names of their attributes."""
         self._finds_leaks = Correction.EXACT_MERGING.applies
-        log.watch.add_classes([*map(type, roots())])
+        log.watch.add_classes(list(map(type, roots())))
 
     # ---- states
 
@@ -156,7 +156,8 @@ class MergedFlow:
 
     def _suspend_state(self, value: object, heap: Heap, guard: Guard | None) -> SuspendedState:
         self._saved |= {key: obj for key, (obj, _) in heap.items()}
-        self._suspended_states.append(state := SuspendedState(guard, heap, value))
+        state = SuspendedState(guard, heap, value)
+        self._suspended_states.append(state)
         return state
 
     def _resume_state(self, state: SuspendedState) -> Any:
@@ -173,7 +174,8 @@ class MergedFlow:
         return state.value
 
     def _enter_guard(self, guard: Guard | None) -> None:
-        self.guard, self.circuit.guard = guard, None if guard is None else guard.field
+        self.guard = guard
+        self.circuit.guard = None if guard is None else guard.field
         self.log.entered.append((len(self.circuit.constraints), guard))
         if guard is None:
             self._suspended_states.clear()
@@ -181,7 +183,7 @@ class MergedFlow:
         else:
             self.log.watch.poll_changed_objects()
             coins = (obj for obj in self._saved.values() if isinstance(obj, Held))
-            self._coin_attributes = {id(coin): (coin, {*vars(coin)}) for coin in coins}
+            self._coin_attributes = {id(coin): (coin, set(vars(coin))) for coin in coins}
 
     def finish(self) -> None:
         """Check the end of the function. Raises `CannotMerge`."""
@@ -204,12 +206,17 @@ class MergedFlow:
         snapshot = self._snapshot_heap(extra_roots)
         write_count = self.log.writes
         result = block()
-        has_iterator = snapshot.has_nested_opaque or (
-            snapshot.has_opaque_variable and ITERATORS in self.plan.forks
+        has_effect = (
+            self._has_uncopyable_object(snapshot)
+            or self.log.writes != write_count
+            or states.has_changed(snapshot.heap)
         )
-        return has_iterator or self.log.writes != write_count or states.has_changed(
-            snapshot.heap
-        ), result
+        return has_effect, result
+
+    def _has_uncopyable_object(self, snapshot: HeapSnapshot) -> bool:
+        # An iterator in a variable matters only once `Hooks.read` has seen it read twice.
+        is_variable_reused = snapshot.has_opaque_variable and ITERATORS in self.plan.forks
+        return snapshot.has_nested_opaque or is_variable_reused
 
     # ---- what no state saves
 
@@ -265,7 +272,8 @@ class MergedFlow:
     # ---- forks
 
     def _get_current_site(self, label: Hashable = None) -> Site:
-        call_stack, frame = [], sys._getframe(1)  # noqa: SLF001 -- inspect.stack() is slow
+        call_stack = []
+        frame = sys._getframe(1)  # noqa: SLF001 -- inspect.stack() is slow
         while frame is not self.entry_frame and frame.f_back is not None:
             if not location.is_language_frame(frame):
                 call_stack.append((id(frame.f_code), frame.f_lasti))
@@ -315,10 +323,9 @@ class MergedFlow:
         site = self._get_current_site()
         self._blocks.append((then, otherwise))
         try:
-            snapshot, fork_reason = self._snapshot_heap(), self.plan.forks.get(site, "")
-            if snapshot.has_nested_opaque or (
-                snapshot.has_opaque_variable and ITERATORS in self.plan.forks
-            ):
+            snapshot = self._snapshot_heap()
+            fork_reason = self.plan.forks.get(site, "")
+            if self._has_uncopyable_object(snapshot):
                 fork_reason = (
                     "a condition beside an iterator, a set or another object that cannot be copied"
                 )
@@ -330,12 +337,10 @@ class MergedFlow:
             mark_used(test.element)
             sides = guards.split_guard(self.circuit, self.guard, test, len(self.log.branches), site)
             self.log.branches.append((site, location.app_line()))
-            end_states, start_states = (
-                list[SuspendedState](),
-                [self._suspend_state(None, snapshot.heap, guard) for guard in sides],
-            )
+            start_states = [self._suspend_state(None, snapshot.heap, guard) for guard in sides]
+            end_states: list[SuspendedState] = []
             for state, block in zip(start_states, (then, otherwise), strict=True):
-                if state in self._suspended_states:
+                if state in self._suspended_states:  # a fork on the first side drops the second
                     self._resume_state(state)
                     self._run_block(block, end_states)
             return self._join_states(end_states, site)
@@ -359,13 +364,10 @@ class MergedFlow:
         self._blocks.append(block)
         try:
             results = self._run_block(block, end_states, may_continue=True)
-            return (
-                results[0]
-                if results
-                else self._join_states(
-                    end_states, self._get_current_site(label), {*map(id, dead_cells)}
-                )
-            )
+            if results:
+                return results[0]
+            dead_ids = {id(cell) for cell in dead_cells}
+            return self._join_states(end_states, self._get_current_site(label), dead_ids)
         finally:
             self._jump_targets = outer_targets
             self._blocks.pop()
@@ -374,9 +376,9 @@ class MergedFlow:
 
     def jump(self, label: Hashable, value: object = None) -> None:
         """Suspend the running state until the end of the scope with this label."""
-        self._jump_targets[label].append(
-            self._suspend_state(value, self._snapshot_heap(value).heap, self.guard)
-        )
+        heap = self._snapshot_heap(value).heap
+        state = self._suspend_state(value, heap, self.guard)
+        self._jump_targets[label].append(state)
         raise Left
 
     def _run_block(
@@ -428,18 +430,15 @@ class MergedFlow:
         operands = {} if others else dict(side.test.compared)
         if side.holds:
             operands = {OPPOSITE.get(role, role): value for role, value in operands.items()}
-        message = (
-            rejection.message
-            if isinstance(rejection, RefusedHere)
-            else get_message_without_location(rejection)
-        )
-        self.log.rules.append(((rejection.file, rejection.line), message, side.outer))
-        self.log.dead_ends.add(self.log.rules[-1][:2])
+        if isinstance(rejection, RefusedHere):
+            message = rejection.message
+        else:
+            message = get_message_without_location(rejection)
+        source_line = (rejection.file, rejection.line)
+        self.log.rules.append((source_line, message, side.outer))
+        self.log.dead_ends.add((source_line, message))
         self.log.refusing.update(guard_side.number for guard_side in guard.sides)
-        with (
-            self.circuit.guarded(None),
-            location.attribute_to_line((rejection.file, rejection.line)),
-        ):
+        with self.circuit.guarded(None), location.attribute_to_line(source_line):
             enforce_zero(guard.field, message, **operands)
 
     def _join_states(
@@ -449,10 +448,10 @@ class MergedFlow:
         groups: list[list[SuspendedState]] = []  # each has the merged state first
         merged_lists: list[MergedList] = []
         fork_reason = self.plan.forks.get(site, "")
-        for state in reversed(
-            [candidate for candidate in end_states if candidate in self._suspended_states]
-        ):
-            for group in () if site in self.plan.forks else groups:
+        live_states = [state for state in end_states if state in self._suspended_states]
+        for state in reversed(live_states):
+            candidate_groups = [] if site in self.plan.forks else groups
+            for group in candidate_groups:
                 try:
                     merged_lists += self._merge_states(state, group[0], site, dead_ids or set())
                 except Differs as error:
@@ -466,9 +465,8 @@ class MergedFlow:
         while groups:
             first, *others = groups.pop()
             if others:
-                first.guard = guards.join_guards(
-                    self.circuit, [candidate.guard for candidate in (first, *others)]
-                )
+                group_guards = [state.guard for state in (first, *others)]
+                first.guard = guards.join_guards(self.circuit, group_guards)
             if groups:
                 if not self._fork_on_guard(first.guard, fork_reason):
                     self._suspended_states.remove(first)
@@ -487,8 +485,9 @@ class MergedFlow:
             selector, source.heap, target.heap, site, self.plan, merges_tokens=self._merges_tokens
         )
         with self.circuit.guarded(None):
-            target.value, target.heap = (
-                merger.value(source.value, target.value),
-                merger.merge_heaps(dead_ids),
-            )
+            value = merger.value(source.value, target.value)
+            heap = merger.merge_heaps(dead_ids)
+        # Either step may raise `Differs`, and the target must then stay as it was.
+        target.value = value
+        target.heap = heap
         return merger.merged_lists

@@ -52,8 +52,8 @@ class Guard:
 
     def implies(self, other: Guard) -> bool:
         """Return whether the structure of the code shows that `other` is 1 if this guard is."""
-        pending = [*self.sides]
-        seen = {*other.sides}
+        pending = list(self.sides)
+        seen = set(other.sides)
         while pending:
             if (side := pending.pop()) not in seen:
                 if side.outer is None:
@@ -87,20 +87,21 @@ def split_guard(
 def join_guards(circuit: Circuit, guards: Iterable[Guard | None]) -> Guard | None:
     """Return the sum of guards. Both sides of a branch add up to the guard before it."""
     sides: dict[int, BranchSide] = {}
-    pending = [*guards]
+    pending = list(guards)
     while pending:
         if (guard := pending.pop()) is None:
             return None
         for side in guard.sides:
-            if sides.pop(side.number ^ 1, None) is None:
+            opposite_side = sides.pop(side.number ^ 1, None)
+            if opposite_side is None:
                 sides[side.number] = side
             else:
                 pending.append(side.outer)
     sorted_sides = tuple(sides[number] for number in sorted(sides))
     total = sum((side.field for side in sorted_sides[1:]), sorted_sides[0].field)
-    return Guard(
-        circuit.materialise(total) if len(sorted_sides) > _MAX_TERMS else total, sorted_sides
-    )
+    if len(sorted_sides) > _MAX_TERMS:
+        total = circuit.materialise(total)
+    return Guard(total, sorted_sides)
 
 
 def propagate_fork_result(guard: Guard, *, is_taken: bool) -> None:

@@ -67,7 +67,8 @@ from grail.zk.circuit import enforce_zero
 MAX_ROUNDS = 256
 """Maximum number of rounds of a `while` loop whose test is unknown when the app is compiled."""
 
-IDLE_ROUNDS, IDLE_CONSTRAINTS = 4, 10_000
+IDLE_ROUNDS = 4
+IDLE_CONSTRAINTS = 10_000
 """A `while` loop is refused sooner if it counts nothing: once so many rounds, with so many
 constraints in all, have changed no constant among the variables of its function."""
 
@@ -89,8 +90,8 @@ def _make_min_or_max(builtin: Callable[..., Any], comparison: str) -> Callable[.
         if ExactOption.ORDER in flow.plan.exact:
             return find_best(items)
         if key is None or not isinstance(items, Iterator):
-            return find_best([*items])
-        has_effect, result = flow.run_and_detect_effects(lambda: find_best([*items]), key)
+            return find_best(list(items))
+        has_effect, result = flow.run_and_detect_effects(lambda: find_best(list(items)), key)
         if has_effect:
             flow.plan.require_option(ExactOption.ORDER)
         return result
@@ -99,7 +100,8 @@ def _make_min_or_max(builtin: Callable[..., Any], comparison: str) -> Callable[.
 
 
 def _pair_with_key(item: Any, key: Any) -> tuple[Any, Any]:
-    return item if key is None else to_merging_callable(key)(item), item
+    sort_key = item if key is None else to_merging_callable(key)(item)
+    return sort_key, item
 
 
 def _is_concrete(value: object) -> bool:
@@ -118,11 +120,10 @@ def _evaluate_sorted(
     for end in range(1, len(items)):
         for index in range(end, 0, -1):
             a, b = items[index - 1 : index + 1]
-            should_swap = (
-                evaluate_comparison("Lt", a[0], b[0])
-                if reverse
-                else evaluate_comparison("Lt", b[0], a[0])
-            )
+            if reverse:
+                should_swap = evaluate_comparison("Lt", a[0], b[0])
+            else:
+                should_swap = evaluate_comparison("Lt", b[0], a[0])
             items[index - 1 : index + 1] = select_value(should_swap, (b, a), (a, b))
     return [item for _, item in items]
 
@@ -135,13 +136,14 @@ def _wrap_higher_order_function(
     apply: Callable[..., Any], callback_index: int
 ) -> Callable[..., Any]:
     """Wrap a function such as `map`, so that the branches of its callback merge too."""
-    return lambda *args, **kwargs: apply(
-        *(
-            to_merging_callable(argument) if i == callback_index else argument
-            for i, argument in enumerate(args)
-        ),
-        **kwargs,
-    )
+
+    def apply_with_merging_callback(*args: Any, **kwargs: Any) -> Any:
+        arguments = list(args)
+        if callback_index < len(arguments):
+            arguments[callback_index] = to_merging_callable(arguments[callback_index])
+        return apply(*arguments, **kwargs)
+
+    return apply_with_merging_callback
 
 
 _BUILTIN_REPLACEMENTS: Mapping[int, Callable[..., Any]] = {
@@ -174,14 +176,19 @@ _NEUTRAL_ELEMENTS: Mapping[int, object] = {
 }
 
 
+def _get_method_replacements(owner: object) -> Mapping[str, Callable[..., Any]]:
+    if type(owner) in {list, tuple, Cells, PackedList}:
+        return _LIST_METHODS
+    return _MAP_METHODS if isinstance(owner, Entries) else {}
+
+
 def to_merging_callable(callee: Any) -> Any:
     """Return the version of a function or a method whose branches merge. Other values stay."""
     if isinstance(callee, MethodType | BuiltinMethodType):
         owner = callee.__self__
         if getattr(callee, "__name__", "") == "cache_clear":
             get_flow().record_leak()
-        is_list = type(owner) in {list, tuple, Cells, PackedList}
-        methods = _LIST_METHODS if is_list else _MAP_METHODS if isinstance(owner, Entries) else {}
+        methods = _get_method_replacements(owner)
         if replacement := methods.get(getattr(callee, "__name__", "")):
             return partial(replacement, owner)
         if type(owner) is dict and callee.__name__ == "get" and get_flow().plan.by_value:
@@ -207,7 +214,8 @@ def to_merging_callable(callee: Any) -> Any:
         text = "" if needs_no_rewrite else read_file_source(code)
         key = code, code.co_filename, text, get_flow().plan.by_value
         code_cache[id(code)] = code, code if needs_no_rewrite else _compile_merging_code(*key)
-    if (new_code := code_cache[id(code)][1]) is code:
+    _, new_code = code_cache[id(code)]
+    if new_code is code:
         return callee
     get_flow().log.watch.add_function_globals(callee)
     if new_code is None:
@@ -215,16 +223,16 @@ def to_merging_callable(callee: Any) -> Any:
     new_function = FunctionType(
         new_code, callee.__globals__, None, callee.__defaults__, callee.__closure__
     )
-    new_function.__kwdefaults__, new_function.__dict__ = callee.__kwdefaults__, callee.__dict__
+    new_function.__kwdefaults__ = callee.__kwdefaults__
+    new_function.__dict__ = callee.__dict__
     return new_function
 
 
 def _construct_dataclass(cls: Any, /, *args: object, **kwargs: object) -> object:
     """Make a dataclass with its `__post_init__` rewritten, which may compare members with `is`."""
     post_init = cls.__post_init__
-    with traced_code.swap_function_code(
-        {post_init: getattr(to_merging_callable(post_init), "__code__", post_init.__code__)}
-    ):
+    merging_code = getattr(to_merging_callable(post_init), "__code__", post_init.__code__)
+    with traced_code.swap_function_code({post_init: merging_code}):
         return cls(*args, **kwargs)
 
 
@@ -251,7 +259,7 @@ def _compile_merging_code(
         if unsorted_code is not code:
             set_order.sort_sets(tree)
         if needs_values:
-            tree.body = [*map(by_value.ArithmeticRewriter().visit, tree.body)]
+            tree.body = list(map(by_value.ArithmeticRewriter().visit, tree.body))
         rewrite_control_flow(tree)
 
     return recompile_function(
@@ -327,12 +335,12 @@ class Hooks:
                 raise_if_key_missing(items, index)
             return by_value.look_up_symbolic_key(items, index, compare_items_equal)
         index = unmask_operands(index)[0] if isinstance(items, Cells | Entries) else index
-        if not isinstance(index, Mixed) or [*split_by_kind(index)] != [Kind.INT]:
+        if not isinstance(index, Mixed) or list(split_by_kind(index)) != [Kind.INT]:
             return _check_list_not_converted(items[index])
         if type(items) in {list, tuple}:
             positions: Iterable[int] = range(-len(items), len(items))
         elif type(items) is dict and all(isinstance(key, int) for key in items):
-            positions = [*items]
+            positions = list(items)
         else:
             return items[index]
         flow = get_flow()
@@ -415,7 +423,7 @@ class Hooks:
         while (condition := test()) is not False:
             symbolic_rounds += condition is not True
             size = len(flow.circuit.constraints)
-            rounds_since_check = rounds_since_check + 1
+            rounds_since_check += 1
             is_idle = False
             is_due = rounds_since_check > IDLE_ROUNDS and size - size_at_check > IDLE_CONSTRAINTS
             # the first round sets variables

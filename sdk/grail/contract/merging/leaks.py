@@ -105,7 +105,7 @@ class LeakDetector:
 
     def add(self, roots: Iterable[object], saved_ids: Container[int] = ()) -> None:
         """Watch all objects reachable from `roots`, except the variables in `saved_ids`."""
-        pending = [*roots]
+        pending = list(roots)
         while pending:
             obj = pending.pop()
             is_saved = type(obj) is CellType and id(obj) in saved_ids
@@ -136,13 +136,15 @@ class LeakDetector:
             for key, contents in old_contents.items()
             if contents != self._opaque_contents[key]
         ]
-        if _are_items_identical(all_referents := gc.get_referents(*self._objects), self._referents):
+        all_referents = gc.get_referents(*self._objects)
+        if _are_items_identical(all_referents, self._referents):
             return changed_objects
         self._referents = all_referents
-        for obj, old_referents in [*self._watched]:
-            if not _are_items_identical(referents := gc.get_referents(obj), old_referents):
+        for obj, old_referents in list(self._watched):
+            referents = gc.get_referents(obj)
+            if not _are_items_identical(referents, old_referents):
                 changed_objects.append(obj)
-                known_ids = {*map(id, old_referents)}
+                known_ids = set(map(id, old_referents))
                 old_referents[:] = referents
                 self.add(referent for referent in referents if id(referent) not in known_ids)
         return changed_objects
@@ -159,13 +161,12 @@ class LeakDetector:
                 yield from (filler for filler in watched_cache.fillers if not is_implied(filler))
             if guard is not None and new_info != old_info:
                 watched_cache.users.append(guard)
-                watched_cache.fillers += [guard] * (new_info.misses != old_info.misses)
-            has_evicted = (
-                new_info.maxsize and new_info.misses - watched_cache.first_miss > new_info.maxsize
-            )
-            yield from (
-                watched_cache.users if has_evicted or new_info.currsize < old_info.currsize else ()
-            )
+                if new_info.misses != old_info.misses:
+                    watched_cache.fillers.append(guard)
+            miss_count = new_info.misses - watched_cache.first_miss
+            has_evicted = new_info.maxsize and miss_count > new_info.maxsize
+            if has_evicted or new_info.currsize < old_info.currsize:
+                yield from watched_cache.users
 
     def _track_referents(self, obj: object) -> list[object]:
         referents = gc.get_referents(obj)
@@ -181,11 +182,9 @@ class LeakDetector:
         kind = type(obj)
         if kind is FunctionType:
             function_state = vars(obj), obj.__defaults__, obj.__kwdefaults__, obj.__closure__
-            return (
-                (*function_state, *self._iter_used_globals(obj))
-                if self._is_user_module(obj.__module__)
-                else ()
-            )
+            if not self._is_user_module(obj.__module__):
+                return ()
+            return (*function_state, *self._iter_used_globals(obj))
         if kind is _CACHE_TYPE:
             self._caches.append(_WatchedCache(obj, obj.cache_info(), obj.cache_info().misses))
             return (obj.__wrapped__,)

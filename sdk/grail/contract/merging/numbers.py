@@ -153,10 +153,8 @@ def _needs_comparison_by_kind(number: Any, comparable: Any, other: Any) -> bool:
 
 def _make_comparison_method(op: Operator) -> Operator:
     def compare(left: Mixed, right: Any) -> Condition:
-        a, b = (
-            operand._to_comparable() if isinstance(operand, Mixed) else operand
-            for operand in (left, right)
-        )
+        a = left._to_comparable()
+        b = right._to_comparable() if isinstance(right, Mixed) else right
         result: Condition
         if (
             a is None
@@ -205,7 +203,7 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
         return SInt(self._products[kind][1], min(low, 0), max(high, 0))
 
     def _sum_cases(self) -> SInt:
-        parts = [*map(self._get_value_or_zero, self._parts)]
+        parts = list(map(self._get_value_or_zero, self._parts))
         field = sum((part.field for part in parts[1:]), parts[0].field)
         return SInt(field, min(part.low for part in parts), max(part.high for part in parts))
 
@@ -280,17 +278,15 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
             Mixed(split_by_kind(n), origins) if not isinstance(n, Mixed) else n for n in operands
         ]
         parts = {}
-        for kind, condition in _compute_result_kinds(
-            mixed_operands, keeps_ints=on_ints is not None
-        ).items():
+        result_kinds = _compute_result_kinds(mixed_operands, keeps_ints=on_ints is not None)
+        for kind, condition in result_kinds.items():
             getters = [
                 mixed._make_operand_getter(kind, raw)
                 for mixed, raw in zip(mixed_operands, operands, strict=True)
             ]
             with enforce_only_if(condition):
-                result = (on_ints if on_ints and kind is Kind.INT else function)(
-                    *(get_operand() for get_operand in getters)
-                )
+                apply = on_ints if on_ints and kind is Kind.INT else function
+                result = apply(*(get_operand() for get_operand in getters))
                 parts[kind] = Part(condition, Signed(result) if kind is Kind.INT else result)
         if not parts:
             location.refuse(wide.DIVISION_BY_ZERO, {})
@@ -349,14 +345,12 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
         return other >> self._to_shift_amount(other)
 
     def __lshift__(self, other: Any) -> Any:
-        return Number.__lshift__(
-            self, other._to_shift_amount(self) if isinstance(other, Mixed) else other
-        )
+        amount = other._to_shift_amount(self) if isinstance(other, Mixed) else other
+        return Number.__lshift__(self, amount)
 
     def __rshift__(self, other: Any) -> Any:
-        return Number.__rshift__(
-            self, other._to_shift_amount(self) if isinstance(other, Mixed) else other
-        )
+        amount = other._to_shift_amount(self) if isinstance(other, Mixed) else other
+        return Number.__rshift__(self, amount)
 
     def _to_shift_amount(self, operand: Any) -> Number:
         """Return this number as a shift amount. Fork if an `int` would shift differently."""
@@ -524,7 +518,8 @@ def _correct_and_result_kind(result: Any, *operands: Any) -> Any:
 def _get_result_flag_enums(*operands: Any) -> Enums:
     """Return the flags that `&`, `|` or `^` may give. Forks where they compute unlike an `int`."""
     flags = frozenset(enum for enum in get_possible_enums(*operands) if issubclass(enum, Flag))
-    ints = [parts[Kind.INT].number for n in operands if Kind.INT in (parts := split_by_kind(n))]
+    all_parts = map(split_by_kind, operands)
+    ints = [parts[Kind.INT].number for parts in all_parts if Kind.INT in parts]
     if not flags or len(ints) < len(operands):
         return frozenset()
     is_strict = any(vars(enum)["_boundary_"] is not KEEP for enum in flags)
@@ -552,12 +547,11 @@ def _relabel_unsigned_as_signed(value: Any) -> Any:
 def _compute_result_kinds(operands: Sequence[Mixed], *, keeps_ints: bool) -> dict[Kind, Field]:
     """Return each kind that a result may have, with the condition that it has this kind."""
     all_parts = [operand._parts for operand in operands]
-    possible_kinds = (
-        [Kind.INT] if keeps_ints and all(Kind.INT in parts for parts in all_parts) else []
-    )
-    if all(map(_may_be_unsigned, all_parts)) and (
-        not keeps_ints or any(Kind.UNSIGNED in parts for parts in all_parts)
-    ):
+    possible_kinds = []
+    if keeps_ints and all(Kind.INT in parts for parts in all_parts):
+        possible_kinds.append(Kind.INT)
+    has_unsigned_operand = any(Kind.UNSIGNED in parts for parts in all_parts)
+    if all(map(_may_be_unsigned, all_parts)) and (has_unsigned_operand or not keeps_ints):
         possible_kinds.append(Kind.UNSIGNED)
     for index, operand in enumerate(operands):
         other_kinds = (kind for i, parts in enumerate(all_parts) if i != index for kind in parts)
@@ -570,7 +564,7 @@ def _compute_result_kinds(operands: Sequence[Mixed], *, keeps_ints: bool) -> dic
         if kind is Kind.INT:
             cases[kind] = _multiply_all([parts[Kind.INT].when for parts in all_parts])
             continue
-        natural_flags = [*map(_is_nonnegative_int, operands)]
+        natural_flags = list(map(_is_nonnegative_int, operands))
         unsigned_flags = (
             parts[Kind.UNSIGNED].when if Kind.UNSIGNED in parts else ZERO for parts in all_parts
         )
@@ -578,6 +572,7 @@ def _compute_result_kinds(operands: Sequence[Mixed], *, keeps_ints: bool) -> dic
             [n + u for n, u in zip(natural_flags, unsigned_flags, strict=True)]
         )
         cases[kind] -= _multiply_all(natural_flags) if keeps_ints else ZERO
+    # Exactly one case applies, so the last condition costs no constraint.
     cases[possible_kinds[-1]] = ONE - sum(cases.values(), ZERO)
     return {kind: condition for kind, condition in cases.items() if condition.terms}
 
@@ -610,7 +605,8 @@ def _apply_arithmetic(op: Operator, left: Any, right: Any) -> Any:
 
     def apply_to_ints(a: Signed, b: Signed) -> Any:
         sizes = [max(-operand.sint.low, operand.sint.high) for operand in (a, b)]
-        if (sizes[0] * sizes[1] if op is operator.mul else sum(sizes)) >= LIMIT:
+        result_bound = sizes[0] * sizes[1] if op is operator.mul else sum(sizes)
+        if result_bound >= LIMIT:
             raise CannotMerge(
                 get_merge_origins(left, right), "a huge constant that depends on a condition"
             )

@@ -80,7 +80,7 @@ class Plan:
 
     def add_forks(self, sites: Iterable[Site], reason: str) -> bool:
         """Let these sites fork. Returns whether any of them is new."""
-        new_sites = {*sites} - self.forks.keys() - self.exact
+        new_sites = set(sites) - self.forks.keys() - self.exact
         self.exact |= {site for site in new_sites if isinstance(site, ExactOption)}
         self.forks |= dict.fromkeys(new_sites - self.exact, reason)
         return bool(new_sites)

@@ -48,7 +48,8 @@ def _walk_own_scope(node: ast.AST) -> Iterator[ast.AST]:
     for child in ast.iter_child_nodes(node):
         if not (isinstance(node, ast.comprehension) and child is node.target):
             yield child
-            yield from () if isinstance(child, _FUNCTION_NODES) else _walk_own_scope(child)
+            if not isinstance(child, _FUNCTION_NODES):
+                yield from _walk_own_scope(child)
 
 
 def _get_bound_name(node: ast.AST) -> str | None:
@@ -72,7 +73,7 @@ class _ReadRewriter(ast.NodeTransformer):
             return node
         if is_hook_call(node):
             assert isinstance(node, ast.Call)
-            node.args = [*map(self.visit, node.args)]
+            node.args = list(map(self.visit, node.args))
             return node
         if isinstance(node, ast.arg | ast.AnnAssign | ast.FunctionDef):  # not their annotations
             return self._strip_annotations(node)
@@ -103,11 +104,8 @@ class _ReadRewriter(ast.NodeTransformer):
 
     def _strip_annotations(self, node: ast.arg | ast.AnnAssign | ast.FunctionDef) -> Any:
         if isinstance(node, ast.AnnAssign):
-            return self.visit(
-                copy_locations(
-                    ast.Assign([node.target], node.value) if node.value else ast.Pass(), node
-                )
-            )
+            statement = ast.Assign([node.target], node.value) if node.value else ast.Pass()
+            return self.visit(copy_locations(statement, node))
         if isinstance(node, ast.arg):
             node.annotation = None
             return node
@@ -139,7 +137,7 @@ def _has_slice(index: ast.expr) -> bool:
 
 
 def _rewrite_into_closures(function: ast.FunctionDef) -> ast.FunctionDef:
-    nodes = [*_walk_own_scope(ast.Module(function.body, []))]
+    nodes = list(_walk_own_scope(ast.Module(function.body, [])))
     if any(isinstance(node, _UNSUPPORTED_NODES) for node in nodes):
         return function
     signature = function.args
@@ -159,7 +157,7 @@ def _rewrite_into_closures(function: ast.FunctionDef) -> ast.FunctionDef:
     body = rewriter.rewrite_block(function.body, anchor, is_function_body=True)
     declarations = [
         copy_locations(ast.AnnAssign(ast.Name(name, ast.Store()), ast.Constant(0), None, 1), anchor)
-        for name in sorted(local_names - {*parameters})
+        for name in sorted(local_names - set(parameters))
     ]
     dead_names = ast.Constant(tuple(sorted(local_names - captured_names)))  # type: ignore[arg-type]
     return_statement = ast.Return(
@@ -196,8 +194,8 @@ class _BlockRewriter(ast.NodeTransformer):
         return closure
 
     def _rewrite_statements(self, body: Sequence[Any]) -> list[Any]:
-        module: Any = self.generic_visit(ast.Module([*body], []))
-        return [*module.body]
+        module: Any = self.generic_visit(ast.Module(list(body), []))
+        return list(module.body)
 
     def _build_closure(self, body: Sequence[Any], anchor: ast.AST) -> ast.FunctionDef:
         definition: Any = ast.parse(f"def _block{next(self._counter)}__(): pass").body[0]
@@ -224,7 +222,7 @@ class _BlockRewriter(ast.NodeTransformer):
         if isinstance(node, ast.BoolOp):
             return build_hook_call(
                 "decided",
-                self._build_boolean_chain(node, [*map(self._rewrite_condition, node.values)]),
+                self._build_boolean_chain(node, list(map(self._rewrite_condition, node.values))),
                 anchor=node,
             )
         if isinstance(node, ast.UnaryOp) and isinstance(node.op, ast.Not):
@@ -254,26 +252,18 @@ class _BlockRewriter(ast.NodeTransformer):
         if len(arms) == 1:
             sides = self.rewrite_block(node.body, node), self.rewrite_block(else_body, node)
             names = (_build_name_load(closure.name) for closure in sides)
-            return [
-                *sides,
-                self._build_hook_statement(
-                    "branch", self._rewrite_condition(node.test), *names, anchor=node
-                ),
-            ]
-        label, body = next(self._counter), list[ast.stmt]()  # flat, or a long chain nests too deep
+            test = self._rewrite_condition(node.test)
+            return [*sides, self._build_hook_statement("branch", test, *names, anchor=node)]
+        # The arms stay flat, or a long chain would nest too deep.
+        label = next(self._counter)
+        body: list[ast.stmt] = []
         self._depth += 1
         for arm in arms:
             side = self.rewrite_block(arm.body, arm)
             side.body.append(self._build_hook_statement("jump", label, anchor=arm))
-            body += (
-                side,
-                self._build_hook_statement(
-                    "branch",
-                    self._rewrite_condition(arm.test),
-                    _build_name_load(side.name),
-                    anchor=arm,
-                ),
-            )
+            test = self._rewrite_condition(arm.test)
+            side_name = _build_name_load(side.name)
+            body += [side, self._build_hook_statement("branch", test, side_name, anchor=arm)]
         body += self._rewrite_statements(else_body)
         self._depth -= 1
         return self._build_scope(label, body, node)
@@ -284,7 +274,7 @@ class _BlockRewriter(ast.NodeTransformer):
         if None in tests:
             return self.generic_visit(node)
         arms: list[ast.stmt] = []
-        for case, test in reversed([*zip(node.cases, tests, strict=True)]):
+        for case, test in reversed(list(zip(node.cases, tests, strict=True))):
             assert test is not None
             arms = [copy_locations(ast.If(test, case.body, arms), case.pattern)]
         subject_assignment = ast.Assign([ast.Name(subject, ast.Store())], self.visit(node.subject))
@@ -301,23 +291,16 @@ class _BlockRewriter(ast.NodeTransformer):
         self._loops.pop()
         else_body = self._rewrite_statements(node.orelse)
         self._depth -= 1
+        anchor = _build_line_anchor(node)
+        loop: list[ast.stmt]
         if isinstance(node, ast.For):
-            loop = [
-                copy_locations(
-                    ast.For(node.target, self.visit(node.iter), body, []), _build_line_anchor(node)
-                )
-            ]
+            for_loop = ast.For(node.target, self.visit(node.iter), body, [])
+            loop = [copy_locations(for_loop, anchor)]
         else:
-            rounds = build_hook_call(
-                "rounds",
-                end_label,
-                _wrap_in_lambda(self._rewrite_condition(node.test)),
-                anchor=_build_line_anchor(node),
-            )
+            test = _wrap_in_lambda(self._rewrite_condition(node.test))
+            rounds = build_hook_call("rounds", end_label, test, anchor=anchor)
             for_loop = ast.For(ast.Name("_round__", ast.Store()), rounds, body, [])
-            loop = self._build_scope(
-                end_label, [copy_locations(for_loop, _build_line_anchor(node))], node
-            )  # type: ignore[assignment]
+            loop = self._build_scope(end_label, [copy_locations(for_loop, anchor)], node)
         return self._build_scope(break_label, [*loop, *else_body], node)
 
     visit_While = visit_For  # noqa: N815 -- a name of `ast`
@@ -350,7 +333,7 @@ class _BlockRewriter(ast.NodeTransformer):
         return build_hook_call("branch", self._rewrite_condition(node.test), *sides, anchor=node)
 
     def visit_BoolOp(self, node: ast.BoolOp) -> ast.AST:
-        return self._build_boolean_chain(node, [*map(self.visit, node.values)])
+        return self._build_boolean_chain(node, list(map(self.visit, node.values)))
 
     def visit_UnaryOp(self, node: ast.UnaryOp) -> ast.AST:
         if isinstance(node.op, ast.Not):
@@ -386,28 +369,25 @@ class _BlockRewriter(ast.NodeTransformer):
                 [],
             ) if items.generators[-1].ifs:
                 # an item that is left out becomes one without effect
-                last_generator = items.generators[-1]
-                test = (
-                    last_generator.ifs[0]
-                    if len(last_generator.ifs) == 1
-                    else ast.BoolOp(ast.And(), last_generator.ifs)
-                )
-                filter_nodes, item_nodes = (
-                    copy.deepcopy((function, copy_locations(test, node))) for _ in range(2)
-                )
-                last_generator.ifs = [
-                    build_hook_call(
-                        "passes", filter_nodes[0], _wrap_in_lambda(filter_nodes[1]), anchor=node
-                    )
-                ]
-                items.elt = build_hook_call(
-                    "kept",
-                    item_nodes[0],
-                    _wrap_in_lambda(item_nodes[1]),
-                    _wrap_in_lambda(items.elt),
-                    anchor=node,
-                )
+                _rewrite_filter(function, items, node)
         return self.generic_visit(node)
+
+
+def _rewrite_filter(
+    function: ast.expr, items: ast.GeneratorExp | ast.ListComp, call: ast.Call
+) -> None:
+    """Pass the last `if` of a comprehension to the hooks `passes` and `kept`, in place."""
+    generator = items.generators[-1]
+    test = generator.ifs[0] if len(generator.ifs) == 1 else ast.BoolOp(ast.And(), generator.ifs)
+
+    def build_filter_hook(name: str, *arguments: ast.expr) -> ast.expr:
+        # Each hook needs its own nodes, because later rewrites change them in place.
+        function_copy, test_copy = copy.deepcopy((function, copy_locations(test, call)))
+        test_block = _wrap_in_lambda(test_copy)
+        return build_hook_call(name, function_copy, test_block, *arguments, anchor=call)
+
+    generator.ifs = [build_filter_hook("passes")]
+    items.elt = build_filter_hook("kept", _wrap_in_lambda(items.elt))
 
 
 def _pattern_to_condition(
@@ -429,11 +409,9 @@ def _pattern_to_condition(
             if name is not None:
                 assignment = ast.NamedExpr(ast.Name(name, ast.Store()), subject)
                 captures.append(ast.Tuple([assignment], ast.Load()))
-            return (
-                ast.Constant(value=True)
-                if inner is None
-                else _pattern_to_condition(inner, subject, captures)
-            )
+            if inner is None:
+                return ast.Constant(value=True)
+            return _pattern_to_condition(inner, subject, captures)
         case ast.MatchOr(patterns) if not any(map(_get_bound_name, ast.walk(pattern))):
             bool_op = ast.Or()
             subtests = [
@@ -453,6 +431,6 @@ def _case_to_condition(case: ast.match_case, subject: str) -> ast.expr | None:
     if (test := _pattern_to_condition(case.pattern, _build_name_load(subject), captures)) is None:
         return None
     extra_tests = [*captures, *filter(None, [case.guard])]
-    return copy_locations(
-        ast.BoolOp(ast.And(), [test, *extra_tests]) if extra_tests else test, case.pattern
-    )
+    if extra_tests:
+        test = ast.BoolOp(ast.And(), [test, *extra_tests])
+    return copy_locations(test, case.pattern)

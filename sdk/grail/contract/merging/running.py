@@ -116,7 +116,8 @@ def call_app_function(
                 raise CannotMerge(suspects, NEEDS_CONSTANT, error) from None
         raise
     finally:
-        flow.entry_frame = flow.circuit.guard = None
+        flow.entry_frame = None
+        flow.circuit.guard = None
         signs.current_log.reset(signs_token)
         current_flow.reset(token)
     return result
@@ -125,7 +126,7 @@ def call_app_function(
 def _find_suspect_sites(error: Exception) -> Origins:
     """Return the origins of the merged constants that were passed to the failing operation."""
     origins = get_merge_origins(getattr(error, "obj", None))
-    for frame, _ in reversed([*traceback.walk_tb(error.__traceback__)]):
+    for frame, _ in reversed(list(traceback.walk_tb(error.__traceback__))):
         if not location.is_language_frame(frame):
             return origins
         origins |= get_merge_origins(*frame.f_locals.values())

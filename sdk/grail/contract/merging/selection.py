@@ -76,13 +76,12 @@ class HeapMerger:
         merged = {
             key: entry for key, entry in (true_heap | false_heap).items() if key not in dead_ids
         }
-        for key, (obj, a) in true_heap.items():
-            if (
-                key in false_heap
-                and key not in dead_ids
-                and not states.are_contents_identical(a, b := false_heap[key][1])
-            ):
-                merged[key] = obj, self._merge_contents(obj, a, b)
+        for key, (obj, true_contents) in true_heap.items():
+            if key not in false_heap or key in dead_ids:
+                continue
+            _, false_contents = false_heap[key]
+            if not states.are_contents_identical(true_contents, false_contents):
+                merged[key] = obj, self._merge_contents(obj, true_contents, false_contents)
         return merged
 
     def _merge_contents(self, obj: Any, a: Contents, b: Contents) -> Contents:
@@ -111,11 +110,9 @@ class HeapMerger:
         try:
             value = self.value(first, *second) if second else first
         except Differs:
-            return {
-                0: Unmergeable(
-                    frozenset([self._site if self._merges_lists else (self._site, LISTS)])
-                )
-            }
+            # Nothing may read this variable. If something does, merge its lists first, then fork.
+            site = self._site if self._merges_lists else (self._site, LISTS)
+            return {0: Unmergeable(frozenset([site]))}
         finally:
             self._merges_lists = True
         is_set = self._select_field(_is_assigned(a), _is_assigned(b))
@@ -125,11 +122,9 @@ class HeapMerger:
         def get_amount(contents: Contents, token: Any) -> Number:
             units = Units()
             units.others = contents["others"]
-            return (
-                units.others[token]
-                if token in units.others
-                else Number(token.get_other_balance(units))
-            )
+            if token in units.others:
+                return units.others[token]
+            return Number(token.get_other_balance(units))
 
         tokens = a["others"] | b["others"]
         return {
@@ -149,20 +144,17 @@ class HeapMerger:
             for key, pair in true_conversions.items()
             if false_conversions.get(key) is pair
         }
-        for x, y in zip(
-            self._get_saved_items(a.items, 0), self._get_saved_items(b.items, 1), strict=False
-        ):
-            if (
-                id(x) in true_conversions
-                and id(y) in false_conversions
-                and (x is not y or id(x) not in conversions)
-            ):
-                item = self.value(x, y)
-                if item is not x or x is y:
-                    conversions[id(item)] = (
-                        item,
-                        self.value(true_conversions[id(x)][1], false_conversions[id(y)][1]),
-                    )
+        true_items = self._get_saved_items(a.items, 0)
+        false_items = self._get_saved_items(b.items, 1)
+        for x, y in zip(true_items, false_items, strict=False):
+            are_both_converted = id(x) in true_conversions and id(y) in false_conversions
+            is_already_kept = x is y and id(x) in conversions
+            if not are_both_converted or is_already_kept:
+                continue
+            item = self.value(x, y)
+            if item is not x or x is y:
+                converted = self.value(true_conversions[id(x)][1], false_conversions[id(y)][1])
+                conversions[id(item)] = item, converted
         return conversions
 
     def _saved(self, obj: Any, side: int) -> Contents:
@@ -170,7 +162,7 @@ class HeapMerger:
         return heap[id(obj)][1] if id(obj) in heap else states.copy_contents(obj)
 
     def _get_saved_items(self, items: list[Any], side: int) -> list[Any]:
-        return [*self._saved(items, side).values()]
+        return list(self._saved(items, side).values())
 
     # ---- values
 
@@ -181,7 +173,9 @@ class HeapMerger:
         """Return the choice between two values. Raises `Differs`."""
         if a is b or (type(a) is type(b) and type(a) in {int, str, bytes, range} and a == b):
             return a
-        if (key := (id(a), id(b))) not in self._cache:
+        key = (id(a), id(b))
+        if key not in self._cache:
+            # The entry keeps both values alive, so that their ids are not reused.
             self._cache[key] = self._merge_by_type(a, b), a, b
         return self._cache[key][0]
 
@@ -200,10 +194,10 @@ class HeapMerger:
             return a.either(b)
         is_tuple = type(a) is tuple or (isinstance(a, tuple) and hasattr(a, "_fields"))
         if is_tuple and type(a) is type(b) and len(a) == len(b):
-            return tuple.__new__(type(a), [*map(self.value, a, b)])
+            return tuple.__new__(type(a), list(map(self.value, a, b)))
         if type(a) is type(b) and type(a) in {list, Cells} and self._merges_lists:
             return self._merge_lists(a, b)
-        names = " and ".join(sorted({*map(_describe_type, (a, b))}))
+        names = " and ".join(sorted(set(map(_describe_type, (a, b)))))
         raise Differs(f"a choice between {names}")
 
     def _merge_enum_members(self, *sides: Any) -> Choice:
@@ -245,7 +239,8 @@ class HeapMerger:
         ):
             raise Differs("a choice between tokens, long texts, or values of two types")
         try:
-            x, y = kind.assigned(a), kind.assigned(b)
+            x = kind.assigned(a)
+            y = kind.assigned(b)
         except InvalidInput:
             raise Differs("a choice between texts or bytes that no field can hold") from None
         if isinstance(x, Split):
@@ -265,12 +260,13 @@ class HeapMerger:
         false_items = self._get_saved_items(b, 1)
         if len(true_items) != len(false_items):
             raise Differs("a list whose length depends on a condition")
-        merged = [*map(self.value, true_items, false_items)]
+        merged = list(map(self.value, true_items, false_items))
         self.merged_lists.append(copies.MergedList(self._selector, (a, b), merged))
         return merged
 
     def _merge_numbers(self, a: Any, b: Any) -> Any:
-        if any(map(has_own_operators, enums := get_possible_enums(a, b))):
+        enums = get_possible_enums(a, b)
+        if any(map(has_own_operators, enums)):
             raise Differs("a choice between members of an enum that defines operators")
         true_parts = split_by_kind(a)
         false_parts = split_by_kind(b)
@@ -325,11 +321,9 @@ class HeapMerger:
 
     def _get_value_and_remainder(self, number: Number, side: int) -> tuple[UInt, Field]:
         uint, remainder, rounded_value = self._saved(number, side).values()
-        return (
-            (uint, ZERO if remainder is None else remainder)
-            if rounded_value is None
-            else (rounded_value, ZERO)
-        )
+        if rounded_value is not None:
+            return rounded_value, ZERO
+        return uint, ZERO if remainder is None else remainder
 
 
 def _is_assigned(variable: Contents) -> Field:
@@ -343,4 +337,6 @@ def _describe_type(value: object) -> str:
         return "coins"
     if isinstance(value, Number | Condition) or is_number(value):
         return "a condition" if isinstance(value, Condition) else "a number"
-    return "None" if value is None else "lists" if isinstance(value, list | Cells) else "objects"
+    if value is None:
+        return "None"
+    return "lists" if isinstance(value, list | Cells) else "objects"

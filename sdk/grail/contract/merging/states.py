@@ -127,7 +127,8 @@ def _restore_contents(obj: Any, saved: Contents) -> None:
     elif isinstance(obj, Units):
         obj.clear()
         obj.update(saved["own"])
-        obj.others, obj.lines = {**saved["others"]}, {**saved["lines"]}
+        obj.others = dict(saved["others"])
+        obj.lines = dict(saved["lines"])
     elif isinstance(obj, list):
         obj[:] = saved.values()
     elif Correction.EXACT_MERGING.applies:
@@ -149,13 +150,12 @@ def _restore_dict(target: Contents, saved: Contents) -> None:
     if not keeps_slots:
         target.clear()
     target.update(saved)
-    for referrer in () if keeps_slots else gc.get_referrers(target):
+    if keeps_slots:
+        return
+    for referrer in gc.get_referrers(target):
         is_loop = type(referrer).__name__.startswith("dict_") and isinstance(referrer, Iterator)
-        if (
-            is_loop
-            and (remaining := operator.length_hint(referrer))
-            and len([*copy(referrer)]) != remaining
-        ):
+        remaining = operator.length_hint(referrer) if is_loop else 0
+        if remaining and len(list(copy(referrer))) != remaining:
             raise LoopDisturbed
 
 
@@ -255,7 +255,8 @@ class HeapSnapshot:
     def __init__(self, roots: Iterable[object]) -> None:
         self.heap: Heap = {}
         self.numbers: dict[int, Number] = {}
-        self.has_opaque_variable = self.has_nested_opaque = False
+        self.has_opaque_variable = False
+        self.has_nested_opaque = False
         self.unsaved: list[object] = []
         one_sided_types = (
             (MaybeAssigned, Unmergeable, Mixed)
@@ -290,7 +291,8 @@ class HeapSnapshot:
             return referents
         if type(obj) is dict:
             self.unsaved += obj
-        self.heap[id(obj)] = obj, (saved := copy_contents(obj))
+        saved = copy_contents(obj)
+        self.heap[id(obj)] = obj, saved
         if isinstance(obj, Cells):
             return [obj.items]
         return () if isinstance(obj, Number | Units | TrackedAttributes) else saved.values()

@@ -232,10 +232,10 @@ class TracedCall(TracedInputs):
         method = getattr(app, name)
         arguments = self._read_arguments(method)
         self.in_action = is_action(method)
-        leading_arguments = (self.pool, self) if is_action(method) else (self.pool,)
-        result = self.invoke(
-            self.plan, method, *leading_arguments[is_static(app, name) :], **arguments
-        )
+        leading_arguments = [self.pool, self] if is_action(method) else [self.pool]
+        if is_static(app, name):
+            leading_arguments.pop(0)
+        result = self.invoke(self.plan, method, *leading_arguments, **arguments)
         self.answer = validate_result(self._finalize_result(result), ANSWERS, method, self)
         if self.others is not None and (signature := self._layout.offers.get(name)):
             self.returned_type = type(self.answer)
@@ -286,9 +286,8 @@ class TracedCall(TracedInputs):
             changes_state = method == DEPLOY or is_action(getattr(self._layout.app, method, None))
             self.proves = changes_state and not self._trial
         for name, declaration in resolve_maps(self._layout).items():
-            map_entries = vars(self.pool)[name] = self._make_map_entries(
-                declaration, proven=self.proves
-            )
+            map_entries = self._make_map_entries(declaration, proven=self.proves)
+            vars(self.pool)[name] = map_entries
             if method == DEPLOY:
                 entries.mark_deploying(map_entries)
 
@@ -420,9 +419,8 @@ class TracedCall(TracedInputs):
 
     def _give(self, coin: Guarded, name: str, value: object) -> None:
         lists = several_of(type(coin))
-        for item, owner in (
-            lists[name].map_to_field_names(value) if name in lists else {name: value}
-        ).items():
+        owners = lists[name].map_to_field_names(value) if name in lists else {name: value}
+        for item, owner in owners.items():
             set_field(coin, item, owner)
         if name in lists:
             vars(coin).pop(name, None)  # the list is read from its items again
@@ -461,9 +459,9 @@ class TracedCall(TracedInputs):
                 f"the branches of {flow.without_source[-1]} cannot be merged without its source",
                 "define it in a file or a notebook's cell; import an edited file again",
             )
-        cause = (
-            "" if flow is None else flow.why or "a condition inside a function of Python or the SDK"
-        )
+        cause = ""
+        if flow is not None:
+            cause = flow.why or "a condition inside a function of Python or the SDK"
         require_fork(cause)
         if condition.answer is not None:
             return condition.answer

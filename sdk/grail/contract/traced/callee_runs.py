@@ -121,7 +121,8 @@ class CalleeRun(TracedCall):
 
     def _read_arguments(self, method: Callable[..., object]) -> dict[str, object]:
         coin_count = len(self.ever)
-        arguments = self.given = super()._read_arguments(method)
+        arguments = super()._read_arguments(method)
+        self.given = arguments
         self.changes = Changes(self.pool, self.ever[coin_count:])
         return arguments
 
@@ -202,4 +203,5 @@ def iter_callee_equations(run: TracedCall, facts: Any, message: str) -> Iterator
             amounts_by_token = dict(zip(fact.refs, amounts, strict=True))
             for ref, amount in run.tokens.compute_payment_amounts(units, amounts_by_token).items():
                 yield amounts_by_token[ref], ZERO if amount is None else amount.element, message
-    yield from run.others.iter_equations() if run.others else ()
+    if run.others:
+        yield from run.others.iter_equations()

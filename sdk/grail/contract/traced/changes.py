@@ -24,7 +24,7 @@ def flatten_to_elements(value: object) -> list[object]:
         return [element for item in value for element in flatten_to_elements(item)]
     value = choose_text_class(value).assigned(value) if isinstance(value, str) else value
     if isinstance(value, Split):
-        return [*value.pieces]
+        return list(value.pieces)
     if isinstance(value, Signed):
         return [value.sint.unchecked]
     if isinstance(value, int):
@@ -64,11 +64,9 @@ class Changes:
         if name in maps_of(type(coin)):
             return vars(coin)[name]._written_at is not None
         key = id(coin), name
-        return (
-            not self._terms[key]
-            == _list_terms(self._first[key])
-            == _list_terms(get_raw_attribute(coin, name))
-        )
+        # A list may have been changed in place, or replaced by another.
+        values = self._first[key], get_raw_attribute(coin, name)
+        return any(_list_terms(value) != self._terms[key] for value in values)
 
     def may_change_holdings(self, *, sats: bool) -> bool:
         """Whether the action may have changed the main UTXO's sats, or else its tokens."""
@@ -81,7 +79,6 @@ class Changes:
         """Whether the action may have changed anything in the main UTXO."""
         app = type(self.pool)
         names = (*fields_of(app), *several_of(app), *maps_of(app))
-        holdings_differ = self.may_change_holdings(sats=True) or self.may_change_holdings(
-            sats=False
-        )
-        return holdings_differ or any(self.may_change_field(self.pool, name) for name in names)
+        if self.may_change_holdings(sats=True) or self.may_change_holdings(sats=False):
+            return True
+        return any(self.may_change_field(self.pool, name) for name in names)

@@ -149,16 +149,9 @@ class TracedInputs(Call):
                 value.ref = self._layout.kinds[0].token(name)
             vars(coin)[name] = value
         coin_label = "the pool" if not kind else f"the {coin_class.__name__.lower()}"
-        units_of(coin).update(
-            {
-                ref: Number.read(
-                    self.fact(Name.UNITS, IN, kind, coin_index, ref).named(
-                        self._label_amount(ref, coin_label)
-                    )
-                )
-                for ref in self._layout.refs
-            }
-        )
+        for ref in self._layout.refs:
+            units = self.fact(Name.UNITS, IN, kind, coin_index, ref)
+            units_of(coin)[ref] = Number.read(units.named(self._label_amount(ref, coin_label)))
         sats = Number.read(
             self.fact(Name.SATS, IN, kind, coin_index).named(f"sats of {coin_label}")
         )
@@ -205,11 +198,10 @@ class TracedInputs(Call):
         if count > 1:
             max_count = self.places.most
             limit_message = f"{max_count} of {escrow_class.__name__} at once, at most"
-            count = (
-                self._decode_count_from_path(max_count, limit_message)
-                if is_exact
-                else min(count, max_count)
-            )
+            if is_exact:
+                count = self._decode_count_from_path(max_count, limit_message)
+            else:
+                count = min(count, max_count)
         presence, *elements = self._facts.parts(Fact(Name.ROWS, refs), 1 + width * count, width)
         if is_exact:
             self._enforce_count(presence - count, count)
@@ -232,15 +224,12 @@ class TracedInputs(Call):
                 vars(coin)[name] = _read_escrow_number(term, name)
             self.answered.append(coin)
         # a copy: if the method reordered the list itself, owners would get each other's payments
-        return [*self.answered] if Correction.ORDERS_COPY.applies else self.answered
+        return list(self.answered) if Correction.ORDERS_COPY.applies else self.answered
 
     def _decode_count_from_path(self, max_count: int, limit_message: str) -> int:
         """Return a count n up to `max_count`. The path encodes it as n - 1 False, then True."""
         remaining_path = self._way[len(self.went) :]
-        count = (
-            next((i for i, decision in enumerate(remaining_path) if decision), len(remaining_path))
-            + 1
-        )
+        count = (*remaining_path, True).index(True) + 1  # decisions after the path's end are True
         if count > max_count:
             self.went += remaining_path
             raise RefusedHere(limit_message, "", 0)
@@ -300,7 +289,8 @@ class TracedInputs(Call):
         count = self._decode_count_from_path(
             len(list_type.lengths), f"{name} must have {list_type.length_text}"
         )
-        length = self.lengths[name] = list_type.lengths[count - 1]
+        length = list_type.lengths[count - 1]
+        self.lengths[name] = length
         self._enforce_count(read_input(make_length_input_name(name)) - length, count)
         self._encoded += count
         return list_type.build_list(
@@ -311,11 +301,10 @@ class TracedInputs(Call):
         if isinstance(hint, ListType):
             return self._read_list_argument(name, hint)
         if escrow_spec := escrows_of(hint):
-            return (
-                self._open_escrows(*escrow_spec)
-                if hint is not escrow_spec[0]
-                else self._open_single_escrow(escrow_spec[0])
-            )
+            escrow_class, count = escrow_spec
+            if hint is escrow_class:
+                return self._open_single_escrow(escrow_class)
+            return self._open_escrows(escrow_class, count)
         if self.others is not None and (
             app_field := find_app_field_for_coin(self._layout.app, hint)
         ):

@@ -156,7 +156,8 @@ class OpenApps(OtherApps):
 
         def make_pending_call(*args: object, **kwargs: object) -> Invoking:
             require_fork("tx.call")
-            self._pending.append(pending := Invoking.of(app, name, args, kwargs))
+            pending = Invoking.of(app, name, args, kwargs)
+            self._pending.append(pending)
             pending.hashed = self._call.tokens.hashed
             return pending
 
@@ -301,7 +302,7 @@ class OpenApps(OtherApps):
         return Fact(Name.INVOKE, (offset + request.data.number, len(request.flows)))
 
     def _get_child_index(self, deployment: ChildDeployment) -> int:
-        return (self._call._layout.deploys or [*self._children]).index(deployment.of.layout.app)
+        return (self._call._layout.deploys or list(self._children)).index(deployment.of.layout.app)
 
     def facts(self) -> list[Fact]:
         """Return the facts about other apps that the run needs."""
@@ -309,7 +310,8 @@ class OpenApps(OtherApps):
             *map(self._build_request_fact, self.invoked),
             *map(self._build_request_fact, self.created.values()),
         ]
-        return [*super().facts(), *request_facts, *[Fact(Name.EXTERNAL, ())] * bool(self._offered)]
+        external_facts = [Fact(Name.EXTERNAL, ())] if self._offered else []
+        return [*super().facts(), *request_facts, *external_facts]
 
     def build_links(self) -> Links:
         """Return what the run does with other apps at all depths, for the app's description."""
@@ -355,11 +357,10 @@ class OpenApps(OtherApps):
             call_hash = facts.fact(Fact(Name.EXTERNAL, ()))
             difference = call_hash - poseidon([hash_signature(signature.text), *preimage])
             yield call_hash * difference, ZERO, f"{signature.name} answers another call"
-            for pair in (
-                self._walk_payment_equations(facts) if Correction.FIXED_PAYMENTS.applies else ()
-            ):
-                self.fixes_open_amounts = True
-                yield *pair, ADDED_TO_PAYMENT
+            if Correction.FIXED_PAYMENTS.applies:
+                for actual, expected in self._walk_payment_equations(facts):
+                    self.fixes_open_amounts = True
+                    yield actual, expected, ADDED_TO_PAYMENT
 
     def _walk_payment_equations(self, facts: Any) -> Iterator[tuple[Field, Field]]:
         """Yield the payment equations of this run, its callees and children, at all depths.
@@ -392,9 +393,8 @@ def _iter_payment_equations(run: TracedCall, facts: Any) -> Iterator[tuple[Field
 
 def _enforce_bound(call_text: str, amount: Field, limit: Field, *, is_upper_bound: bool) -> None:
     """Add the rule that what a callee gives, with its sign, is within a bound."""
-    check = partial(
-        wide.narrow_to_bits, amount + limit if is_upper_bound else amount - limit, _BOUND_SLACK_BITS
-    )
+    slack = amount + limit if is_upper_bound else amount - limit
+    check = partial(wide.narrow_to_bits, slack, _BOUND_SLACK_BITS)
     if is_upper_bound:
         check(rules.TAKES_MORE.format(call_text), **{"got": (-amount).named(""), "at most": limit})
     else:
@@ -412,7 +412,7 @@ def _iter_invoke_equations(
         poseidon([hash_signature(interface_call.data.signature), *interface_call.preimage]),
     )
     yield sats, interface_call.sats
-    slots = [*zip(rest[::2], rest[1::2], strict=True)]
+    slots = list(zip(rest[::2], rest[1::2], strict=True))
     # The run's tokens differ from each other. So each slot counts for at most one of them.
     matches = [
         [is_same_token(token, slot_token).field * n for slot_token, n in slots]

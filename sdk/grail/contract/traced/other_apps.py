@@ -188,9 +188,8 @@ class _AppField:
 
     def find_latest_run(self, may_change: ChangePredicate) -> CalleeRun:
         """Return the run that has the current value of the state that `may_change` tests."""
-        return (
-            None if self.called else self.apps.find_changing_call(self, may_change)
-        ) or self.get_current_run()
+        changing_run = None if self.called else self.apps.find_changing_call(self, may_change)
+        return changing_run or self.get_current_run()
 
     def look(
         self,
@@ -203,15 +202,8 @@ class _AppField:
         value = read(run)
         if self.read is not None and run is self.read[1]:
             label = f"{self.other.description.name}.{label}"
-            self.seen.append(
-                _TracedRead(
-                    label,
-                    may_change,
-                    read,
-                    flatten_to_elements(finalize_result(value)),
-                    get_branch_guard(),
-                )
-            )
+            elements = flatten_to_elements(finalize_result(value))
+            self.seen.append(_TracedRead(label, may_change, read, elements, get_branch_guard()))
         return value
 
     def value(self, name: str) -> Any:
@@ -244,12 +236,9 @@ class _AppField:
                 return self.look(
                     initial_run, name, may_change, lambda run: access(read_raw_value(run))
                 )
-            is_map = name in maps_of(app)
-            return access(
-                read_raw_value(later_run)
-                if is_map
-                else later_run.changes.get_initial_list(later_run.pool, name)
-            )
+            if name in maps_of(app):
+                return access(read_raw_value(later_run))
+            return access(later_run.changes.get_initial_list(later_run.pool, name))
 
         if name in maps_of(app):
             return _wrap_foreign_map(self.name, name, access_container)
@@ -306,17 +295,14 @@ class _AppField:
         for member, (hint, value) in typed_arguments.items():
             if coins_of(hint):
                 rules.reject_use_during_read("a coin")
-            is_list = isinstance(hint, ListType)
-            arguments[member] = (
-                hint.build_list(
-                    self._convert_list_argument(member, hint, value),
-                    lambda _, n: unpack_value(n, is_argument=True),
+            if isinstance(hint, ListType):
+                rows = self._convert_list_argument(member, hint, value)
+                arguments[member] = hint.build_list(
+                    rows, lambda _, part: unpack_value(part, is_argument=True)
                 )
-                if is_list
-                else unpack_value(
-                    FIELD_CLASSES[hint].assigned(strip_token_ref(value)), is_argument=True
-                )
-            )
+            else:
+                converted = FIELD_CLASSES[hint].assigned(strip_token_ref(value))
+                arguments[member] = unpack_value(converted, is_argument=True)
         instance = object.__new__(app)
         original_fields = vars(run.pool)
         vars(instance).update(
@@ -331,17 +317,15 @@ class _AppField:
         method = find_property_getter(app, name) or getattr(app, name)
         code_patch = traced_code.use_replacement_code(run._layout)
         with self.record_span(name), run.activate(), patch_len(run._layout), code_patch:
-            result = run.invoke(
-                self.call.plan, method, *[instance][is_static(app, name) :], **arguments
-            )
+            leading_arguments = [] if is_static(app, name) else [instance]
+            result = run.invoke(self.call.plan, method, *leading_arguments, **arguments)
             return map_leaves(validate_result(result, ANSWERS, method, run), strip_token_ref)
 
     def _convert_list_argument(self, name: str, list_type: ListType, value: Any) -> list[list[Any]]:
         """Return the items of a list argument, each as its values with their declared types."""
         rows = [list_type.split_item(item) for item in value]
-        if len(rows) not in list_type.lengths or any(
-            len(row) != len(list_type.parts) for row in rows
-        ):
+        are_rows_complete = all(len(row) == len(list_type.parts) for row in rows)
+        if len(rows) not in list_type.lengths or not are_rows_complete:
             misused(
                 f"{self.name}: {name} has {len(rows)} items, expected a {list_type}",
                 "pass such a list",
@@ -398,9 +382,8 @@ class _AppField:
                 vars(coin)["_taken"] = run.changes, live_coin
         if self.name in get_own_tokens(self.call._layout.app):  # the sender gets or gives the units
             ref = cast(FieldRef, self.token.ref)
-            self.call.gained[ref] = compute_sender_amount(run, OWN) + self.call.gained.get(
-                ref, ZERO
-            )
+            amount = compute_sender_amount(run, OWN)
+            self.call.gained[ref] = amount + self.call.gained.get(ref, ZERO)
         else:
             settle_nested_call(self.call, run, self.token, self.name)
         return unpack_incoming(map_leaves(run.answer, strip_token_ref))
@@ -565,7 +548,9 @@ class OtherApps:
 
     def check_stale_reads(self, callee: str, run: CalleeRun) -> None:
         """Require that a callee and its callees have read nothing that earlier calls changed."""
-        for app_field in cast(OtherApps, run.others)._walk_app_fields() if run.others else ():
+        if not run.others:
+            return
+        for app_field in cast(OtherApps, run.others)._walk_app_fields():
             for label, may_change, read, old_elements, condition in app_field.seen:
                 if (earlier_run := self.find_changing_call(app_field, may_change)) is None:
                     continue
@@ -594,7 +579,7 @@ class OtherApps:
                 rules.reject_uncalled_action(pending)
             for coin, kind, coin_index in app_field.coins if app_field.called else ():
                 run = cast(Any, app_field.called)[1]
-                names = [*get_stored_types(coin._held)]
+                names = list(get_stored_types(coin._held))
                 for name, claimed_value in coin._seen.items():
                     actual_value = run.fact(Name.STATE, IN, kind, coin_index, names.index(name))
                     claimed_value.assert_equal(

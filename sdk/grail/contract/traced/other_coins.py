@@ -73,11 +73,10 @@ class OtherCoin:
 
         def access_list(access: Callable[[Any], Any]) -> Any:
             change = None if was_taken else self._find_change(name)
-            return access(
-                map(strip_token_ref, change[0].get_initial_list(change[1], name))
-                if change
-                else items
-            )
+            if change is None:
+                return access(items)
+            changes, coin = change
+            return access(map(strip_token_ref, changes.get_initial_list(coin, name)))
 
         return OtherList(items, access_list)
 

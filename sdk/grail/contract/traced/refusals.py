@@ -23,7 +23,7 @@ class RefusedHere(Exception):
 def convert_to_traced_rejection(error: Exception) -> RefusedHere | None:
     """Return the rejection that an error stands for, or None if the error is a bug."""
     if isinstance(error, AssertionError) or is_raised_by_author(error):
-        frame, line = [*traceback.walk_tb(error.__traceback__)][-1]
+        frame, line = list(traceback.walk_tb(error.__traceback__))[-1]
         return RefusedHere(
             clean_message(format_rejection_message(error)), frame.f_code.co_filename, line
         )

@@ -12,10 +12,13 @@ from grail.zk.circuit import Field
 
 def flatten_result(result: object) -> list[Field]:
     """Return the field elements of the values in a result. None has no value."""
-    values = () if result is None else map(_to_traced_value, iter_leaves(result))
-    return [
-        element for v in values for element in (v.pieces if isinstance(v, Split) else [v.element])
-    ]
+    if result is None:
+        return []
+    elements: list[Field] = []
+    for leaf in iter_leaves(result):
+        value = _to_traced_value(leaf)
+        elements += value.pieces if isinstance(value, Split) else [value.element]
+    return elements
 
 
 def type_of(result: object) -> str:

@@ -47,12 +47,8 @@ def settle_nested_call(call: TracedCall, run: TracedCall, token: Token, name: st
                 for caller_ref, value in caller_tokens.items()
                 if caller_ref != token.ref
             }
-            assert_product(
-                _credit_matching_token(amounts, token_id, amount, candidates),
-                amount,
-                0,
-                unknown_token_message,
-            )
+            is_unmatched = _credit_matching_token(amounts, token_id, amount, candidates)
+            assert_product(is_unmatched, amount, 0, unknown_token_message)
     dynamic_flows += run.tokens.iter_sender_amounts(run.live, (n for _, n in run.paid))
     credit_main_utxo(call, circuit, amounts, dynamic_flows, name)
 
@@ -83,12 +79,8 @@ def credit_main_utxo(
     for token_id, amount in dynamic_flows:
         if not _is_zero(amount):
             with circuit.statement(unknown_token_message):
-                unmatched_flows.append(
-                    (
-                        token_id,
-                        _credit_matching_token(amounts, token_id, amount, caller_tokens) * amount,
-                    )
-                )
+                is_unmatched = _credit_matching_token(amounts, token_id, amount, caller_tokens)
+                unmatched_flows.append((token_id, is_unmatched * amount))
     # What the sender has paid in may go to the callee, so returning the rest is no mistake.
     moved_refs = {key for key, amount in amounts.items() if not _is_zero(amount)}
     call.moves[:] = [m for m in call.moves if not (unmatched_flows or m.account[1] in moved_refs)]
@@ -100,16 +92,18 @@ def credit_main_utxo(
             units[key] = _add_checked(units[key].element, amount, message, minimum)
             call.gained[key] = call.gained.get(key, ZERO) + amount
     with circuit.statement(unknown_token_message):
-        totals = [*_sum_flows_by_token(unmatched_flows)]
+        totals = list(_sum_flows_by_token(unmatched_flows))
         if not call._layout.any_token:
             for _, total in totals:
                 total.assert_equal(0, unknown_token_message)
             return
     keys = [(call.tokens.chosen(Token(token_id)), total) for token_id, total in totals]
     # All sums come first: setting a token also sets each equal one, whose total is the same.
-    for dynamic_token, balance in [
-        (k, _add_checked(k.get_other_balance(units).field, n, message)) for k, n in keys
-    ]:
+    new_balances = []
+    for dynamic_token, total in keys:
+        old_balance = dynamic_token.get_other_balance(units).field
+        new_balances.append((dynamic_token, _add_checked(old_balance, total, message)))
+    for dynamic_token, balance in new_balances:
         dynamic_token.set_other_balance(units, balance)
         call.tokens.record_payment(call.pool, dynamic_token)
     call.tokens.gained += unmatched_flows
