@@ -106,7 +106,8 @@ class ShareWatcher:
             self._tries = 0
         if time.monotonic() < self._next_attempt[1]:
             return
-        wait = min(self._turn * 2.0**self._tries, MAX_BACKOFF_SECONDS)
+        doublings = min(self._tries, 64)  # a float would overflow after a week of attempts
+        wait = min(self._turn * 2.0**doublings, MAX_BACKOFF_SECONDS)
         self._tries += 1
         self._next_attempt = roster_id, time.monotonic() + wait
         if await self._run_handover(status):

@@ -215,3 +215,20 @@ def look_alone(world: Rosters, key: XOnlyKey, away: XOnlyKey) -> None:
         task.cancel()
 
     asyncio.run(main())
+
+
+def test_a_host_still_tries_after_a_thousand_failed_handovers(world, monkeypatch):
+    watcher = watchers(world)[world.roster(1).keys[0]]
+    attempts = []
+
+    async def fail_handover(status):
+        attempts.append(status)
+        return False
+
+    async def main():
+        for _ in range(1_030):
+            await watcher.hand_over_if_due()
+
+    monkeypatch.setattr(watcher, "_run_handover", fail_handover)
+    asyncio.run(main())
+    assert len(attempts) == 1_030
