@@ -192,7 +192,9 @@ def test_while_the_turn_is_in_use_its_host_hears_so(monkeypatch: pytest.MonkeyPa
 
     async def main() -> None:
         async with hosts.turns.turn(POOL, hosts.newest):
-            await anyio.sleep(0.1)
+            with anyio.fail_after(30):
+                while len(hosts.calls) < 3:  # noqa: ASYNC110
+                    await anyio.sleep(0.01)
 
     anyio.run(main)
     assert len(hosts.calls) >= 4
