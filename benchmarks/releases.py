@@ -103,6 +103,18 @@ def calls(*, proofs: bool) -> Turns:
     return repeated(lambda _: alice.use(app.give(5)), 1)
 
 
+def starts() -> Turns:
+    """Starting and closing a local network of four operators."""
+    return repeated(lambda _: grail.local(proofs=False).close(), 1)
+
+
+def quorum_calls() -> Turns:
+    """Calls that three of four operators vote on, store and sign."""
+    alice = grail.local(proofs=False, automine=True).wallet("alice")
+    app = alice.deploy(bank(0))
+    return repeated(lambda _: alice.use(app.give(5)), 1)
+
+
 def first_calls() -> Turns:
     """The call that loads a circuit."""
     alice = grail.local(1, 1, proofs=False, automine=True).wallet("alice")
@@ -133,6 +145,8 @@ CASES: dict[str, tuple[Callable[[], Turns], int]] = {
     "simulated swaps with a map": (partial(swaps, True), 30),
     "simulated refusals, reads and blocks": (exploring, 30),
     "compare on a StableSwap": (comparing, 4),
+    "starts of four operators": (starts, 10),
+    "calls with four operators": (quorum_calls, 30),
     "first calls with a map": (first_calls, 6),
     "later calls with a map": (partial(calls, proofs=False), 20),
     "later calls with a map and proofs": (partial(calls, proofs=True), 5),

@@ -1,4 +1,4 @@
-"""Serves the devnet's emulated AWS KMS at a port of 127.0.0.1, over TLS and in AWS's format.
+"""Serves the emulated AWS KMS over TLS and in AWS's format, at a port or in this process.
 
 The devnet's certificate authority issues the service's certificate, so one root certificate covers
 this service and the attestation documents.
@@ -9,13 +9,16 @@ from __future__ import annotations
 import hmac
 import json
 import re
+import socket
 import ssl
 import tempfile
 import threading
+from contextlib import suppress
 from datetime import datetime
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from socketserver import BaseServer
 from typing import Any, Final
 
 from grail.protocol.attestation.root import Root
@@ -67,12 +70,12 @@ class KmsServer(ThreadingHTTPServer):
         port = int(settings["port"])
         self.folder = folder
         self.root = Root.of(certified_key.chain[0])
-        self._context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        with tempfile.NamedTemporaryFile() as file:  # `ssl` loads keys only from files
-            file.write(certified_key.pem())
-            file.flush()
-            self._context.load_cert_chain(file.name)
+        self._context = _create_tls_context(certified_key)
         super().__init__((LOOPBACK, port), _Handler)
+
+    def load_key(self, name_or_arn: str) -> KmsKey:
+        """Return a key. Raises `Complaint` if there is none."""
+        return KmsKey.load(self.folder, name_or_arn)
 
     def get_request(self) -> tuple[Any, Any]:
         """Accept a connection. The connection's own thread makes the TLS handshake."""
@@ -91,9 +94,45 @@ class KmsServer(ThreadingHTTPServer):
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
+class InProcessKms(BaseServer):
+    """Serves one key to callers in this process. It listens at no port."""
+
+    def __init__(self, authority: Authority, key: KmsKey) -> None:
+        super().__init__("", _Handler)
+        self.root = Root.from_pem(authority.root_pem)
+        self._key = key
+        self._context = _create_tls_context(issue_server(authority.zone, now()))
+
+    def load_key(self, name_or_arn: str) -> KmsKey:
+        """Return the key. Raises `Complaint` for another name."""
+        if name_or_arn not in (self._key.id, self._key.arn):
+            raise Complaint("NotFoundException", f"Key {name_or_arn[:200]!r} does not exist")
+        return self._key
+
+    def connect(self, timeout: float) -> socket.socket:
+        """Return a new connection, which a thread serves until the caller closes it."""
+        client_end, server_end = socket.socketpair()
+        client_end.settimeout(timeout)
+        threading.Thread(target=self._serve_connection, args=(server_end,), daemon=True).start()
+        return client_end
+
+    def _serve_connection(self, stream: socket.socket) -> None:
+        with suppress(OSError), self._context.wrap_socket(stream, server_side=True) as tls_stream:
+            self.finish_request(tls_stream, "")
+
+
+def _create_tls_context(certified_key: Holder) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    with tempfile.NamedTemporaryFile() as file:  # `ssl` loads keys only from files
+        file.write(certified_key.pem())
+        file.flush()
+        context.load_cert_chain(file.name)
+    return context
+
+
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    server: KmsServer
+    server: KmsServer | InProcessKms
 
     def do_POST(self) -> None:
         """Answer a call."""
@@ -117,7 +156,7 @@ class _Handler(BaseHTTPRequestHandler):
         raw = self.rfile.read(int(size))
         try:
             fields = dict(json.loads(raw))
-            key = KmsKey.load(self.server.folder, str(fields["KeyId"]))
+            key = self.server.load_key(str(fields["KeyId"]))
         except (ValueError, KeyError, TypeError, RecursionError) as exc:
             raise Complaint("ValidationException", "an object with a KeyId is expected") from exc
         self._check_signature(key, raw)

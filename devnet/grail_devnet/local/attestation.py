@@ -31,8 +31,9 @@ class Attestation:
         """Return the settings by which enclaves check each other's documents."""
         return Attesting(Root.from_pem(self.authority.root_pem).sha256, (IMAGE,))
 
-    def module(self, configuration: Configuration) -> Module:
-        """Return the security module of an enclave that was started with this configuration."""
+    def module(self, configuration: Configuration, pcr0: bytes = IMAGE[0]) -> Module:
+        """Return the security module of an enclave with this configuration and measurement."""
         pcrs = dict(enumerate(IMAGE))
+        pcrs[0] = pcr0
         pcrs[pcr.CONFIGURATION] = pcr.measured(configuration.to_json().encode())
         return Module(EmulatedModule.draw(self.authority, pcrs).answer)

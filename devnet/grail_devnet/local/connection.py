@@ -214,7 +214,7 @@ def local(
     large as a devnet.
 
     With `attested`, the operators attest to each other by emulated security modules, and keep a
-    list of members (`net.roster`). This takes some more seconds.
+    list of members (`net.roster`) and sealed stores. This takes some more seconds.
 
     With `proofs=False`, constraints are still checked, but proofs are simulated from the secrets of
     the Groth16 setup, which a test network knows. Such proofs are valid, and take a hundredth of

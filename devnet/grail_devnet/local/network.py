@@ -25,6 +25,7 @@ from grail.crypto.schnorr import KeyPair
 from grail.errors import InvalidInput
 from grail.node.node import Node
 from grail.payments.session import Session
+from grail.protocol.attestation.document import PCR_BYTES
 from grail.protocol.charms.history import HistoryKind
 from grail.protocol.charms.rules import RULES
 from grail.protocol.requests.configuration import Configuration
@@ -37,6 +38,7 @@ from grail.wallet.account import Account
 from grail_devnet.bootstrap import genesis
 from grail_devnet.bootstrap.faucet import COINS, MATURITY, Faucet
 from grail_devnet.local.checks_trace import Traces
+from grail_devnet.local.enclave_store import EnclaveInputs, EnclaveStore, Rows, UnsealedStore
 from grail_devnet.local.node.bitcoin import Bitcoin
 from grail_devnet.local.node.transport import MemoryNodeTransport, NodeHere
 from grail_devnet.local.operators import (
@@ -45,6 +47,7 @@ from grail_devnet.local.operators import (
     Operator,
     Operators,
 )
+from grail_devnet.local.readiness import wait_until_ready
 from grail_devnet.local.rule_switches import SWITCHABLE_RULES, build_shared_rules
 from grail_devnet.local.sharing_enclave import AuditedParts, SharingEnclave, ShownHeaders
 from grail_enclave.enclave import Enclave
@@ -87,6 +90,9 @@ class Moment:
     journals: Mapping[str, Mapping[Family, Frame]] = field(repr=False)
     logs: Mapping[str, Sequence[str]] = field(repr=False)
     store: MemoryStore = field(repr=False)
+    enclave_stores: Mapping[str, Rows] = field(repr=False)
+    enclave_starts: int = field(repr=False)
+    corrupt_names: frozenset[str] = field(repr=False)
 
 
 class LocalNetwork:
@@ -113,6 +119,8 @@ class LocalNetwork:
         self._audited = AuditedParts()
         self._undone: dict[str, bytes] = {}
         self._ahead = 0.0
+        self._enclave_starts = 0
+        self._corrupt_names: frozenset[str] = frozenset()
         try:
             self.portal.call(self._bootstrap_network, operators, quorum, attested)
         except BaseException:
@@ -133,14 +141,17 @@ class LocalNetwork:
         self.configuration = await genesis.configure(
             faucet, self.apps.zkbtc, operator_count, quorum, attestation_settings
         )
-        keys = sorted(
-            (KeyPair.generate() for _ in range(operator_count)), key=lambda key: key.public
-        )
-        operators = [self._operator(index, key, attestation) for index, key in enumerate(keys)]
-        self.operators = Operators(self.node, self.configuration, operators, self.traces)
+        secret_keys = [secrets.token_bytes(32) for _ in range(operator_count)]
+        secret_keys.sort(key=lambda secret: KeyPair(secret).public)
+        operators = [
+            await self._create_operator(genesis.operator_name(index), secret, attestation)
+            for index, secret in enumerate(secret_keys)
+        ]
+        bundle = self.apps.zkbtc.bundle.serialize()
+        self.operators = Operators(self.node, self.configuration, operators, self.traces, bundle)
         await self.operators.start()
         enclaves = EnclavesHere(operators)
-        public_keys = [key.public for key in keys]
+        public_keys = [operator.key for operator in operators]
         roster = await genesis.agree_on_roster(enclaves, self.configuration, public_keys)
         # The deploy's proof is simulated from the secrets of the Groth16 setup, which is faster.
         app = replace(self.apps.zkbtc, simulated=True)
@@ -148,14 +159,37 @@ class LocalNetwork:
         if attested:
             await genesis.until_alive(enclaves, operator_count)
 
-    def _operator(self, index: int, key: KeyPair, attestation: Attestation | None) -> Operator:
-        module = None if attestation is None else attestation.module(self.configuration)
-        name = genesis.operator_name(index)
-        record_check = partial(self.traces.note, name)
-        enclave = SharingEnclave(self.configuration, key, module=module, trace=record_check)
-        enclave.set_rules(self._rules)
-        enclave.header_cache, enclave.audit_cache = self._shown, self._audited
-        return Operator(name, key.public, EnclaveHere(enclave))
+    async def _create_operator(
+        self, name: str, secret: bytes, attestation: Attestation | None
+    ) -> Operator:
+        store: EnclaveStore
+        if attestation is None:
+            store = UnsealedStore(secret)
+        else:
+            from grail_devnet.local.sealed_store import SealedStore  # browsers have no TLS
+
+            store = SealedStore(name, secret, self.configuration, attestation)
+        inputs = await store.open()
+        line = EnclaveHere(self._create_enclave(name, inputs), store)
+        return Operator(name, inputs.key.public, line, store)
+
+    def _create_enclave(self, name: str, inputs: EnclaveInputs) -> SharingEnclave:
+        enclave = SharingEnclave(
+            self.configuration,
+            inputs.key,
+            module=inputs.module,
+            records=inputs.records,
+            restored=inputs.restored,
+            trace=partial(self.traces.note, name),
+        )
+        if name in self._corrupt_names:
+            enclave.set_rules(build_shared_rules(SWITCHABLE_RULES), is_corrupt=True)
+        else:
+            enclave.set_rules(self._rules)
+        enclave.header_cache = self._shown
+        enclave.audit_cache = self._audited
+        self._enclave_starts += 1
+        return enclave
 
     def session(self, history: HistoryKind = "full") -> Session:
         """Return a new session, for one more user of the network."""
@@ -226,6 +260,9 @@ class LocalNetwork:
             {operator.name: dict(operator.journal.kept) for operator in self.operators},
             {operator.name: tuple(operator.log) for operator in self.operators},
             self.store.copy(),
+            {operator.name: dict(operator.store.rows) for operator in self.operators},
+            self._enclave_starts,
+            self._corrupt_names,
         )
 
     def revert(self, to: Moment) -> None:
@@ -254,9 +291,21 @@ class LocalNetwork:
         self.store.restore(snapshot.store)
         for name in self.keys():
             self._undone.pop(name, None)
+        self._corrupt_names = snapshot.corrupt_names
+        # A copy of an attested enclave shares the original's links and heartbeats. Peers that have
+        # heard from a later start would ignore that copy, so then all enclaves start again.
+        is_attested = self.configuration.attesting is not None
+        must_restart = is_attested and self._enclave_starts != snapshot.enclave_starts
         for operator in self.operators:
+            await operator.store.restore(snapshot.enclave_stores[operator.name])
             enclave = snapshot.enclaves[operator.name]
-            operator.line.enclave = enclave and enclave.copy()
+            if enclave is None:
+                operator.line.enclave = None
+            elif must_restart:
+                inputs = await operator.store.open()
+                operator.line.enclave = self._create_enclave(operator.name, inputs)
+            else:
+                operator.line.enclave = enclave.copy()
             operator.journal = Journal(snapshot.journals[operator.name])
             operator.log.clear()
             operator.log.extend(snapshot.logs[operator.name])
@@ -264,6 +313,8 @@ class LocalNetwork:
                 await self.operators.start_host(operator)
                 if not snapshot.hosts[operator.name]:
                     operator.going_on.clear()
+        if must_restart:
+            await self._wait_for_operators()
 
     # ---- blocks
 
@@ -326,8 +377,9 @@ class LocalNetwork:
 
     async def _corrupt_operators(self, count: int) -> None:
         minimal_rules = build_shared_rules(SWITCHABLE_RULES)
-        for index, operator in enumerate(self.operators):
-            is_corrupt = index < count
+        self._corrupt_names = frozenset(map(genesis.operator_name, range(count)))
+        for operator in self.operators:
+            is_corrupt = operator.name in self._corrupt_names
             operator.line.follow(minimal_rules if is_corrupt else self._rules, lies=is_corrupt)
 
     # ---- faults
@@ -346,30 +398,49 @@ class LocalNetwork:
         if part != "host":
             operator.line.enclave = None
 
-    def restart(self, name: str) -> None:
-        """Start a killed host or node again.
+    def restart(self, name: str, *, pcr0: bytes | None = None) -> None:
+        """Start what `kill` has ended, and wait until it is ready.
 
-        Raises `InvalidInput` for an enclave, because its key is lost, and for a host or node that
-        runs.
+        An enclave continues with its stored key and votes. On an attested network, `pcr0` tries an
+        enclave with another measurement (48 bytes): the key service rejects it with `Unavailable`.
+        Raises `InvalidInput` if everything with this name runs already.
         """
-        self.portal.call(self._restart_component, name)
-
-    async def _restart_component(self, name: str) -> None:
-        if name == "bitcoind":
-            if self.line.up:
-                raise InvalidInput(f"{name} is running already")
-            self.line.up = True
-            return
-        operator, part = self._resolve_component_name(name)
-        if part == "enclave" or operator.line.enclave is None:
+        if pcr0 is not None and not (isinstance(pcr0, bytes) and len(pcr0) == PCR_BYTES):
             raise InvalidInput(
-                f"{name} cannot restart: its key was only in the enclave's memory, and is gone",
-                hint=f"make a new network; to test a restart, end only the host: "
-                f'kill("{operator.name}/host")',
+                f"pcr0: got {pcr0!r:.60}, expected {PCR_BYTES} bytes",
+                hint='for example: hashlib.sha384(b"changed code").digest()',
             )
-        if operator.host is not None:
+        self.portal.call(self._restart_component, name, pcr0)
+
+    async def _restart_component(self, name: str, pcr0: bytes | None) -> None:
+        if name != "bitcoind":
+            await self._restart_operator(name, pcr0)
+        elif self.line.up:
             raise InvalidInput(f"{name} is running already")
-        await self.operators.start_host(operator)
+        else:
+            self.line.up = True
+        await self._wait_for_operators()
+
+    async def _restart_operator(self, name: str, pcr0: bytes | None) -> None:
+        operator, part = self._resolve_component_name(name)
+        starts_enclave = part != "host" and operator.line.enclave is None
+        starts_host = part != "enclave" and operator.host is None
+        if not (starts_enclave or starts_host):
+            raise InvalidInput(f"{name} is running already")
+        if starts_enclave:
+            inputs = await operator.store.open(pcr0)
+            operator.line.enclave = self._create_enclave(operator.name, inputs)
+        elif pcr0 is not None:
+            raise InvalidInput(
+                f"got pcr0, but restarting {name} starts no enclave",
+                hint=f'kill and restart "{operator.name}"',
+            )
+        if starts_host:
+            await self.operators.start_host(operator)
+
+    async def _wait_for_operators(self) -> None:
+        if self.line.up:  # without the node, no host can bring its enclave in sync
+            await wait_until_ready(self.operators, self.configuration)
 
     def pause(self, name: str) -> None:
         """Pause an operator. Requests to the operator wait."""

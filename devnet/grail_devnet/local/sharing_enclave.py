@@ -76,6 +76,10 @@ class SharingEnclave(Enclave):
         """Do the same as `Enclave.copy()`. The copy shares `header_cache` and `audit_cache`."""
         return super().copy(self.header_cache, self.audit_cache, *shared)
 
+    def take_changes(self) -> dict[bytes, bytes | None]:
+        """Return the records that have changed since the last call, for the operator's store."""
+        return self._records.take_changes()
+
     def set_rules(self, rules: tuple[RequestRule, ...], *, is_corrupt: bool = False) -> None:
         """Check requests by these rules. Enclaves with the same rules share cached results."""
         self._rules = rules
