@@ -75,7 +75,8 @@ def _reject_as_number(*_: object) -> NoReturn:
 
 
 def _require_unsigned_below(value: Any, end: int, message: str) -> Number:
-    state_that((number := Number(value)) < end, message)
+    number = Number(value)
+    state_that(number < end, message)
     return number
 
 
@@ -202,8 +203,9 @@ class Number(Immutable):
         """
         if not Correction.ONE_ROUNDING.applies:
             return self._uint
-        for callback in self._on_use if self._left_over is not None else ():
-            callback(False)
+        if self._left_over is not None:
+            for callback in self._on_use:
+                callback(False)
         if self._paid is not None:
             self._uint = self._paid
         self._left_over = self._paid = None
@@ -410,10 +412,11 @@ class Signed(Number):
     @property
     def uint(self) -> UInt:
         """The unsigned integer. Reading it rejects the transaction if the number is negative."""
-        if (unsigned := self._unsigned) is None:
+        unsigned = self._unsigned
+        if unsigned is None:
             unsigned = self.sint.to_unsigned("the number must not be negative here")
-        # a side proves it for itself
-        self._unsigned = unsigned if get_branch_guard() is None else self._unsigned
+        if get_branch_guard() is None:  # a proof inside a branch holds only on that side
+            self._unsigned = unsigned
         return unsigned
 
     @classmethod
@@ -481,7 +484,9 @@ class Id(Immutable):
     @classmethod
     def assigned(cls, value: object) -> Self:
         """Return the value of a new coin's field. Raises `InvalidInput` for another type."""
-        if not isinstance(value := as_owner(value) if cls is Owner else value, cls):
+        if cls is Owner:
+            value = as_owner(value)
+        if not isinstance(value, cls):
             misused(*mistyped(value, type_name(cls)))
         return value
 
@@ -506,10 +511,12 @@ class Id(Immutable):
             return ~(self == other)
 
         def __bool__(self) -> bool:
-            hint = "compare it with another value, using =="  # but an X of `X | None` is true
-            return "_is_true" in vars(self) or misused(
-                f"{described(self)} is not a condition", hint
-            )
+            if "_is_true" not in vars(self):  # only the X of an `X | None` has a truth value
+                misused(
+                    f"{described(self)} is not a condition",
+                    "compare it with another value, using ==",
+                )
+            return True
 
         def __hash__(self) -> int:
             """Only tokens in the app's fields can be dict keys, as in `{self.token: 5}`."""
@@ -552,11 +559,8 @@ class Token(Id):
     """A token, such as zkBTC or an app's own token."""
 
     def __hash__(self) -> int:
-        return (
-            super().__hash__()
-            if (tokens := current_any_tokens.get()) is None
-            else int(tokens.hash())
-        )
+        tokens = current_any_tokens.get()
+        return super().__hash__() if tokens is None else int(tokens.hash())
 
 
 class OracleKey(Id):
@@ -639,7 +643,8 @@ def as_number(value: object) -> Number:
 
     For a signed number, this adds the rule that it is not negative.
     """
-    value = cast(Any, value)._as_number() if hasattr(type(value), "ENUM") else value  # noqa: SLF001
+    if hasattr(type(value), "ENUM"):
+        value = cast(Any, value)._as_number()  # noqa: SLF001
     if isinstance(value, Signed):
         return Number(value.uint)
     if isinstance(value, Number):
@@ -702,9 +707,8 @@ def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, N
         if constant_quotient >> bits:
             sides = {"dividend": a.field.value, "divisor": b.field.value}
             location.refuse(division_fault(**sides), sides)
-        return Number(
-            UInt.constant(constant_quotient), left_over=Field.constant(remainder)
-        ), as_number(remainder)
+        quotient = Number(UInt.constant(constant_quotient), left_over=Field.constant(remainder))
+        return quotient, as_number(remainder)
     with circuit.statement(DIVISION, dividend=a.field, divisor=b.field):
         q = circuit.hint(Op.IDIV, a.field, b.field, name=name_of(a.field, "//", b.field))
         r = circuit.hint(Op.IMOD, a.field, b.field)
@@ -816,9 +820,8 @@ def _compare_numbers(left: Number, relation: str, right: object) -> Condition:
     if right is None and relation in {"", "other than"}:
         return as_condition(bool(relation))
     is_signed = _is_any_signed(left, right)
-    a, b = (
-        as_signed(operand) if is_signed else as_number(operand).uint for operand in (left, right)
-    )
+    a = as_signed(left) if is_signed else as_number(left).uint
+    b = as_signed(right) if is_signed else as_number(right).uint
     result = relations.evaluate_relation(a, relation, b)
     return signs.record_comparison(Condition(result, {"got": a.field, relation or "just": b.field}))
 

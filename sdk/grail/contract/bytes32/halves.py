@@ -70,7 +70,7 @@ def list_high_piece_fields(type_names: Sequence[str]) -> list[int]:
 
 def join_field_pieces(type_names: Sequence[str], stored: Iterable[Any]) -> tuple[Any, ...]:
     """Return a coin's stored fields, with each lowest piece replaced by the full value."""
-    values = [*stored]
+    values = list(stored)
     if HIGH in type_names:
         high_pieces = iter(values[type_names.index(HIGH) :])
         for index, count in Counter(list_high_piece_fields(type_names)).items():
@@ -80,7 +80,7 @@ def join_field_pieces(type_names: Sequence[str], stored: Iterable[Any]) -> tuple
 
 def split_field_values(type_names: Sequence[str], values: Iterable[int]) -> tuple[int, ...]:
     """Return the stored fields for the values of a coin's own fields."""
-    stored = [*values]
+    stored = list(values)
     for index, count in Counter(list_high_piece_fields(type_names)).items():
         *high_pieces, stored[index] = split_into_pieces(stored[index], 1 + count)
         stored += high_pieces
@@ -104,11 +104,9 @@ def split_deploy_arguments(
 
 def list_piece_input_names(parameter: str, count: int = 2) -> list[str]:
     """Return the names of the private inputs with a parameter's pieces."""
-    return (
-        [f"{parameter}#{suffix}" for suffix in (*_list_high_suffixes(count), "low")]
-        if count > 1
-        else [parameter]
-    )
+    if count <= 1:
+        return [parameter]
+    return [f"{parameter}#{suffix}" for suffix in (*_list_high_suffixes(count), "low")]
 
 
 def strip_piece_suffix(input_name: str) -> str:
@@ -145,23 +143,23 @@ def count_elements(parts: Iterable[ColumnLike]) -> int:
 
 def split_row(parts: Sequence[ColumnLike], numbers: Sequence[int]) -> Sequence[int]:
     """Return the field elements for a number of each part."""
-    pairs = zip(parts, numbers, strict=True)
-    return [
-        element
-        for part, number in pairs
-        for element in (
-            split_into_pieces(number, part.elements) if part.elements > 1 else (number,)
-        )
-    ]
+    elements: list[int] = []
+    for part, number in zip(parts, numbers, strict=True):
+        if part.elements > 1:
+            elements.extend(split_into_pieces(number, part.elements))
+        else:
+            elements.append(number)
+    return elements
 
 
 def join_row(parts: Sequence[ColumnLike], elements: Iterable[int]) -> tuple[int, ...]:
     """Invert `split_row`. Stops when either the parts or the elements run out."""
     rest = iter(elements)
-    pairs = zip(parts, rest, strict=False)
-    return tuple(
-        _join_truncated([element, *islice(rest, part.elements - 1)])
-        if part.elements > 1
-        else element
-        for part, element in pairs
-    )
+    numbers = []
+    for part, element in zip(parts, rest, strict=False):
+        if part.elements > 1:
+            pieces = [element, *islice(rest, part.elements - 1)]
+            numbers.append(_join_truncated(pieces))
+        else:
+            numbers.append(element)
+    return tuple(numbers)

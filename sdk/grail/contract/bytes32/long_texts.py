@@ -60,7 +60,7 @@ class LongText(Split, Text):
             check_fixed(value)
             return cls.constant(text_number(value, cls.SIZE))
         if isinstance(value, LongText):
-            pieces = [*value.pieces]
+            pieces = list(value.pieces)
         else:
             bits = decompose(Text.assigned(value).field, 253)
             pieces = [bits.number(PIECE_BITS), bits.number(0, PIECE_BITS)]
@@ -146,4 +146,5 @@ def encode_long_text(text: Any) -> int | None:
 
 def choose_text_class(constant: str) -> type[Text]:
     """Return the class of a constant that a method emits or returns."""
-    return Text if (size := size_of(constant)) <= MAX_TEXT else make_text_class(size)
+    size = size_of(constant)
+    return Text if size <= MAX_TEXT else make_text_class(size)

@@ -90,7 +90,9 @@ class Split(Id):
         def __eq__(self, other: object) -> Condition:
             if other is None:
                 return Condition.assigned(False)
-            return Condition(reduce(and_, [*map(equal, self.pieces, self.assigned(other).pieces)]))
+            return Condition(
+                reduce(and_, list(map(equal, self.pieces, self.assigned(other).pieces)))
+            )
 
 
 class Bytes32(Split):

@@ -85,9 +85,7 @@ def _convert_operand(value: object) -> Value:
 
 def _wrap_traced_result(result: Value, *, is_signed: bool) -> Number:
     if isinstance(result, Field):
-        return (
-            Signed(SInt(result, -42 * ONE, 48 * ONE))
-            if is_signed
-            else Number(UInt(result, MAX_VALUE))
-        )
+        if is_signed:  # a logarithm, of a number between 10^-18 and 2^128 / 10^18
+            return Signed(SInt(result, -42 * ONE, 48 * ONE))
+        return Number(UInt(result, MAX_VALUE))
     return Signed(result) if is_signed else Number(UInt.constant(result))

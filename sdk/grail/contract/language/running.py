@@ -73,12 +73,15 @@ def require_fork(effect: str) -> None:
 
 def get_branch_guard() -> Field | None:
     """Return the value that is 1 if the call reaches the running line, or None if all calls do."""
-    return None if (flow := current_flow.get()) is None else flow.circuit.guard
+    flow = current_flow.get()
+    return None if flow is None else flow.circuit.guard
 
 
 def find_kind_dispatcher(*operands: Any) -> Callable[..., Any] | None:
     """If an operand is a merged number of several kinds, return its per-kind dispatcher."""
-    for operand in operands if current_flow.get() is not None else ():
+    if current_flow.get() is None:
+        return None
+    for operand in operands:
         if apply := getattr(type(operand), "_by_kind", None):
             return lambda function, **options: apply(function, *operands, **options)
     return None

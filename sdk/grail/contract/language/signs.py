@@ -30,7 +30,8 @@ Site = tuple[tuple[tuple[str, int], ...], int]
 """The lines of the app's stack, the innermost first, and an operator's position in its code."""
 
 
-_MAX_TRIES, _MAX_WORK = 1_000, 2_000_000
+_MAX_TRIES = 1_000
+_MAX_WORK = 2_000_000
 """The search tries fewer inputs for a large circuit: it runs at most so many constraints."""
 
 _SAMPLE_NUMBERS = (0, 1, 2, 7, 100, 10**4, 10**9, 10**18)
@@ -155,11 +156,13 @@ def _can_be_negative(circuit: Circuit, input_count: int, left: Field, right: Fie
     )
     if (goal := next(matches, None)) is None:
         return False
-    rng, program, r1cs = Random(0), circuit.program(), circuit.r1cs()  # noqa: S311 -- no secret
+    rng = Random(0)  # noqa: S311 -- no secret
+    program = circuit.program()
+    r1cs = circuit.r1cs()
     best = [1] * input_count
     furthest = -1
     for _ in range(min(_MAX_TRIES, _MAX_WORK // len(circuit.constraints))):
-        candidate = [*best]
+        candidate = list(best)
         for index in rng.choices(range(input_count), k=2):
             candidate[index] = rng.choice(_SAMPLE_INPUTS)
         try:

@@ -54,11 +54,8 @@ def clean_message(message: str) -> str:
 
     A message is part of the app's id, so it loses memory addresses, such as pytest's `assert` adds.
     """
-    return (
-        _MEMORY_ADDRESS.sub("", message.replace(SYMBOLIC_MARK, ""))
-        if isinstance(message, str)
-        else message
-    )
+    is_string = isinstance(message, str)  # an app may pass any object
+    return _MEMORY_ADDRESS.sub("", message.replace(SYMBOLIC_MARK, "")) if is_string else message
 
 
 def check_fixed(text: str) -> None:

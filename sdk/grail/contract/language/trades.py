@@ -53,7 +53,8 @@ class Trades:
         fee_on: Literal["input", "output"] = "input",
     ) -> None:
         if not actions:
-            second, actions = first, (second,)
+            actions = (second,)
+            second = first
         names = first, second, *actions
         if len(actions) not in {1, 2} or not all(isinstance(name, str) for name in names):
             raise InvalidInput(

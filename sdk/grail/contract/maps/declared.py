@@ -224,7 +224,7 @@ def declared(
     value = value or bool
     record = value if isinstance(value, type) and hasattr(value, "_fields") else None
     values = resolve_type_hints(record) if record else {"value": value}
-    if record and [*values] != [*record._fields]:
+    if record and list(values) != list(record._fields):
         raise InvalidInput(f"{what}: a part of {record.__name__} has no type")
     has_packed = record and any(hasattr(classes.get(type_), "ROW") for type_ in values.values())
     packed_class = classes.get(value) if has_packed or is_dataclass(value) else None
@@ -245,37 +245,28 @@ def declared(
         _check_key_type(what, classes[type_])
     columns = tuple(column_of(part, classes[type_]) for part, type_ in values.items())
     names = (f"key{index or ''}" for index, level in enumerate(levels) for _ in level)
-    shape = MapShape(
-        what.rpartition(".")[2],
-        tuple(column_of(name, classes[type_]) for name, type_ in zip(names, keys, strict=True)),
-        tuple(
-            replace(column, zero=zero)
-            for column, zero in zip(columns, _iter_default_parts(packed_class), strict=True)
-        )
-        if packed_class
-        else columns,
-        is_set,
-        _get_tree_depth(what, default),
-    )
+    key_classes = tuple(classes[type_] for type_ in keys)
+    value_classes = tuple(classes[type_] for type_ in values.values())
+    key_columns = tuple(map(column_of, names, key_classes))
+    if packed_class:  # a missing record reads as its defaults
+        zeros = zip(columns, _iter_default_parts(packed_class), strict=True)
+        columns = tuple(replace(column, zero=zero) for column, zero in zeros)
+    field_name = what.rpartition(".")[2]
+    shape = MapShape(field_name, key_columns, columns, is_set, _get_tree_depth(what, default))
     if max(count_elements(shape.keys), count_elements(shape.values)) > MAX_PARTS:
         raise InvalidInput(
             f"{what}: expected at most {MAX_PARTS} parts; a Bytes32 counts twice, and a long text "
             "once for every 16 bytes"
         )
-    parts = [tuple(classes[type_] for type_ in types) for types in (keys, values.values())]
     is_given = default is ABSENT or (isinstance(default, _Default) and default.is_given)
+    classes_by_part = dict(zip(values, value_classes, strict=True))
+    without_zero = next(_find_enums_without_default(value, classes_by_part), "")
     declaration = Declared(
-        shape,
-        parts[0],
-        parts[1],
-        record,
-        is_given,
-        packed_class,
-        next(_find_enums_without_default(value, dict(zip(values, parts[1], strict=True))), ""),
+        shape, key_classes, value_classes, record, is_given, packed_class, without_zero
     )
-    return (
-        declaration.removing() if isinstance(default, _Default) and default.removes else declaration
-    )
+    if isinstance(default, _Default) and default.removes:
+        return declaration.removing()
+    return declaration
 
 
 def _split_nested_keys(label: str, hint: Any) -> tuple[list[tuple[Any, ...]], Any]:

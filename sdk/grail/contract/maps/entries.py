@@ -133,19 +133,11 @@ class Entries:
         entry = self._open_entry
         flow = current_flow.get()
         branch_guard = None if flow is None else flow.guard
-        is_open = entry is not None and entry.requested_key == key_terms
-        if (
-            entry
-            and is_open
-            and (entry.mask is None or (branch_guard and branch_guard.implies(entry.mask)))
-        ):
-            if entry.use_guard is not None and not (
-                branch_guard and branch_guard.field.terms.keys() <= entry.use_guard.terms.keys()
-            ):
-                entry.use_guard = (
-                    None if branch_guard is None else entry.use_guard + branch_guard.field
-                )
-            return entry
+        if entry is not None and entry.requested_key == key_terms:
+            has_real_key = entry.mask is None or (branch_guard and branch_guard.implies(entry.mask))
+            if has_real_key:
+                _record_entry_use(entry, branch_guard)
+                return entry
         mask = None
         if branch_guard is not None and not all(
             map(_is_always_in_range, parts, types, repeat(flow))
@@ -157,12 +149,15 @@ class Entries:
             access_index = len(self._recorder.accesses)
             is_present, (low, next_, *stored) = self._read_leaf(fields)
             name = f"{self._name}[{', '.join(field.name or '..' for field in fields)}]"
-            rest, zeros = iter(stored), iter(split_row(self._shape.values, self._shape.zeros))
-            values = self._read_value_parts(
-                lambda column: select(is_present, next(rest), next(zeros)).named(
-                    f"{name}.{column.name}" if self._of.record else name
-                )
-            )
+            stored_elements = iter(stored)
+            zeros = iter(split_row(self._shape.values, self._shape.zeros))
+
+            def read_element(column: Column) -> Field:
+                # For a missing key, the leaf is that of its predecessor.
+                element = select(is_present, next(stored_elements), next(zeros))
+                return element.named(f"{name}.{column.name}" if self._of.record else name)
+
+            values = self._read_value_parts(read_element)
         use_guard = None if branch_guard is None else branch_guard.field
         self._open_entry = OpenEntry(
             fields,
@@ -180,12 +175,14 @@ class Entries:
 
     def _read_value_parts(self, next_element: Callable[[Column], Field]) -> list[Any]:
         """Return the parts of a value. `next_element` gives its field elements in turn."""
-        return [
-            type_.of(*map(next_element, [column] * column.elements))
-            if issubclass(type_, Split)
-            else type_.read(next_element(column))
-            for type_, column in zip(self._of.values, self._shape.values, strict=True)
-        ]
+        parts = []
+        for type_, column in zip(self._of.values, self._shape.values, strict=True):
+            if issubclass(type_, Split):
+                pieces = [next_element(column) for _ in range(column.elements)]
+                parts.append(type_.of(*pieces))
+            else:
+                parts.append(type_.read(next_element(column)))
+        return parts
 
     def _check_writable_in_start(self, declaration: Declared) -> None:
         if declaration.is_given:
@@ -208,11 +205,9 @@ class Entries:
             flow.log.writes += 1
         self._recorder.reserve_entry(self._shape, entry.at)
         if (condition := get_branch_guard()) is None:
-            entry.values, entry.is_present, entry.write_guard = (
-                new_values,
-                Bool.constant(stays),
-                None,
-            )
+            entry.values = new_values
+            entry.is_present = Bool.constant(stays)
+            entry.write_guard = None
         else:
             pairs = zip(
                 to_checked_elements(new_values), to_checked_elements(entry.values), strict=True
@@ -326,11 +321,9 @@ class Entries:
         if entry.is_written and self._shape.removes:  # the key may have left: read its neighbour
             self._flush_open_entry()
             entry = self._at(key)
-        rank = (
-            select_as_wire(entry.is_present, entry.key[0] + 1, entry.low)
-            if entry.is_written
-            else entry.low
-        )
+        rank = entry.low
+        if entry.is_written:
+            rank = select_as_wire(entry.is_present, entry.key[0] + 1, entry.low)
         return self._get_key_at_rank(rank, 0, default)
 
     def _get_key_at_rank(self, rank: Field, end: int, default: Any) -> Any:
@@ -398,11 +391,21 @@ class Entries:
 
 
 def _suspend_guard() -> AbstractContextManager[None]:
-    return nullcontext() if (flow := current_flow.get()) is None else flow.circuit.guarded(None)
+    flow = current_flow.get()
+    return nullcontext() if flow is None else flow.circuit.guarded(None)
+
+
+def _record_entry_use(entry: OpenEntry, branch_guard: Any) -> None:
+    """Widen an entry's `use_guard` to the calls that reach the running line."""
+    if entry.use_guard is None or branch_guard is None:
+        entry.use_guard = None
+    elif not branch_guard.field.terms.keys() <= entry.use_guard.terms.keys():
+        entry.use_guard = entry.use_guard + branch_guard.field
 
 
 def _record_slot_guard(entry: OpenEntry) -> None:
-    entry.slot_guards += (None if (flow := current_flow.get()) is None else flow.guard,)
+    flow = current_flow.get()
+    entry.slot_guards += (None if flow is None else flow.guard,)
 
 
 def _is_known_to_fit(entry: OpenEntry) -> bool:
@@ -419,10 +422,9 @@ def _is_always_in_range(key: object, type_: Any, flow: Any) -> bool:
     if isinstance(key, Number):
         if not flow.is_unguarded(key) or isinstance(key, Signed) != (type_ is Signed):
             return False
-        low, high = (
-            (key.sint.low, key.sint.high) if isinstance(key, Signed) else (0, key.uint.bound)
-        )
-        return low in type_.RANGE and high in type_.RANGE
+        if isinstance(key, Signed):
+            return key.sint.low in type_.RANGE and key.sint.high in type_.RANGE
+        return key.uint.bound in type_.RANGE and 0 in type_.RANGE
     return (
         not isinstance(key, Condition)
         and not isinstance(key, Split)

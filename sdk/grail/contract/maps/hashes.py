@@ -133,10 +133,13 @@ def checked_element(value: Number | Condition | Id) -> Field:
 
 def to_checked_elements(values: Iterable[Number | Condition | Id]) -> list[Field]:
     """Return the `checked_element` of each value, and the pieces of a value that has some."""
-    groups = (
-        value.pieces if isinstance(value, Split) else [checked_element(value)] for value in values
-    )
-    return [element for elements in groups for element in elements]
+    elements: list[Field] = []
+    for value in values:
+        if isinstance(value, Split):
+            elements.extend(value.pieces)
+        else:
+            elements.append(checked_element(value))
+    return elements
 
 
 def hash(*parts: object) -> Any:  # noqa: A001 -- used as `grail.hash`
@@ -161,14 +164,14 @@ def _split_hash_input(part: Any) -> Sequence[object]:
     if hasattr(type(part), "ENUM"):
         return cast(Sequence[object], part._to_hash())  # noqa: SLF001 -- public names are the author's
     if isinstance(part, Enum) and not isinstance(part, int | str):
-        return [part.value if isinstance(part, Flag) else [*type(part)].index(part)]
+        return [part.value if isinstance(part, Flag) else list(type(part)).index(part)]
     if isinstance(part, LongText):
         return [Id(part.compute_hash_input())]
     if isinstance(part, str) and (number := encode_long_text(part)) is not None:
         element = make_text_class(MAX_LONG_TEXT).constant(number).compute_hash_input()
         return [Digest(element.value) if current_plain_call.get() else Id(element)]
     if isinstance(part, Bytes32):
-        return [*map(Id, part.halves)]
+        return list(map(Id, part.halves))
     return halves(constant_number(bytes(part))) if hasattr(part, "__bytes__") else [part]
 
 

@@ -119,7 +119,7 @@ class MapShape:
     def levels(self) -> tuple[int, ...]:
         """Where the key of each nested map ends among `keys`. Its parts share a name."""
         groups = groupby(column.name for column in self.keys)
-        return tuple(accumulate(len([*parts]) for _, parts in groups))
+        return tuple(accumulate(len(list(parts)) for _, parts in groups))
 
     @property
     def zeros(self) -> Numbers:
@@ -151,10 +151,11 @@ class MapShape:
         raw = self.first
         bits = [BITS[column.type] for column in self.columns]
         key_count = len(self.keys)
-        *_, width = ends = [*accumulate((column.size for column in self.columns), initial=0)]
+        ends = list(accumulate((column.size for column in self.columns), initial=0))
+        width = ends[-1]
         if len(raw) % width or len(raw) // width > self.capacity:
             raise DecodeError(f"{self.name}: the first entries are cut short, or too many")
-        spans = [*pairwise(ends)]
+        spans = list(pairwise(ends))
         for offset in range(0, len(raw), width):
             row = [int.from_bytes(raw[offset + start : offset + end]) for start, end in spans]
             if any(number >> max_bits for number, max_bits in zip(row, bits, strict=True)):

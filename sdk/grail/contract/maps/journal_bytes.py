@@ -108,7 +108,7 @@ def read_journal(
     journal = Journal(tuple(shapes), event_shapes, words)
     journal_fields = [(name, "u128") for name in journal.fields]
     _require_valid(
-        [*main_fields[-1 - words :]] == journal_fields,
+        list(main_fields[-1 - words :]) == journal_fields,
         "a journal that is not the pool's last fields",
     )
     return journal
@@ -116,7 +116,11 @@ def read_journal(
 
 def write_accesses(accesses: Sequence[Access]) -> list[Any]:
     """Return an execution path's accesses, each as `[map, is_write, numbers]`."""
-    return [[a.map, a.is_write, [[[*term] for term in n] for n in a.numbers]] for a in accesses]
+    rows = []
+    for access in accesses:
+        numbers = [list(map(list, terms)) for terms in access.numbers]
+        rows.append([access.map, access.is_write, numbers])
+    return rows
 
 
 def read_accesses(

@@ -35,19 +35,21 @@ def find_maps_needing_removal(runs: Sequence[Recorder]) -> frozenset[str]:
     """Return the maps in which these runs could find a key that one of them has deleted."""
     searched = {name for run in runs for name in run.finds}
     counted = {name for run in runs for name in run.counted}
-    return frozenset().union(
-        *(searched & run.deletes.keys() | counted & run.emptied for run in runs)
-    )
+    deleted = {name for run in runs for name in run.deletes}
+    emptied = {name for run in runs for name in run.emptied}
+    return frozenset((searched & deleted) | (counted & emptied))
 
 
 def resolve_maps(layout: Layout, removing: Collection[str] | None = None) -> dict[str, Declared]:
     """Return an app's maps. The first call fixes which remove keys: by default, as traced."""
-    if (resolved := _maps_by_layout.get(layout)) is None:
-        names = _trace_results.get(layout.app, ([], ()))[1] if removing is None else removing
-        maps = maps_of(layout.app).items()
-        resolved = _maps_by_layout[layout] = {
-            n: declaration.removing() if n in names else declaration for n, declaration in maps
-        }
+    resolved = _maps_by_layout.get(layout)
+    if resolved is None:
+        if removing is None:
+            _, removing = _trace_results.get(layout.app, ([], ()))
+        resolved = {}
+        for name, declaration in maps_of(layout.app).items():
+            resolved[name] = declaration.removing() if name in removing else declaration
+        _maps_by_layout[layout] = resolved
     return resolved
 
 

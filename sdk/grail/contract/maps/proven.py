@@ -79,7 +79,8 @@ class Proven(Entries):
             key_rank = (
                 key[0] if shape.is_ordered else low_bits(poseidon([RANK_DOMAIN, *key]), RANK_BITS)
             )
-            rank, bits = key_rank + 1, get_end_rank(shape).bit_length()
+            rank = key_rank + 1
+            bits = get_end_rank(shape).bit_length()
             # All ranks are below 2^251. A negative difference wraps to above 2^251, and fails.
             decompose(rank - low, bits)
             decompose(next_ - rank - 1, bits)
@@ -94,11 +95,9 @@ class Proven(Entries):
         nodes = self._recorder.record_access(
             self._shape, [*entry.key, *values], self._shape.depth * ARITY
         )
-        is_same_slot = (
-            was_present
-            if entry.write_guard is None
-            else Bool(1 - entry.is_present.field + was_present.field)
-        )
+        is_same_slot = was_present
+        if entry.write_guard is not None:  # a skipped write of a missing key takes no new slot
+            is_same_slot = Bool(1 - entry.is_present.field + was_present.field)
         with existing_circuit(path.slot).statement(f"{self._name}: {INVALID_PATH}"):
             leaf_values = [
                 select(was_present, new, old) for new, old in zip(values, stored, strict=True)
@@ -125,12 +124,12 @@ class Proven(Entries):
         count = self._shape.depth * ARITY
         with circuit.statement(f"{self._name}: {INVALID_PATH}"):
             updates = entry.was_present & entry.is_present
-            adds, removes = (
-                Bool(flag.field - updates.field) for flag in (entry.is_present, entry.was_present)
-            )
+            adds = Bool(entry.is_present.field - updates.field)
+            removes = Bool(entry.was_present.field - updates.field)
             numbers = self._build_write_row(entry, values)
             inputs = self._recorder.record_access(self._shape, numbers, count + 3 + len(values))
-            nodes, (skipped, *predecessor) = inputs[:count], inputs[count:]
+            nodes = inputs[:count]
+            skipped, *predecessor = inputs[count:]
             assert_product(1 - adds.field, skipped, 0, INVALID_PATH)
             for element in predecessor:
                 assert_product(1 - removes.field, element, 0, INVALID_PATH)

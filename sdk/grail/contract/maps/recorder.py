@@ -133,7 +133,9 @@ class Recorder:
 
     def reserve_entry(self, shape: Shape, read: int | None = None) -> None:
         """Count an event, or a write of the entry that the `read` at this position has opened."""
-        if read not in (usage := self.usage).counted:
+        usage = self.usage
+        if read not in usage.counted:
+            # An id is published in two words.
             words = sum(column.elements * (1 + (column.type == "id")) for column in shape.written)
             counted = usage.counted if read is None else usage.counted | {read}
             self.usage = JournalUsage(usage.entries + 1, usage.words + words, counted)
@@ -158,9 +160,8 @@ class Recorder:
 
     def compact_entries(self) -> None:
         """Move the entries that a call makes to the front, where readers expect them."""
-        if not (
-            conditions := [condition for condition in self._conditions if condition is not None]
-        ):
+        conditions = [condition for condition in self._conditions if condition is not None]
+        if not conditions:
             return
         circuit = existing_circuit(*conditions)
         zero = Field.constant(0)
@@ -186,7 +187,8 @@ class Recorder:
         check_event_names(name, values)
         parts = {part: _convert_event_value(part, value) for part, value in values.items()}
         columns = tuple(column_of(part, type(value)) for part, value in parts.items())
-        self.reserve_entry(shape := EventShape(str(name), columns))
+        shape = EventShape(str(name), columns)
+        self.reserve_entry(shape)
         self.add_entry(shape, to_checked_elements(parts.values()), get_branch_guard())
 
     def fields(self, journal: Journal) -> list[Field]:
@@ -275,9 +277,8 @@ def build_journal(
         return None
     if len(maps) + len(events) > MAX_KINDS:
         raise InvalidInput(f"the app has more than {MAX_KINDS} maps and events")
-    if overflowing := [
-        entry for entry in runs if not entry[1].fits_state(other_fields, MAX_FIELDS_V3)
-    ]:
+    overflowing = [entry for entry in runs if not entry[1].fits_state(other_fields, MAX_FIELDS_V3)]
+    if overflowing:
         action, run = max(overflowing, key=lambda entry: (len(entry[1].words), entry[1].count))
         sizes = Counter((shape.name, len(words)) for shape, words in run.entries)
         parts = ", ".join(f"{name}: {n} x {words} words" for (name, words), n in sizes.items())

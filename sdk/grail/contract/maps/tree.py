@@ -107,10 +107,12 @@ class Tree:
         if not values:
             del self.entries[key], self._slots[rank]
             del self._ranks[bisect_right(self._ranks, rank) - 1]
-            self._leaves[slot], self.size = [self.size - slot], slot - 1
+            self._leaves[slot] = [self.size - slot]
+            self.size = slot - 1
             if slot == len(self._leaves) - 1 and self._leaves[slot] == [0]:  # as if never used
                 self._leaves.pop()
-            self._stale.add(predecessor := self._find_floor_slot(rank))
+            predecessor = self._find_floor_slot(rank)
+            self._stale.add(predecessor)
             self._leaves[predecessor][1] = floor_leaf[1]
             return slot
         self.entries[key] = values
@@ -156,11 +158,10 @@ class Tree:
         stale = self._stale
         for slot in stale:
             is_used = slot < len(self._leaves) and len(self._leaves[slot]) > 1
-            node = (
-                native.poseidon(self._get_leaf_elements(slot))
-                if is_used
-                else self._get_free_slot_gap(slot) % MODULUS
-            )
+            if is_used:
+                node = native.poseidon(self._get_leaf_elements(slot))
+            else:
+                node = self._get_free_slot_gap(slot) % MODULUS
             self._nodes[0][slot] = node
         for level in range(self.shape.depth):
             stale = {index >> LEVEL_BITS for index in stale}
@@ -255,10 +256,11 @@ class Tree:
         slots = int.from_bytes(raw[:32])
         key_count = len(self.shape.keys)
         free_count = 0
-        *_, length = ends = [*accumulate(self._sizes(), initial=0)]
+        ends = list(accumulate(self._sizes(), initial=0))
+        length = ends[-1]
         widths = self._count_nodes_per_level(slots)
         end = 32 + slots * length
-        spans = [*pairwise(ends)]
+        spans = list(pairwise(ends))
         if len(raw) != end + 32 * (sum(widths) + self.shape.removes):
             raise DecodeError(f"{self.shape.name}: the saved tree has another size")
         numbers = [int.from_bytes(raw[offset : offset + 32]) for offset in range(end, len(raw), 32)]

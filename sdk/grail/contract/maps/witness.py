@@ -120,13 +120,10 @@ def solve_map_inputs(
 
 
 def _evaluate_accesses(accesses: Sequence[Access], wires: Sequence[int]) -> list[Numbers]:
-    return [
-        tuple(
-            sum(wires[wire] * factor for wire, factor in terms) % MODULUS
-            for terms in access.numbers
-        )
-        for access in accesses
-    ]
+    def evaluate_terms(terms: Sequence[tuple[int, int]]) -> int:
+        return sum(wires[wire] * factor for wire, factor in terms) % MODULUS
+
+    return [tuple(map(evaluate_terms, access.numbers)) for access in accesses]
 
 
 def _replay_accesses(
@@ -147,16 +144,15 @@ def _replay_accesses(
             conditions = access.count_conditions(tree.shape)
             row = join_row(tree.shape.written, elements[: len(elements) - conditions])
             row = tree.shape.decode_write(row) if access.is_write else row
-            key, values = row[: len(tree.shape.keys)], row[len(tree.shape.keys) :]
+            key = row[: len(tree.shape.keys)]
+            values = row[len(tree.shape.keys) :]
             if access.is_write and conditions and not elements[-1]:
                 if not proven:
                     witness = [tree.size] * tree.shape.removes
-                else:  # the circuit proves the opened path again
-                    witness = (
-                        tree.build_read_proof(key)[3 + count_elements(tree.shape.values) :]
-                        if paths
-                        else []
-                    )
+                elif paths:  # the circuit proves the opened path again
+                    witness = tree.build_read_proof(key)[3 + count_elements(tree.shape.values) :]
+                else:
+                    witness = []
             elif access.is_write:
                 earlier = writes.get((access.map, key))
                 old = tree.entries.get(key) if earlier is None else earlier.old

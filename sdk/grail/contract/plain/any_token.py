@@ -99,12 +99,13 @@ class AnyPlaces(Places):
                         line
                     )
         for slot, line in tx.paid_at:
-            if slot not in self._of_pool and (
-                token := self._get_token(slot)
-            ) not in named_tokens - {0}:
-                raise Refusal(rejections.UNNAMED_PAYMENT if token else rejections.NO_SUCH_TOKEN).at(
-                    line
-                )
+            if slot in self._of_pool:
+                continue
+            token = self._get_token(slot)
+            if not token:
+                raise Refusal(rejections.NO_SUCH_TOKEN).at(line)
+            if token not in named_tokens:
+                raise Refusal(rejections.UNNAMED_PAYMENT).at(line)
         for index, live_coin in enumerate(tx.live):
             other_balances = {slot.token: int(n) for slot, n in live_coin._units.others.items()}  # noqa: SLF001
             tx.after[index] = tx.after[index]._replace(

@@ -166,11 +166,9 @@ class PlainApp:
             Kind(number, coin_class, copier.of(coin_class), self.types)
             for number, coin_class in enumerate(self.layout.classes)
         ]
-        self.escrow = (
-            None
-            if escrow_type is None
-            else Kind(ESCROW, escrow_type, copier.of(escrow_type), self.types)
-        )
+        self.escrow: Kind | None = None
+        if escrow_type is not None:
+            self.escrow = Kind(ESCROW, escrow_type, copier.of(escrow_type), self.types)
         self.maps = [
             MapType(declaration, self.types, copier.of(declaration.record)) for declaration in maps
         ]
@@ -237,7 +235,7 @@ class PlainApp:
         app = self.layout.app
         types = dict(parameters(getattr(app, name), app))
         leading_arguments = slice(is_static(app, name), 1 + is_action)
-        decoders = [*map(self._make_argument_decoder, types, types.values())]
+        decoders = list(map(self._make_argument_decoder, types, types.values()))
         function = getattr(self.kinds[0].plain, name)
         return Method(function, leading_arguments, is_action, types, decoders)
 
@@ -251,11 +249,9 @@ class PlainApp:
         if isinstance(hint, MessageType):
             return partial(self._messages, hint, self.types)
         if escrow_classes := escrows_of(hint):
-            return (
-                self._open_input_escrow
-                if hint is escrow_classes[0]
-                else partial(_decode_all, list, self._open_input_escrow)
-            )
+            if hint is escrow_classes[0]:
+                return self._open_input_escrow
+            return partial(_decode_all, list, self._open_input_escrow)
         if coin_classes := coins_of(hint):
             return self._take if hint in coin_classes else partial(_decode_all, tuple, self._take)
         if hint in FIELD_CLASSES:
@@ -298,7 +294,7 @@ class PlainApp:
         """Return the token slots for a main UTXO that names these tokens."""
         own_token = own_token or self.own_token
         holds_own = self.layout.holds_own
-        token_ids = [*map(self.types[values.Token].read, (*tokens, *self.more_tokens))]
+        token_ids = list(map(self.types[values.Token].read, (*tokens, *self.more_tokens)))
         if self.layout.any_token:
             return AnyPlaces(token_ids, self.amounts, own_token, holds_own=holds_own)
         return Places(token_ids, own_token if holds_own else None)
@@ -306,12 +302,10 @@ class PlainApp:
     def build_initial_utxo(self, field_values: Mapping[str, int], height: int) -> Coin:
         """Return the main UTXO before `start`. `field_values` has the fields without defaults."""
         main_kind = self.kinds[0]
-        fields = {
-            name: encode_field_value(type_, main_kind.defaults[name])
-            if name in main_kind.defaults
-            else 0
-            for name, (_, type_) in main_kind.fields.items()
-        }
+        fields = dict.fromkeys(main_kind.fields, 0)
+        for name, (_, type_) in main_kind.fields.items():
+            if name in main_kind.defaults:
+                fields[name] = encode_field_value(type_, main_kind.defaults[name])
         fields |= {
             name: field_values[name]
             for name in main_kind.names
@@ -420,7 +414,7 @@ class PlainApp:
         for live_coin in live_coins:
             outputs.append(live_coin._kind.closed(live_coin))  # noqa: SLF001, PERF401 -- faster
         if self.escrow is not None:
-            tx.payouts = [*map(self.escrow.closed, tx.answered)]
+            tx.payouts = list(map(self.escrow.closed, tx.answered))
             if self.layout.holds_own and any(payout.holds[0] for payout in tx.payouts):
                 raise Refusal(identity.IN_ESCROW)
         if isinstance(tx.places, AnyPlaces):

@@ -119,9 +119,8 @@ class PlainCall(Call):
         payments = self.paid
         movements = self.moved
         if movements is not None:
-            inputs, outputs = (
-                [c._replace(holds=movements.holds(c)) for c in s] for s in (inputs, outputs)
-            )
+            inputs = [coin._replace(holds=movements.holds(coin)) for coin in inputs]
+            outputs = [coin._replace(holds=movements.holds(coin)) for coin in outputs]
             payments = movements.paid(payments)
         if len(inputs) == 1 == len(outputs) and not self.escrows:
             amounts = [*map(sub, inputs[0].holds, outputs[0].holds)]
@@ -199,11 +198,9 @@ class PlainCall(Call):
 
     def converted(self, type_: type, value: object) -> Any:
         """Return `U64(value)`, `U128(value)` or `I64(value)`."""
-        return (
-            numbers.to_signed(value)
-            if type_ is values.Signed
-            else self.types[type_].assigned(value)
-        )
+        if type_ is values.Signed:
+            return numbers.to_signed(value)  # only a field is limited to 64 bits
+        return self.types[type_].assigned(value)
 
     # ---- shortcuts for the commonest payments: between the sender and the pool, and not refused
 
@@ -212,12 +209,12 @@ class PlainCall(Call):
         if to is None and type(amount) is Unsigned and type(self.places) is Places:
             units = self._units(self.pool)
             slot = self.places[token]
-            if (
-                type(balance := units[slot]) is Unsigned
-                and (new_balance := index(balance) + index(amount)) < 2**64
-            ):
-                units[slot] = Unsigned(new_balance)
-                return
+            balance = units[slot]
+            if type(balance) is Unsigned:
+                new_balance = index(balance) + index(amount)
+                if new_balance < 2**64:
+                    units[slot] = Unsigned(new_balance)
+                    return
         super().pay_in(token, amount, to)
 
     @wraps(Call.pay_out)
@@ -298,8 +295,10 @@ class PlainCall(Call):
             self.too_much_at = location.app_line()
 
     def _take_out(self, coin: Any, _: object, ref: int, amount: Any) -> None:
-        units, payout = coin._units, int(numbers.finalize_number(amount))  # noqa: SLF001
-        if (remaining := int(units[ref]) - payout) < 0:
+        units = coin._units  # noqa: SLF001
+        payout = int(numbers.finalize_number(amount))
+        remaining = int(units[ref]) - payout
+        if remaining < 0:
             raise Refusal("more than is there", compared=(payout, "at most", units[ref]))
         units[ref] = Unsigned(remaining)
 
@@ -354,11 +353,9 @@ class PlainCall(Call):
         classes = []
         encoded_values = []
         for field_name, value in fields.items():
-            type_ = (
-                Hash
-                if type(value) is Digest
-                else get_compiler_class(value) or reject_event_value(field_name, value)
-            )
+            type_ = Hash if type(value) is Digest else get_compiler_class(value)
+            if type_ is None:
+                reject_event_value(field_name, value)
             _, coerce, encode = self.types[values.Wide if type_ is values.Number else type_]
             classes.append(type_)
             encoded_values.append(encode(coerce(value)))

@@ -94,28 +94,24 @@ class Kind:
         self.classes = fields_of(user_class)
         for name in ("_kind", "_places", "_stored"):
             if name in self.classes or hasattr(user_class, name):
-                prefix = (
-                    f"{location.place(*line)}: "
-                    if (line := find_member_line(user_class, name))
-                    else ""
-                )
+                line = find_member_line(user_class, name)
+                prefix = f"{location.place(*line)}: " if line else ""
                 message = (
                     f"{prefix}{user_class.__name__}.{name}: a run as plain Python needs this name"
                 )
                 raise InvalidInput(message, hint="choose another name")
         self.names = tuple(self.classes)
         self.fields = {n: (index, types[t]) for index, (n, t) in enumerate(self.classes.items())}
-        self.lists = {
-            name: PlainListField(declaration, *self.fields[declaration.names[0]][::-1])
-            for name, declaration in several_of(user_class).items()
-            if declaration.names
-        }
-        self.defaults = {
-            name: value
-            if isinstance(copied_default := getattr(plain_class, name, value), Item)
-            else copied_default
-            for name, value in defaults_of(user_class).items()
-        }
+        self.lists: dict[str, PlainListField] = {}
+        for name, list_field in several_of(user_class).items():
+            if list_field.names:
+                offset, item_type = self.fields[list_field.names[0]]
+                self.lists[name] = PlainListField(list_field, item_type, offset)
+        self.defaults: dict[str, Any] = {}
+        for name, default in defaults_of(user_class).items():
+            copied_default = getattr(plain_class, name, default)
+            # For an item of a list, the class has a descriptor in place of the default.
+            self.defaults[name] = default if isinstance(copied_default, Item) else copied_default
         container_fields = {
             item for container in self.lists.values() for item in container.of.names
         }

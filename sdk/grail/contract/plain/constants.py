@@ -28,7 +28,7 @@ def is_plain_data(value: Any, max_depth: int = 8) -> bool:
     if is_table(value) or type(value) is dict:
         if not isinstance(getattr(value, "default_factory", None), type | None):
             return False  # a pickle could not hold the function
-        value = [*(value.items() if isinstance(value, Mapping) else value)]
+        value = list(value.items() if isinstance(value, Mapping) else value)
     is_record = isinstance(value, tuple) and hasattr(value, "_fields")
     if type(value) in COLLECTIONS or is_record:
         return max_depth > 0 and all(is_plain_data(item, max_depth - 1) for item in value)
@@ -44,5 +44,5 @@ def make_comparable_copy(value: Any) -> object:
     if isinstance(value, Mapping):
         return {key: make_comparable_copy(item) for key, item in value.items()}
     if isinstance(value, list | tuple) or is_table(value):
-        return [*map(make_comparable_copy, value)]
+        return list(map(make_comparable_copy, value))
     return frozenset(value) if isinstance(value, set) else value

@@ -35,30 +35,25 @@ class Rules(NamedTuple):
 
 def hash_bytecode(code: Code) -> bytes:
     """Hash the bytecode of an app's functions, ignoring line numbers."""
-    codes = (
-        part for function in code.functions for part in source.iter_code_objects(function.__code__)
-    )
-    return _hash_unordered(
-        (c.co_code, c.co_names, [n for n in c.co_consts if isinstance(n, int | str | tuple)])
-        for c in codes
-    )
+    summaries = []
+    for function in code.functions:
+        for part in source.iter_code_objects(function.__code__):
+            constants = [value for value in part.co_consts if isinstance(value, int | str | tuple)]
+            summaries.append((part.co_code, part.co_names, constants))
+    return _hash_unordered(summaries)
 
 
 def hash_syntax_trees(codes: Iterable[Code]) -> bytes | None:
     """Hash the functions' syntax trees, alike on all Python versions. None without source."""
-    trees = [
-        source.parse_function_at(
-            code.texts[function.__code__.co_filename], function.__code__.co_firstlineno - 1
-        )
-        for code in codes
-        for function in code.functions
-        if _is_portable(function)
-    ]
-    return (
-        None
-        if None in trees
-        else _hash_unordered([*_serialize_syntax_tree(tree)] for tree in trees)
-    )
+    serialized_trees = []
+    for code in codes:
+        for function in filter(_is_portable, code.functions):
+            text = code.texts[function.__code__.co_filename]
+            tree = source.parse_function_at(text, function.__code__.co_firstlineno - 1)
+            if tree is None:
+                return None
+            serialized_trees.append(list(_serialize_syntax_tree(tree)))
+    return _hash_unordered(serialized_trees)
 
 
 def _is_portable(function: FunctionType) -> bool:
@@ -71,14 +66,16 @@ def _is_portable(function: FunctionType) -> bool:
 def _serialize_syntax_tree(node: object) -> Iterator[object]:
     """Yield a syntax tree without its empty parts, of which later versions of Python have more."""
     if isinstance(node, ast.Constant):
-        yield from [ascii(node.value)] if node.value != "" else []
+        if node.value != "":
+            yield ascii(node.value)
     elif isinstance(node, ast.AST):
         yield type(node).__name__
         for name, part in ast.iter_fields(node):
-            if tokens := [*_serialize_syntax_tree(part)]:
+            if tokens := list(_serialize_syntax_tree(part)):
                 yield name, tokens
     elif isinstance(node, list):
-        yield from (token for child in node for token in _serialize_syntax_tree(child))
+        for child in node:
+            yield from _serialize_syntax_tree(child)
     elif node is not None:
         yield node
 

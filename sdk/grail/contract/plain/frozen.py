@@ -102,11 +102,9 @@ class ClassCopier:
         if issubclass(value_class, IntFlag) and self.is_user_module(value_class.__module__):
             defer_arithmetic(value_class)
         if isinstance(value, type):
-            return (
-                self._copy_int_enum(value)
-                if issubclass(value, IntEnum) and value.__members__
-                else self._copy_or_share_class(value)
-            )
+            if issubclass(value, IntEnum) and value.__members__:
+                return self._copy_int_enum(value)
+            return self._copy_or_share_class(value)
         if isinstance(value, IntEnum):
             return self.of(kind)[value.name]
         if kind in (staticmethod, classmethod):
@@ -213,11 +211,9 @@ class ClassCopier:
         )
         if not is_user_object:
             self._mark_shared(value)
-            return (
-                self._register_copy(value, self._track_if_mutable(copy.copy(value)))
-                if is_table(value)
-                else value
-            )
+            if not is_table(value):
+                return value
+            return self._register_copy(value, self._track_if_mutable(copy.copy(value)))
         if isinstance(value, cached_property) or not source.get_instance_attributes(value):
             return self._mark_shared(value)
         instance_copy = self._register_copy(value, copy.copy(value))
@@ -266,11 +262,9 @@ class ClassCopier:
                 is_slot = isinstance(vars(new).get(name), MemberDescriptorType)
                 if name not in _NOT_COPIED and not is_slot:
                     is_special = name.startswith("__") and not callable(value)
-                    attribute = (
-                        value
-                        if is_special
-                        else self._copy_named_value(old.__qualname__, name, value)
-                    )
+                    attribute = value
+                    if not is_special:
+                        attribute = self._copy_named_value(old.__qualname__, name, value)
                     setattr(new, name, attribute)
         class_copy: type = self._copies[id(old)]
         return class_copy
@@ -303,14 +297,12 @@ class ClassCopier:
         if id(old_globals) not in self._copies:
             # A debugger can evaluate these. The other globals, such as frames, are not kept alive.
             lightweight_types = (*SCALARS, FunctionType, ModuleType, type)
-            self._register_copy(
-                old_globals,
-                {
-                    n: v
-                    for n, v in old_globals.items()
-                    if isinstance(v, lightweight_types) or n[:2] == "__"
-                },
-            )
+            visible_globals = {
+                name: value
+                for name, value in old_globals.items()
+                if isinstance(value, lightweight_types) or name.startswith("__")
+            }
+            self._register_copy(old_globals, visible_globals)
         new_globals = self._copies[id(old_globals)]
         uncopied_cells = [cell for cell in cells if id(cell) not in self._copies]
         for cell in uncopied_cells:
@@ -326,7 +318,8 @@ class ClassCopier:
         new.__defaults__, new.__kwdefaults__ = self._copy_named_value(
             owner_name, "__defaults__", defaults
         )
-        new.__qualname__, new.__doc__ = old.__qualname__, old.__doc__
+        new.__qualname__ = old.__qualname__
+        new.__doc__ = old.__doc__
         vars(new).update(vars(old))
         code_summary = summarize_bytecode(old.__code__)
         names = code_summary.names

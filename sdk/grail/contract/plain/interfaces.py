@@ -81,7 +81,7 @@ def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: 
     for key, bound in zip(keys, bounds, strict=True):
         min_amounts[key] = int(numbers.to_u64(bound.amount)) * (-1 if bound.is_maximum else 1)
     reply = _execute_request(
-        tx, pending, InterfaceRequest(signature, [*pending.given.values()], min_amounts)
+        tx, pending, InterfaceRequest(signature, list(pending.given.values()), min_amounts)
     )
     for token, units in reply.gets.items():
         if units and token not in min_amounts:
@@ -142,7 +142,7 @@ def deploy_child(tx: PlainCall, child: object, kwargs: Mapping[str, object]) -> 
     _check_child_fields(child_app, fields)
     child_app = child_app._replace(pool=child_app.app.build_initial_utxo(fields, int(tx.height)))
     tx.met = [*tx.met, child_app]
-    run = run_nested_call(tx, child_app, DEPLOY, [*arguments.values()])
+    run = run_nested_call(tx, child_app, DEPLOY, list(arguments.values()))
     tx.called = [*tx.called, NestedCall("", child_app, run)]
     check_unique_children([nested_call.tx for nested_call in walk_nested_calls(tx)])
     settle_nested_call(tx, run.get_sender_amounts_by_token(), app.__name__)

@@ -42,9 +42,8 @@ class PlainCells(Cells):
         if type(index) is slice:
             return [*map(self._coerce, self.items[index])]
         if isinstance(index, PlainNumber):
-            return [*map(self._coerce, self.items)][
-                self._check_index(index)
-            ]  # the circuit reads every item
+            items = [*map(self._coerce, self.items)]  # the circuit reads every item
+            return items[self._check_index(index)]
         return self._coerce(self.items[index])
 
     def __setitem__(self, index: Any, value: Any) -> None:
@@ -75,12 +74,11 @@ class PlainCells(Cells):
         """Return the position of the first equal item, as `list.index` does."""
         positions = range(len(self.items))[start:stop]
         for position in positions:
-            if (item := self._coerce(self.items[position])) == value:
-                return (
-                    Unsigned(position)
-                    if isinstance(item, PlainId | str) and len(positions) > 1
-                    else position
-                )
+            item = self._coerce(self.items[position])
+            if item == value:
+                # A circuit searches ids without a branch, so its result is a number of the app.
+                is_app_number = isinstance(item, PlainId | str) and len(positions) > 1
+                return Unsigned(position) if is_app_number else position
         raise Refusal("the value is not in the list")
 
     def __repr__(self) -> str:

@@ -114,7 +114,7 @@ class PlainEntries(Entries):
             return
         if not self._shape.is_set:
             type_.deleted_at = type_.deleted_at or location.app_line()
-        self._set(key, [*map(call, type_.read, type_.zeros)])
+        self._set(key, list(map(call, type_.read, type_.zeros)))
 
     def _record_key_lookup(self) -> None:
         if self._type.deleted_at and not is_inspecting():
@@ -202,7 +202,7 @@ class PlainEntries(Entries):
     def __repr__(self) -> str:
         entries = apply_map_writes(self._content, self._writes)
         entry_texts = []
-        for key, numbers in [*entries.items()][:MAX_SHOWN]:
+        for key, numbers in list(entries.items())[:MAX_SHOWN]:
             parts = tuple(t.read(number) for t, number in zip(self._type.keys, key, strict=True))
             text = repr(parts if len(parts) > 1 else parts[0])
             if not self._shape.is_set:

@@ -130,7 +130,7 @@ class PlainNumber(int, Immutable):
     def __array_ufunc__(self, ufunc: Any, method: str, *inputs: Any, **options: Any) -> Any:
         """Make NumPy compute with Python's integers, as in a circuit, and not in 64 bits."""
         numpy = sys.modules["numpy"]
-        operands = [*map(_unwrap_number, inputs)]
+        operands = list(map(_unwrap_number, inputs))
         are_integers = all(numpy.asarray(operand).dtype.kind in "iuO" for operand in operands)
         if are_integers and ufunc.__name__ in _EXACT_UFUNCS and not is_inspecting():
             operands = [numpy.asarray(operand).astype(object) for operand in operands]
@@ -311,7 +311,8 @@ def _apply_arithmetic(op: Callable[[Any, Any], Any], left: Any, right: Any) -> A
     """Apply an arithmetic operator, with all checks."""
     kinds = type(left), type(right)
     if kinds in _SIGNED_TYPE_PAIRS and op is not operator.and_ and (b := _to_raw_int(right)):
-        result = op(a := _to_raw_int(left), b)
+        a = _to_raw_int(left)
+        result = op(a, b)
         call = _get_current_call()
         if abs(a) | abs(b) | abs(result) < LIMIT and call is not None and not call.is_looking:
             return Signed(result)
@@ -324,13 +325,15 @@ def _apply_arithmetic(op: Callable[[Any, Any], Any], left: Any, right: Any) -> A
     left = finalize_number(left)
     right = finalize_number(right)
     with_sign = kinds not in _UNSIGNED_TYPE_PAIRS and (is_signed(left) or is_signed(right))
-    a, b = (int(to_signed(left)), int(to_signed(right))) if with_sign else (int(left), int(right))
+    a = int(to_signed(left) if with_sign else left)
+    b = int(to_signed(right) if with_sign else right)
     if not b and op in _DIVISIONS:
         raise Refusal(DIVISION_BY_ZERO, {"dividend": a, "divisor": b})
     result = op(a, b)
     if result < 0 and not with_sign:
         raise Refusal("the difference is below zero", {"left": a, "right": b})
-    if not (-LIMIT <= result < LIMIT if with_sign else result <= MAX_UINT):
+    fits = -LIMIT <= result < LIMIT if with_sign else result <= MAX_UINT
+    if not fits:
         raise Refusal(TOO_LARGE, {"left": a, "right": b})
     if with_sign and (op is not operator.and_ or (is_signed(left) and is_signed(right))):
         return Signed(result)
@@ -401,7 +404,8 @@ def _make_quotient_operator(name: str) -> Callable[..., Any]:
     checked_operator = getattr(PlainNumber, name)
 
     def apply(quotient: Any, other: Any) -> Any:
-        call, caller = _get_current_call(), sys._getframe(1).f_code  # noqa: SLF001 -- `is_looking`, but faster
+        call = _get_current_call()
+        caller = sys._getframe(1).f_code  # noqa: SLF001 -- `is_inspecting`, but faster
         if call is None or call.is_looking or not caller.co_flags & CO_OPTIMIZED:
             return checked_operator(quotient, other)
         quotient.__class__ = Unsigned

@@ -187,7 +187,7 @@ class OtherApp:
                 values = [value] if hint in kinds else value
                 if not isinstance(values, list | tuple) or len(values) != len(kinds):
                     rules.reject_wrong_coin(self._field, parameter, kinds[0].__name__)
-                coins = [*map(partial(self._check_coin_argument, parameter), kinds, values)]
+                coins = list(map(partial(self._check_coin_argument, parameter), kinds, values))
                 arguments[parameter] = coins[0] if hint in kinds else coins
             elif rules.is_price_type(hint):
                 rules.check_price_argument(self._field, parameter, hint, value)
@@ -222,7 +222,8 @@ class OtherApp:
             run.after[0], run.places, resolved_app.maps, int(run.height), context
         )
         for view_map, run_map in zip(tx.maps, run.maps, strict=True):
-            view_map._writes, view_map._reads = {**run_map._writes}, run_map._reads
+            view_map._writes = dict(run_map._writes)
+            view_map._reads = run_map._reads
         reset_token = current_plain_call.set(tx)
         try:
             kwargs = {
@@ -343,7 +344,8 @@ def run_nested_call(
 def _propagate_rejection(caller: PlainCall, rejection: Refusal, callee: ResolvedApp) -> Refusal:
     """Turn the callee's rejection into the caller's."""
     caller.inner = [*caller.inner, (callee.around.token, rejection.call)]
-    rejection.call, rejection.callers = caller, (*rejection.callers, location.app_line())
+    rejection.call = caller
+    rejection.callers = (*rejection.callers, location.app_line())
     return rejection
 
 
@@ -422,18 +424,17 @@ class OtherCoin:
 def _list_coin_arguments(run: PlainCall) -> list[Any]:
     """Return the coins that an action has taken as arguments, in their order."""
     types = run.inputs[0].methods[run.inputs[1]].types
-    coin_arguments = (argument for name, argument in run.arguments.items() if coins_of(types[name]))
-    return [
-        coin
-        for argument in coin_arguments
-        for coin in (argument if isinstance(argument, tuple) else [argument])
-    ]
+    coins: list[Any] = []
+    for name, argument in run.arguments.items():
+        if coins_of(types[name]):
+            coins += argument if isinstance(argument, tuple) else [argument]
+    return coins
 
 
 def _to_comparable(value: Any) -> object:
     """Return a value in a form that can be compared without rounding a quotient."""
     if isinstance(value, tuple):
-        return [*map(_to_comparable, value)]
+        return list(map(_to_comparable, value))
     if isinstance(value, OtherApp):
         value = value._token
     if isinstance(value, PlainId):
@@ -502,9 +503,11 @@ def check_call_order(steps: Mapping[int, PlainCall]) -> None:
     runs = dict(steps)
     callers = dict[int, int | None].fromkeys(steps)
     interface_callees: list[int] = []
-    for token in (queue := [*steps]):
+    queue = list(steps)
+    for token in queue:
         for nested_call in runs[token].called:
-            queue.append(callee := nested_call.callee.around.token)  # the loop reaches it later
+            callee = nested_call.callee.around.token
+            queue.append(callee)  # the loop reaches it later
             runs[callee] = nested_call.tx
             callers[callee] = token
             interface_callees += [callee] * (not nested_call.field)

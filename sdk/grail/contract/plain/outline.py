@@ -61,21 +61,16 @@ def describe_without_circuits(layout: Layout) -> Description:
         name: replace(describe_method(layout, method, name, []), is_action=name in actions)
         for name, method in {**actions, STATE: state_question, **questions_of(app)}.items()
     }
-    coins = tuple(
-        CoinClass(
-            coin_class.__name__,
-            kind.fields[:count],
-            list_field_type_names(coin_class, kind.fields[:count]),
-        )
-        for coin_class, kind in zip(layout.classes, layout.kinds, strict=True)
-        for count in [len(fields_of(coin_class))]  # plain Python has each `Bytes32` in one field
-    )
-    terms = () if escrow_type is None else tuple((name, "u64") for name in fields_of(escrow_type))
-    escrow = (
-        None
-        if escrow_type is None
-        else CoinClass(escrow_type.__name__, terms, (U64.name,) * len(terms))
-    )
+    coins: tuple[CoinClass, ...] = ()
+    for coin_class, kind in zip(layout.classes, layout.kinds, strict=True):
+        # Plain Python has each `Bytes32` in one field, so the high pieces are left out.
+        fields = kind.fields[: len(fields_of(coin_class))]
+        type_names = list_field_type_names(coin_class, fields)
+        coins += (CoinClass(coin_class.__name__, fields, type_names),)
+    escrow = None
+    if escrow_type is not None:
+        terms = tuple((name, "u64") for name in fields_of(escrow_type))
+        escrow = CoinClass(escrow_type.__name__, terms, (U64.name,) * len(terms))
     journal = Journal(
         tuple(
             map_declaration.shape for map_declaration in key_removal.resolve_maps(layout).values()
@@ -169,12 +164,9 @@ def format_parameter_type(hint: Any, app: type[Pooled]) -> str:
         return ForeignCoinType(app_field, hint.__name__).name
     if escrows := escrows_of(hint):
         return EscrowsType(escrows[0].__name__, is_list=hint is not escrows[0]).name
-    coins = coins_of(hint)
-    return (
-        GuardedCoinsType(tuple(coin.__name__ for coin in coins)).name
-        if coins
-        else get_stored_type_name(hint)
-    )
+    if coins := coins_of(hint):
+        return GuardedCoinsType(tuple(coin.__name__ for coin in coins)).name
+    return get_stored_type_name(hint)
 
 
 def get_app_field_class_names(app: type[Pooled]) -> dict[str, str]:

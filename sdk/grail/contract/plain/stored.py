@@ -70,9 +70,11 @@ class Stored(dict[Numbers, Numbers]):
 
     def open_undo_log(self) -> _UndoLog:
         """Return the log of the writes to come. It is kept only while a snapshot refers to it."""
-        if self._undo is None or (log := self._undo()) is None:
+        log = None if self._undo is None else self._undo()
+        if log is None:
             log = _UndoLog()
-            log.entries, self._undo = self, ref(log)
+            log.entries = self
+            self._undo = ref(log)
         return log
 
     def _record_undo(self, writes: Content) -> None:
