@@ -4,6 +4,9 @@ The compiler runs a method on symbolic values. Python's operators on these value
 Python itself needs a bool for `if`, `and`, `min` and `assert`. At these points the compiler follows
 both branches, and each branch becomes a circuit. An unsupported operation raises an error with its
 line and a suggestion.
+
+The public classes are defined here because pickles and the reference name this module. The
+constraints of their operators are in `language`: `division`, `powers` and `relations`.
 """
 
 from __future__ import annotations
@@ -14,6 +17,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast, overload
 
 from grail.contract.action_spec import FieldType
 from grail.contract.language import powers, relations, signs
+from grail.contract.language.division import DIVISION as DIVISION  # noqa: PLC0414 -- exports it
+from grail.contract.language.division import constrain_division
+from grail.contract.language.division import division_fault as division_fault  # noqa: PLC0414
 from grail.contract.language.edition import Correction
 from grail.contract.language.formulas import format_formula, name_condition
 from grail.contract.language.public_names import described, mistyped, type_name
@@ -23,17 +29,16 @@ from grail.contract.language.running import (
     find_kind_dispatcher,
     get_branch_guard,
     raise_needs_value,
-    record_error,
 )
 from grail.contract.language.running import branch_decider as branch_decider  # noqa: PLC0414
 from grail.contract.language.running import current_plain_call as current_plain_call  # noqa: PLC0414
 from grail.contract.language.running import has_wide as has_wide  # noqa: PLC0414
+from grail.contract.language.running import misused as misused  # noqa: PLC0414
 from grail.contract.language.running import probing_empty_slots as probing_empty_slots  # noqa: PLC0414
 from grail.contract.language.texts import MAX_TEXT as MAX_TEXT  # noqa: PLC0414 -- exports it
 from grail.contract.language.texts import check_fixed, format_symbolic, reject_text_length
 from grail.contract.language.texts import text_number as text_number  # noqa: PLC0414
 from grail.contract.language.texts import text_of as text_of  # noqa: PLC0414
-from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
 from grail.runtime.copying import Immutable
 from grail.runtime.old_names import old_members
@@ -41,9 +46,8 @@ from grail.zk import location
 from grail.zk.circuit import Field, circuit_of, enforce_zero
 from grail.zk.gadgets import bitwise, signed, wide
 from grail.zk.gadgets.bits import Bool, equal, is_zero, select
-from grail.zk.gadgets.integers import MAX_BITS, UInt, name_of, square_root
+from grail.zk.gadgets.integers import MAX_BITS, UInt, square_root
 from grail.zk.gadgets.signed import SInt
-from grail.zk.program import Op
 from grail.zk.r1cs import MODULUS
 
 MAX_AMOUNT = (1 << 64) - 1
@@ -51,15 +55,6 @@ MAX_AMOUNT = (1 << 64) - 1
 
 BIAS = 1 << 63
 """An `I64` is stored as its value plus this number. So it is a u64 on chain, in the same order."""
-
-DIVISION = "a division by zero, or by too small a number"
-"""The message of a division's constraints. It is part of apps' ids; users see `division_fault`."""
-
-
-def misused(what: str, instead: str) -> NoReturn:
-    """Raise `InvalidInput` with the app's line that is running now, and a suggestion."""
-    error = InvalidInput(f"{location.place(*location.app_line())}: {what}", hint=instead)
-    raise record_error(error)
 
 
 def _reject_as_key(_: object) -> NoReturn:
@@ -680,11 +675,7 @@ def state_that(condition: object, message: str) -> None:
 
 
 def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, Number]:
-    """Return quotient and remainder, both constrained. The quotient has at most `bits` bits.
-
-    The bounds keep quotient * divisor + remainder below 2^252. So exactly one pair satisfies the
-    constraints. If the divisor is 0, no pair satisfies them.
-    """
+    """Return quotient and remainder, both constrained. The quotient has at most `bits` bits."""
     if _is_any_signed(left, right):
         return _exact_divmod(left, 1, right)
     a = as_number(left).uint
@@ -700,31 +691,8 @@ def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, N
     could_wrap = min(bits, bound.bit_length()) + b.bits >= MAX_BITS  # with the cheap constraints
     if could_wrap and Correction.LARGE_QUOTIENTS.applies:
         return _exact_divmod(left, 1, right)
-    bits = max(1, min(bits, bound.bit_length(), MAX_BITS - 1 - b.bits))
-    circuit = circuit_of(a.field, b.field)
-    if circuit is None:
-        constant_quotient, remainder = divmod(a.field.value, b.field.value)
-        if constant_quotient >> bits:
-            sides = {"dividend": a.field.value, "divisor": b.field.value}
-            location.refuse(division_fault(**sides), sides)
-        quotient = Number(UInt.constant(constant_quotient), left_over=Field.constant(remainder))
-        return quotient, as_number(remainder)
-    with circuit.statement(DIVISION, dividend=a.field, divisor=b.field):
-        q = circuit.hint(Op.IDIV, a.field, b.field, name=name_of(a.field, "//", b.field))
-        r = circuit.hint(Op.IMOD, a.field, b.field)
-        UInt.checked(q, bits)
-        UInt.checked(r, b.bits).assert_less(b)
-        circuit.enforce(q, b.field, a.field - r)
-    signs.record_quotient(q, a.field, b.field)
-    quotient = Number(UInt(q, min(bound, (1 << bits) - 1)), left_over=r)
-    return quotient, Number(UInt(r, b.bound))
-
-
-def division_fault(dividend: int, divisor: int) -> str:
-    """Return the error message for a division whose constraints reject these numbers."""
-    if not divisor:
-        return wide.DIVISION_BY_ZERO
-    return "the quotient does not fit 64 bits" if dividend // divisor > MAX_AMOUNT else DIVISION
+    quotient, remainder = constrain_division(a, b, bound, bits)
+    return Number(quotient, left_over=remainder.field), Number(remainder)
 
 
 def _exact_divmod(a: object, b: object, c: object) -> tuple[Number, Number]:

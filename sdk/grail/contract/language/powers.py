@@ -9,8 +9,7 @@ import linecache
 from collections.abc import Callable
 from typing import Any, NoReturn, TypeGuard
 
-from grail.contract.language.running import record_error
-from grail.errors import InvalidInput
+from grail.contract.language.running import misused
 from grail.zk import location
 
 MAX_EXPONENT = 250
@@ -28,9 +27,7 @@ RequireBelow = Callable[[Any, int, str], Any]
 def raise_to_power(base: Any, exponent: object, modulus: object = None) -> Any:
     """Compute `base ** exponent` by squaring. A result of over 252 bits rejects the call."""
     if modulus is not None:
-        _raise_compile_error(
-            "pow() with a modulus does not work in an app", "write base ** exponent % modulus"
-        )
+        misused("pow() with a modulus does not work in an app", "write base ** exponent % modulus")
     digits = f"{_require_constant_exponent(exponent, '**'):b}"
     result = base + 0 if exponent else base * 0 + 1
     for digit in digits[1:]:
@@ -60,7 +57,7 @@ def make_shift_operators(
 
 def reject_symbolic_exponent(*_: object) -> NoReturn:
     """Reject an app's number as an exponent, as in `3 ** n`."""
-    _raise_compile_error(
+    misused(
         "an exponent must be known when the app is compiled",
         "write 1 << n for 2 ** n; choose among constants: where(n == 1, 3, 9); or use fixed_pow",
     )
@@ -85,22 +82,15 @@ def _compute_power_of_two(bits: object, operator: str, require_below: RequireBel
 
 def _require_constant_exponent(value: object, operator: str) -> int:
     if isinstance(value, float):
-        _raise_compile_error(
+        misused(
             f"`{operator}` takes a whole number, got {value}",
             "for the whole part of a square root, write grail.isqrt(n)",
         )
     if not _is_constant_int(value):
         reject_symbolic_exponent()
     if not 0 <= value <= MAX_EXPONENT:
-        _raise_compile_error(
-            f"`{operator}` got {value}, expected 0 to {MAX_EXPONENT}", "to divide, write `//`"
-        )
+        misused(f"`{operator}` got {value}, expected 0 to {MAX_EXPONENT}", "to divide, write `//`")
     return int(value)
-
-
-def _raise_compile_error(message: str, hint: str) -> NoReturn:
-    error = InvalidInput(f"{location.place(*location.app_line())}: {message}", hint=hint)
-    raise record_error(error)
 
 
 def suggest_isqrt() -> str:

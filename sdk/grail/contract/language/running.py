@@ -53,6 +53,12 @@ def record_error(error: InvalidInput) -> InvalidInput:
     return error
 
 
+def misused(what: str, instead: str) -> NoReturn:
+    """Raise a compile error: `InvalidInput` with the app's running line, and a suggestion."""
+    error = InvalidInput(f"{location.place(*location.app_line())}: {what}", hint=instead)
+    raise record_error(error)
+
+
 def raise_needs_value(message: str, hint: str) -> NoReturn:
     """Raise `NeedsValue` with the app's line."""
     error_class = InvalidInput if branch_decider.get(None) is None else NeedsValue
