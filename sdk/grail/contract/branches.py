@@ -150,7 +150,9 @@ def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> T
         and source.parse_function(cast(Any, _get_method(layout, name)))
     ):
         plan.plans_by_layout.setdefault(layout, {})[name] = Plan(
-            exact={*plan.ExactOption}, by_value=True, raises_in_try=isinstance(failure, CaughtError)
+            exact=set(plan.ExactOption),
+            by_value=True,
+            raises_in_try=isinstance(failure, CaughtError),
         )
         try:
             return _trace_forked_or_merged(layout, name, trial=trial)
@@ -258,11 +260,10 @@ def can_merge(app: type[Pooled]) -> bool:
 
 def enable_merging(layout: Layout, name: str) -> Plan:
     """Enable branch merging for a method, and return its merge plan."""
-    new_plan = (
-        Plan(exact={*plan.ExactOption}, by_value=True, enums=layout.enums)
-        if layout.enums
-        else Plan()
-    )
+    if layout.enums:
+        new_plan = Plan(exact=set(plan.ExactOption), by_value=True, enums=layout.enums)
+    else:
+        new_plan = Plan()
     return plan.plans_by_layout.setdefault(layout, {}).setdefault(name, new_plan)
 
 
@@ -320,7 +321,9 @@ def _try_trace_with_empty_slots(layout: Layout, name: str) -> TracedPaths | None
         for order_count, slot_count in EMPTY_SLOT_PROBES:
             exact_paths = _explore_paths(layout, name, Places(order_count), trial=True)
             padded_paths = _explore_paths(layout, name, Places(slot_count), order_count, trial=True)
-            if [*map(_summarize_effects, exact_paths)] != [*map(_summarize_effects, padded_paths)]:
+            exact_effects = list(map(_summarize_effects, exact_paths))
+            padded_effects = list(map(_summarize_effects, padded_paths))
+            if exact_effects != padded_effects:
                 return None
     except InvalidInput:
         # `find_execution_paths()` then runs without empty places, and reports the error.

@@ -114,7 +114,8 @@ class _ChunkReader(io.RawIOBase):
     def readinto(self, buffer: Any) -> int:
         self._rest = self._rest or memoryview(next(self._chunks, b""))
         size = min(len(buffer), len(self._rest))
-        buffer[:size], self._rest = self._rest[:size], self._rest[size:]
+        buffer[:size] = self._rest[:size]
+        self._rest = self._rest[size:]
         return size
 
 
@@ -136,7 +137,8 @@ def _decompress_chunks(packed: bytes) -> Iterator[bytes]:
     try:
         while not reader.eof:
             chunk = reader.decompress(packed, max_length=_CHUNK_SIZE)
-            packed, size = b"", size + len(chunk)
+            packed = b""
+            size += len(chunk)
             if (not chunk and reader.needs_input) or size > MAX_UNPACKED:
                 raise DecodeError("an app's description is cut short, or too long")
             yield chunk

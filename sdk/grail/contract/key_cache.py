@@ -79,7 +79,8 @@ class Cache:
                 with contextlib.suppress(OSError):  # another process has deleted it
                     stat = entry.stat()
                     files.append((stat.st_mtime_ns, stat.st_size + _DISK_BLOCK_SIZE, entry.name))
-        _bytes_until_prune[self.folder], remaining = limit / 16, limit * 15 / 16
+        _bytes_until_prune[self.folder] = limit / 16
+        remaining = limit * 15 / 16
         for _, size, name in sorted(files, reverse=True):
             if (remaining := remaining - size) < 0:
                 (self.folder / name).unlink(missing_ok=True)

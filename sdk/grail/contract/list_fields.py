@@ -82,7 +82,7 @@ class Several:
 
         Raises `InvalidInput` if the number of values is wrong.
         """
-        items = [*values] if isinstance(values, list | tuple | Cells) else []
+        items = list(values) if isinstance(values, list | tuple | Cells) else []
         if len(items) != len(self.start):
             misused(
                 f"{self.name} gets {len(items)} numbers, expected {len(self.start)} in a list",
@@ -95,7 +95,7 @@ class Several:
             return self
         fields = vars(coin)
         if self.name not in fields:
-            if not fields.keys() >= {*self.names}:
+            if not fields.keys() >= set(self.names):
                 misused(f"{self.name} has no items yet", "assign the whole list, or use `start`")
             items = [fields[name] for name in self.names]
             fields.setdefault("_stored", {})[self.name] = items, tuple(items)
@@ -188,16 +188,15 @@ class Cells(MutableSequence[Any]):
         return len(self.items)
 
     def __iter__(self) -> Iterator[Any]:
-        return map(
-            self._convert_item, self.items if Correction.LIST_REFERENCES.applies else [*self.items]
-        )
+        items = self.items if Correction.LIST_REFERENCES.applies else list(self.items)
+        return map(self._convert_item, items)
 
     def __getitem__(self, index: Any) -> Any:
         if isinstance(index, slice):
-            return [*map(self._convert_item, self.items[index])]
+            return list(map(self._convert_item, self.items[index]))
         if not isinstance(index, Number):
             return self._convert_item(self.items[index])
-        values = [*self]
+        values = list(self)
         if isinstance(values[0], Signed):
             signed_value = as_signed(0)
             for is_selected, value in zip(self._match_positions(index), values, strict=True):
@@ -233,7 +232,7 @@ class Cells(MutableSequence[Any]):
     def __setitem__(self, index: Any, value: Any) -> None:
         self._of.check_changeable()
         if isinstance(index, slice):
-            self.items[index] = [*map(self._register_item, value)]
+            self.items[index] = list(map(self._register_item, value))
             self.resized_at = location.app_line()
         elif not isinstance(index, Number):
             self.items[index] = self._register_item(value)
@@ -262,7 +261,7 @@ class Cells(MutableSequence[Any]):
 
     def extend(self, values: Iterable[Any]) -> None:
         """Append items."""
-        self[len(self) :] = [*values]
+        self[len(self) :] = list(values)
 
     def index(self, value: Any, start: int = 0, stop: int = sys.maxsize) -> int:
         """Return the position of the first equal item, as `list.index` does.
@@ -271,7 +270,7 @@ class Cells(MutableSequence[Any]):
         """
         positions = range(len(self))[start:stop]
         if not positions or not isinstance(self[0], Id):
-            return [*self].index(value, start, stop)
+            return list(self).index(value, start, stop)
         equal = {i: self[i] == value for i in positions}
         state_that(reduce(or_, equal.values()), "the value is not in the list")
         position = positions[-1]
@@ -285,7 +284,7 @@ class Cells(MutableSequence[Any]):
 
     def copy(self) -> list[Any]:
         """Return a new list with the same items."""
-        return [*self]
+        return list(self)
 
     __copy__ = copy
 
@@ -296,7 +295,7 @@ class Cells(MutableSequence[Any]):
         return [*other, *self]
 
     def __mul__(self, times: int) -> list[Any]:
-        return [*self] * times
+        return list(self) * times
 
     __rmul__ = __mul__
 

@@ -138,7 +138,8 @@ class Price:
         return (cast(Number, self.value).element,)
 
     def _verify_signatures(self, key: OracleKey, *messages: Field) -> None:
-        [message], (x, y, rx, ry, s) = messages, self._signed
+        [message] = messages
+        x, y, rx, ry, s = self._signed
         poseidon([x, y]).assert_equal(key.field, WRONG_ORACLE)
         constrain_signatures(WRONG_SCOPE, (message, (x, y, rx, ry, s)))
 

@@ -47,7 +47,9 @@ _lock = Lock()
 
 def parse_description(packed: bytes, bundle: bytes) -> Description:
     """Parse an app's compressed description and its serialized bundle. Raises `DecodeError`."""
-    if (entry := _parsed.get(key := (packed, bundle))) is None:
+    key = (packed, bundle)
+    entry = _parsed.get(key)
+    if entry is None:
         description = _in_use.get(key) or app_bytes.parse(
             compression.unpack(packed), Bundle.parse(bundle)
         )
@@ -58,7 +60,7 @@ def parse_description(packed: bytes, bundle: bytes) -> Description:
     with _lock:
         _parsed.pop(key, None)
         capacity = memory.get_quota_bytes(memory.PARSED_SHARE)
-        for other, (_, size) in reversed([*_parsed.items()]):
+        for other, (_, size) in reversed(list(_parsed.items())):
             if (capacity := capacity - size) < 0:
                 del _parsed[other]
         _parsed[key] = entry

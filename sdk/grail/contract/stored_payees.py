@@ -95,7 +95,7 @@ def _find_owners(name: str, type_: Scalar, word: int = 0) -> Iterator[tuple[str,
     if type_ is OWNER:
         yield name, word
     elif isinstance(type_, Compound):
-        for part, part_type in reversed([*type_.parts.items()]):
+        for part, part_type in reversed(list(type_.parts.items())):
             part_name = name if isinstance(type_, OptionalType) else f"{name}.{part}"
             yield from _find_owners(part_name, part_type, word)
             word += count_words(part_type)

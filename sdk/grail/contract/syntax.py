@@ -206,7 +206,7 @@ def _find_precedence_mistakes(function: FunctionType, tree: source.FunctionNode)
 def _find_missing_source_risks(function: FunctionType) -> Iterator[Doubt]:
     """Yield a warning for each risk that cannot be checked without the function's source."""
     code = function.__code__
-    referenced = [*source.iter_referenced_values(function)]
+    referenced = list(source.iter_referenced_values(function))
     position = (code.co_filename, code.co_firstlineno)
     prefix = f"{code.co_name} has no source"
     if printing.uses_debug_function(code) and printing.find_print_guard(code) is None:
@@ -279,13 +279,12 @@ class _FunctionChecker:
             for node in ast.walk(tree)
             if isinstance(node, ast.Name) and _is_write_target(node)
         }
-        self._local_names |= {
-            (node.asname or node.name).partition(".")[0]
-            if isinstance(node, ast.alias)
-            else node.name
-            for node in ast.walk(tree)
-            if isinstance(node, ast.alias | ast.FunctionDef)
-        }
+        for node in ast.walk(tree):
+            if isinstance(node, ast.alias):
+                # `import a.b` binds `a`
+                self._local_names.add((node.asname or node.name).partition(".")[0])
+            elif isinstance(node, ast.FunctionDef):
+                self._local_names.add(node.name)
         self._read_names = {
             node.id
             for node in ast.walk(tree)
@@ -304,7 +303,7 @@ class _FunctionChecker:
             except InvalidInput as error:
                 if not isinstance(node, ast.ExceptHandler | ast.withitem):  # a statement's parts
                     errors.setdefault(getattr(node, "lineno", 0), error)
-        return [*errors.values()]
+        return list(errors.values())
 
     def _reject_node(self, node: ast.AST, message: str, hint: str) -> NoReturn:
         line = getattr(node, "lineno", self._function.__code__.co_firstlineno)

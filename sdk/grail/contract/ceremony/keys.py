@@ -159,43 +159,43 @@ class Keys(Table):
         return ("secret", "keys", "hash", "contributor")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [
-            (
-                "public" if contributor.beacon else "yours" if contributor.mine else "private",
-                f"{contributor.keys} of {len(self.keys)}",
-                Id(contributor.hash.hex()),
-                contributor.name,
-            )
-            for contributor in self.contributors
-        ]
+        rows: list[Sequence[Cell]] = []
+        for contributor in self.contributors:
+            if contributor.beacon:
+                secrecy = "public"
+            elif contributor.mine:
+                secrecy = "yours"
+            else:
+                secrecy = "private"
+            key_count = f"{contributor.keys} of {len(self.keys)}"
+            rows.append((secrecy, key_count, Id(contributor.hash.hex()), contributor.name))
+        return rows
 
     def as_dict(self) -> dict[str, Any]:
         """The result as plain values for JSON."""
+        contributors = [
+            {**vars(contributor), "hash": contributor.hash.hex()}
+            for contributor in self.contributors
+        ]
         return {
             "folder": str(self.folder),
             "ptau": {"blake2b": self.ptau_hash.hex(), "hermez": self.hermez},
             "mine": self.mine,
-            "contributors": [
-                {**vars(contributor), "hash": contributor.hash.hex()}
-                for contributor in self.contributors
-            ],
-            "keys": [
-                {
-                    "app": key.app,
-                    "action": key.action,
-                    "path": str(key.path),
-                    "sha256": key.sha256.hex(),
-                    "contributions": [
-                        {
-                            "name": contribution.name,
-                            "hash": contribution.hash.hex(),
-                            "beacon": None
-                            if contribution.beacon is None
-                            else contribution.beacon.hex(),
-                        }
-                        for contribution in key.contributions
-                    ],
-                }
-                for key in self.keys
-            ],
+            "contributors": contributors,
+            "keys": [_encode_key(key) for key in self.keys],
         }
+
+
+def _encode_key(key: Key) -> dict[str, Any]:
+    return {
+        "app": key.app,
+        "action": key.action,
+        "path": str(key.path),
+        "sha256": key.sha256.hex(),
+        "contributions": list(map(_encode_contribution, key.contributions)),
+    }
+
+
+def _encode_contribution(contribution: Contribution) -> dict[str, Any]:
+    beacon = None if contribution.beacon is None else contribution.beacon.hex()
+    return {"name": contribution.name, "hash": contribution.hash.hex(), "beacon": beacon}

@@ -39,9 +39,10 @@ def create_folder() -> None:
 
 def save_contributions(ceremony: str, contributions: Sequence[Contribution]) -> None:
     """Record the user's contribution to each key. Raises `Unavailable`."""
+    last_serial = max((record.serial for record in load_records()), default=0)
     body = {
         "ceremony": ceremony,
-        "serial": max((record.serial for record in load_records()), default=0) + 1,
+        "serial": last_serial + 1,
         "name": contributions[0].name,
         "hashes": [contribution.hash.hex() for contribution in contributions],
     }

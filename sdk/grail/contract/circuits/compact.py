@@ -86,7 +86,7 @@ class Folded(NamedTuple):
         """Fold a program in short form."""
         pieces = program.split(_SQUARE)
         numbers = {piece: number for number, piece in enumerate(dict.fromkeys(pieces))}
-        return cls(_SQUARE.join(numbers), _pack_int32s([*map(numbers.__getitem__, pieces)]))
+        return cls(_SQUARE.join(numbers), _pack_int32s(list(map(numbers.__getitem__, pieces))))
 
     def pieces(self) -> list[bytes]:
         """Return the parts of the program. Equal parts share their memory."""
@@ -111,7 +111,7 @@ class ExpansionBudget:
         if max(distinct.count(_SQUARE), len(piece_uses) // 4 - 1) > count:
             raise DecodeError("a circuit's program has more squares than the circuit has sums")
         with _translate_decode_errors():
-            sizes = [*map(len, _iter_distinct_sums(raw, count))]
+            sizes = list(map(len, _iter_distinct_sums(raw, count)))
             body = sum(sizes[number] for (number,) in struct.iter_unpack("<I4x", uses))
             pieces = program.pieces() if isinstance(program, Folded) else [program]
         expanded_sizes = len(head) + body + len(tail), sum(map(len, pieces))
@@ -197,7 +197,7 @@ class _SumTable:
         if block.template not in self._template_uses:
             table = _build_template_table(block.template)
             numbers = [self.distinct.setdefault(raw, len(self.distinct)) for raw in table.distinct]
-            uses = [*struct.unpack(f"<{len(table.uses[0]) // 4}i", table.uses[0])]
+            uses = list(struct.unpack(f"<{len(table.uses[0]) // 4}i", table.uses[0]))
             uses[::2] = map(numbers.__getitem__, uses[::2])
             self._template_uses[block.template] = (
                 uses[0],
@@ -267,7 +267,7 @@ def shorten_blocks(r1cs: R1csFile, program: ProgramFile) -> ShortCircuit:
         sums.add(single)
         if block is not None:
             sums.add_block(block)
-    return sums.parts(r1cs.head, r1cs.tail), [*_iter_relative_program(program)]
+    return sums.parts(r1cs.head, r1cs.tail), list(_iter_relative_program(program))
 
 
 def _iter_relative_program(file: ProgramFile) -> Iterator[bytes]:
@@ -275,13 +275,13 @@ def _iter_relative_program(file: ProgramFile) -> Iterator[bytes]:
     program = file.program
     first_result = file.first
     routine_cache = dict[object, bytes]()
-    runs = [*program.runs()]
+    runs = list(program.runs())
     bases = list[int]()
     start = _RELATIVE + first_result
     for span, call in runs:
         bases += range(start, start + span.stop - span.start)
         start += span.stop - span.start + (call.routine.length if call else 0)
-    operands = [*file.operands]
+    operands = list(file.operands)
     for i in range(3):
         operands[i::3] = [
             b - a if a >= first_result else a for a, b in zip(operands[i::3], bases, strict=True)
@@ -326,14 +326,14 @@ def _expand_sums(raw: bytes, uses: bytes) -> Iterator[bytes]:
     Runs begin at certain long sums, so all hashes of one width are cut at the same places.
     """
     numbers = [number for (number,) in struct.iter_unpack("<I4x", uses)]
-    distinct = [*islice(_iter_distinct_sums(raw, len(raw)), max(numbers, default=-1) + 1)]
+    distinct = list(islice(_iter_distinct_sums(raw, len(raw)), max(numbers, default=-1) + 1))
     starts_run = [
         index % 16 == 0 and len(raw_sum) > 4 * TERM_BYTES for index, raw_sum in enumerate(distinct)
     ]
     cuts = compress(range(len(numbers)), map(starts_run.__getitem__, numbers))
-    runs = [*pairwise([0, *islice(cuts, _MAX_RUNS), len(numbers)])]
+    runs = list(pairwise([0, *islice(cuts, _MAX_RUNS), len(numbers)]))
     repeats = Counter(uses[8 * start : 8 * end] for start, end in runs)
-    shiftable = [*map(_prepare_sum_for_shift, distinct)]
+    shiftable = list(map(_prepare_sum_for_shift, distinct))
     writers = dict[bytes, tuple[Callable[[int], bytes], int, int]]()
     base = 0
     capacity = _MAX_TEMPLATE_BYTES
@@ -372,7 +372,7 @@ class ShortSource(ProgramReader):
     def __init__(self, program: Folded) -> None:
         super().__init__(b"".join(program.pieces()))
         steps = struct.unpack_from(f"<{self.wires}i", self._raw, self._end + 4)
-        self._registers = [*accumulate(steps)]
+        self._registers = list(accumulate(steps))
 
     def read_wire_register(self, wire: int) -> int:
         """Return the register that holds a wire."""
@@ -436,5 +436,5 @@ def _make_operands_absolute(raw: memoryview, first_result: int) -> Iterator[byte
 def _pack_uniform_operands(values: Sequence[int]) -> int:
     """Return operations as a number. Operation i has the code 0 and the operands `values[i]`."""
     operands = [0] * (3 * len(values))
-    operands[::3] = operands[1::3] = operands[2::3] = [*values]
+    operands[::3] = operands[1::3] = operands[2::3] = list(values)
     return int.from_bytes(encode_operations(bytes(len(values)), operands), "little")

@@ -62,7 +62,7 @@ def _to_plain_coin(chain: Any, coin: Any) -> Coin:
     fields = join_field_pieces(
         coin_class.means, map(element, (type_ for _, type_ in coin_class.fields), stored_values)
     )
-    tokens = [*map(chain.token, (OWN, *chain.description.tokens))]
+    tokens = list(map(chain.token, (OWN, *chain.description.tokens)))
     units = (coin.units(token) if token else 0 for token in tokens)
     plain_coin = Coin(kind, fields, (*units, coin.sats - CARRIER))
     other_balances = {

@@ -115,41 +115,44 @@ class CircuitCallRecorder:
                 reads[access.map][key] = tree.entries.get(key)
         # a print may read any entry
         has_prints = plain_app is not None and plain_app.code.has_looks
-        pairs = zip(trees, reads, strict=True)
-        call = self._build_record(
-            [
-                {**t.entries} if has_prints else _snapshot_read_entries(t, read_entries)
-                for t, read_entries in pairs
-            ]
-        )
+        if has_prints:
+            call = self._build_record([{**tree.entries} for tree in trees])
+        else:
+            call = self._build_record(list(map(_snapshot_read_entries, trees, reads)))
         call.around = self._build_call_context(
             has_maps=any(use.accesses for use in path.links.uses)
         )
         journal = self._description.journal
         answer = path.answer
         entries = journal.read(outputs[0][1]) if journal and self._method.is_action else []
+        escrow_payouts = [
+            (escrow, (ESCROW, escrow[1], payout))
+            for escrow, payout in zip(self._escrows, payouts, strict=False)
+        ]
+        transfers = []
+        for payment, paid_holdings in zip(path.payments, payments, strict=True):
+            other_tokens = self._list_other_token_payments(outcome, payment.units, main_fields)
+            for token_index, paid_units in (*enumerate(paid_holdings), *other_tokens):
+                if paid_units:
+                    transfers.append((outcome.value(payment.to), token_index, paid_units))
+        writes = [
+            {write.key: write.new for write in outcome.writes if write.shape == tree.shape}
+            for tree in trees
+        ]
+        events = [(shape, row) for shape, row in entries if isinstance(shape, EventShape)]
+        result = None if answer is None else (path.answer_type or U64.name, outcome.result)
+        collected = list(self._iter_collected_amounts(path))
         call.effects = Effects(
             self._input_coins,
             outputs,
-            [
-                (c, (ESCROW, c[1], payout))
-                for c, payout in zip(self._escrows, payouts, strict=False)
-            ],
-            [
-                (outcome.value(payment.to), place, units)
-                for payment, holdings in zip(path.payments, payments, strict=True)
-                for place, units in (
-                    *enumerate(holdings),
-                    *self._list_other_token_payments(outcome, payment.units, main_fields),
-                )
-                if units
-            ],
+            escrow_payouts,
+            transfers,
             outcome.minted,
             reads,
-            [{w.key: w.new for w in outcome.writes if w.shape == tree.shape} for tree in trees],
-            [(shape, row) for shape, row in entries if isinstance(shape, EventShape)],
-            None if answer is None else (path.answer_type or U64.name, outcome.result),
-            [*self._iter_collected_amounts(path)],
+            writes,
+            events,
+            result,
+            collected,
         )
         return call
 
@@ -267,7 +270,7 @@ class CircuitCallRecorder:
                 self._escrows = self._read_escrows(len(escrow.fields))
                 return self._escrows if type_.is_list else self._escrows[0]
             case GuardedCoinsType():
-                coins = [*map(self._read_next_coin, type_.kinds)]
+                coins = list(map(self._read_next_coin, type_.kinds))
                 return coins if type_.is_list else coins[0]
         parts = (input_name.partition(".") for input_name in self._private)
         return {

@@ -45,7 +45,8 @@ def format_failed_statements(
     for statement in statements:
         code = statement.frame.f_code
         lines += [f"{location.place(code.co_filename, statement.node.lineno)}, in {code.co_name}"]
-        rows = [*_build_operand_rows(statement, is_last=statement is statements[-1])][:MAX_ROWS]
+        is_last = statement is statements[-1]
+        rows = list(_build_operand_rows(statement, is_last=is_last))[:MAX_ROWS]
         rows += _build_variable_rows(statement.variables, [text.strip() for text, _ in rows])
         lines += [f"  {escaped(statement.text)}", *_align_rows(rows)]
     return "\n".join(lines)
@@ -59,9 +60,10 @@ def _build_variable_rows(
         for n, value in variables.items()
         if n not in listed_names
     ]
-    return (
-        [("  other locals" if listed_names else "  locals", ""), *rows[:MAX_ROWS]] if rows else []
-    )
+    if not rows:
+        return []
+    heading = "  other locals" if listed_names else "  locals"
+    return [(heading, ""), *rows[:MAX_ROWS]]
 
 
 def _align_rows(rows: Sequence[Row]) -> list[str]:
@@ -109,11 +111,12 @@ def _format_operand(
     if isinstance(statement.node, ast.Expr) and node is statement.node.value:
         return None  # the statement itself
     if isinstance(node, ast.BinOp) and (op := _OPERATORS.get(type(node.op))):
-        a, b = (
-            getattr(n, "value", None) if n not in values else values[n] for n in _get_operands(node)
+        # A literal has no probe, so its value comes from its node.
+        left, right = (
+            values.get(side, getattr(side, "value", None)) for side in _get_operands(node)
         )
-        if isinstance(a, int) and isinstance(b, int):
-            result = op(int(a), int(b))
+        if isinstance(left, int) and isinstance(right, int):
+            result = op(int(left), int(right))
             size = "below zero" if -(1 << 128) < result < 0 else f"{result.bit_length()} bits"
             return f"{result:,} (refused: {size})"
     return "(refused)"

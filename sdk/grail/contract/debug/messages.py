@@ -67,12 +67,11 @@ def find_computed_message_lines(text: str) -> frozenset[int]:
             nodes = [n for n in ast.walk(ast.parse(text)) if isinstance(n, ast.stmt | ast.expr)]
     except (SyntaxError, ValueError):
         return frozenset()
-    return frozenset(
-        line
-        for node in nodes
-        if isinstance(node, ast.Raise) or any(map(_is_computed, get_message_expressions(node)))
-        for line in range(node.lineno, (node.end_lineno or 0) + 1)
-    )
+    lines: set[int] = set()
+    for node in nodes:
+        if isinstance(node, ast.Raise) or any(map(_is_computed, get_message_expressions(node))):
+            lines.update(range(node.lineno, (node.end_lineno or 0) + 1))
+    return frozenset(lines)
 
 
 def redact_message_values(
@@ -85,9 +84,10 @@ def redact_message_values(
     calls = [
         node for statement in stack for node in ast.walk(statement) if isinstance(node, ast.Call)
     ]
-    arguments = (
-        n for call in calls for n in (*call.args, *(keyword.value for keyword in call.keywords))
-    )
+    arguments: list[ast.expr] = []
+    for call in calls:
+        arguments += call.args
+        arguments += [keyword.value for keyword in call.keywords]
     if any(_resolve_string_constant(argument, module_globals) == message for argument in arguments):
         return message
     for part in (part for node in ast.walk(stack[-1]) for part in get_message_expressions(node)):

@@ -145,7 +145,7 @@ def _snapshot_mutable_variables(debug_code: Any) -> list[tuple[str, Any, list[An
         except ValueError:  # the variable has no value yet
             continue
         if type(value) is list:
-            variables.append((name, value, [*value]))
+            variables.append((name, value, list(value)))
         elif issubclass(type(value), Iterator) and not hasattr(value, "write"):  # `file=`
             variables.append((name, value, None))
     return variables
@@ -321,22 +321,27 @@ def _analyze_side_effects(functions: Sequence[CodeType]) -> Effects:
     codes = [
         inner for function_code in functions for inner in source.iter_code_objects(function_code)
     ]
-    opnames_by_code = {code: {*summarize_own_bytecode(code).opnames} for code in codes}
+    opnames_by_code = {code: set(summarize_own_bytecode(code).opnames) for code in codes}
 
     def add_transitive_callers(names: Collection[str], opnames: Collection[str]) -> frozenset[str]:
-        all_names = {*names}
-        while callers := {
-            code.co_name
-            for code in codes
-            for inner in (source.iter_code_objects(code) if code.co_name not in all_names else ())
-            if opnames_by_code[inner].intersection(opnames)
-            or all_names.intersection(
-                summarize_own_bytecode(inner).names + inner.co_freevars + inner.co_varnames
-            )
-            or (code is inner and _assigns_nonlocal(code))
-        }:
+        all_names = set(names)
+
+        def has_effect(code: CodeType) -> bool:
+            for inner in source.iter_code_objects(code):
+                if opnames_by_code[inner].intersection(opnames):
+                    return True
+                variables = inner.co_freevars + inner.co_varnames
+                if all_names.intersection(summarize_own_bytecode(inner).names + variables):
+                    return True
+            return _assigns_nonlocal(code)
+
+        # A caller inherits the effect, so repeat until a pass adds no function.
+        while True:
+            unmarked = [code for code in codes if code.co_name not in all_names]
+            callers = {code.co_name for code in unmarked if has_effect(code)}
+            if not callers:
+                return frozenset(all_names)
             all_names |= callers
-        return frozenset(all_names)
 
     return Effects(
         add_transitive_callers(MUTATING_FUNCTIONS, _STORE_OPCODES),
@@ -360,12 +365,11 @@ class DebugCodeTransformer(ast.NodeTransformer):
 
     def find_debug_nodes(self) -> set[ast.AST]:
         """Return all nodes inside debug code."""
-        return {
-            child
-            for node in ast.walk(self._tree)
-            if self.is_debug_only(node)
-            for child in ast.walk(node)
-        }
+        debug_nodes: set[ast.AST] = set()
+        for node in ast.walk(self._tree):
+            if self.is_debug_only(node):
+                debug_nodes.update(ast.walk(node))
+        return debug_nodes
 
     def is_debug_only(self, node: ast.AST) -> bool:
         """Return whether a statement or expression only prints or stops at a breakpoint."""
@@ -393,15 +397,15 @@ class DebugCodeTransformer(ast.NodeTransformer):
         }
         for node in ast.walk(self._tree):
             loops: Any = [node] if isinstance(node, ast.For) else getattr(node, "generators", ())
+            if not loops:
+                continue
             loop_variables = {
                 name_node.id for loop in loops for name_node in _iter_name_nodes(loop.target)
             }
-            iterable_names = {*_iter_name_nodes(loops[0].iter)} if loops else set()
-            uses -= (
-                {n for n in _iter_name_nodes(node) if n.id in loop_variables} - iterable_names
-                if loops
-                else set()
-            )
+            uses_in_loop = {use for use in _iter_name_nodes(node) if use.id in loop_variables}
+            # The first iterable is evaluated before the loop assigns anything.
+            uses_in_iterable = set(_iter_name_nodes(loops[0].iter))
+            uses -= uses_in_loop - uses_in_iterable
         return not uses
 
     def _ends_in_debug_call(self, value: ast.expr) -> bool:
@@ -437,7 +441,7 @@ class DebugCodeTransformer(ast.NodeTransformer):
         """Guard all debug code in the tree, in place."""
         self._debug_nodes = {node for node in ast.walk(self._tree) if self.is_debug_only(node)}
         assert isinstance(self._tree, ast.FunctionDef)
-        self._tree.body = [*map(self.visit, self._tree.body)]
+        self._tree.body = list(map(self.visit, self._tree.body))
 
     def visit(self, node: ast.AST) -> Any:
         """Return a node with its debug code guarded."""
@@ -458,10 +462,10 @@ class DebugCodeTransformer(ast.NodeTransformer):
                 )
                 node.iter = copy_locations(items_or_empty, iterable)
             case ast.Expr(value) if not isinstance(value, ast.Call):
-                self._debug_nodes -= {*ast.walk(value)}
+                self._debug_nodes -= set(ast.walk(value))
                 node.value = self._wrap_in_show_hook(value)
             case ast.Call(func=ast.Name("print")):  # a breakpoint stays in the method's own frame
-                self._debug_nodes -= {*ast.walk(node)}
+                self._debug_nodes -= set(ast.walk(node))
                 return self.generic_visit(self._wrap_in_show_hook(node))
         return self.generic_visit(node)
 

@@ -14,11 +14,11 @@ def record_acceptance(tx: PlainCall) -> Recorded:
     call.effects = Effects(
         tx.before[tx._deploys :],  # noqa: SLF001 -- public names belong to the app's methods
         tx.after,
-        [*zip(tx.escrows, tx.payouts, strict=True)],
+        list(zip(tx.escrows, tx.payouts, strict=True)),
         [payment for payment in tx.paid if payment[2]],
         int(tx.minted) - int(tx.burned),
-        [*map(get_map_reads, tx.maps)],
-        [*map(get_map_writes, tx.maps)],
+        list(map(get_map_reads, tx.maps)),
+        list(map(get_map_writes, tx.maps)),
         tx.events,
         call.python.encode_result(tx),
         tx.received,

@@ -201,9 +201,11 @@ def record_call_inputs(tx: Any) -> Recorded:
     )
     if tx.around is None:
         return Recorded(*record_fields)
-    runs = [*_walk_nested_calls(tx)]
+    runs = list(_walk_nested_calls(tx))
     resolver = ReplayResolver({}, {})
-    for resolved_app in (other for run in (tx, *(run for _, run in runs)) for other in run.met):
+    all_runs = [tx, *(run for _, run in runs)]
+    resolved_apps = (other for run in all_runs for other in run.met)
+    for resolved_app in resolved_apps:
         if resolved_app.new is None:
             resolver.apps[resolved_app.around.token] = _snapshot_app(resolved_app, runs, resolver)
         else:
@@ -232,13 +234,12 @@ def _snapshot_app(
     resolved_app: ResolvedApp, runs: Sequence[tuple[int, Any]], resolver: ReplayResolver
 ) -> ResolvedApp:
     maps_by_run = [run.maps for token, run in runs if token == resolved_app.around.token]
-    maps = [
-        Seen(
-            {key: n for run_maps in maps_by_run for key, n in run_maps[index]._reads.items()},  # noqa: SLF001
-            len(content),
-        )
-        for index, content in enumerate(resolved_app.maps)
-    ]
+    maps = []
+    for index, content in enumerate(resolved_app.maps):
+        read_entries = {}
+        for run_maps in maps_by_run:
+            read_entries.update(run_maps[index]._reads)  # noqa: SLF001
+        maps.append(Seen(read_entries, len(content)))
     return resolved_app._replace(
         maps=maps, around=_snapshot_context(resolved_app.around, runs, resolver)
     )

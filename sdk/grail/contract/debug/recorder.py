@@ -212,7 +212,7 @@ class StatementRecorder:
             return
         statement = current.statements[-1]
         statement.is_secret = True
-        if changed_names := {*_iter_modified_names(statement.node)}:
+        if changed_names := set(_iter_modified_names(statement.node)):
             self._names |= changed_names
             self._hidden_objects |= {id(value): value for value in current.mutable_values}
 
@@ -276,9 +276,9 @@ class StatementRecorder:
 def _split_container(value: Any) -> tuple[str, list[tuple[str, object]], str] | None:
     """Return the brackets and the named items of a value that has items."""
     if isinstance(value, PlainHeld):
-        return f"{type(value).__name__}(", [*vars(value).items()], ")"
+        return f"{type(value).__name__}(", list(vars(value).items()), ")"
     if isinstance(value, tuple) and hasattr(value, "_asdict"):
-        return f"{type(value).__name__}(", [*value._asdict().items()], ")"
+        return f"{type(value).__name__}(", list(value._asdict().items()), ")"
     if not isinstance(value, tuple) and is_record(value.__class__):
         parts = [
             (record_field.name, getattr(value, record_field.name, None))
@@ -401,11 +401,8 @@ class _ProbeInserter:
 
     def instrument_function(self, tree: ast.FunctionDef) -> None:
         body = tree.body[ast.get_docstring(tree) is not None :]
-        prologue = (
-            self._build_statement_probe(tree, 0)
-            if all(statement in self._skipped_nodes for statement in body)
-            else []
-        )
+        is_all_skipped = all(statement in self._skipped_nodes for statement in body)
+        prologue = self._build_statement_probe(tree, 0) if is_all_skipped else []
         block = [*prologue, *self._instrument_block(body, 0)]
         tree.body = [
             copy_locations(
@@ -414,11 +411,10 @@ class _ProbeInserter:
         ]
 
     def _instrument_block(self, body: Iterable[ast.stmt], indent: int) -> list[ast.stmt]:
-        return [
-            new_statement
-            for statement in body
-            for new_statement in self._instrument_statement(statement, indent)
-        ]
+        instrumented: list[ast.stmt] = []
+        for statement in body:
+            instrumented += self._instrument_statement(statement, indent)
+        return instrumented
 
     def _build_statement_probe(self, node: ast.stmt, indent: int) -> list[ast.stmt]:
         self._probes.statements.append((node, self._format_statement_header(node), indent))
@@ -505,13 +501,10 @@ class _ProbeInserter:
                 return self._instrument_expression(child, is_inner=is_inner, is_owner=is_owner)
 
             if name not in {"annotation", "format_spec"}:
-                setattr(
-                    new_node,
-                    name,
-                    [*map(instrument_child, value)]
-                    if type(value) is list
-                    else instrument_child(value),
-                )
+                if type(value) is list:
+                    setattr(new_node, name, list(map(instrument_child, value)))
+                else:
+                    setattr(new_node, name, instrument_child(value))
         return new_node
 
     def _instrument_expression(self, node: Any, *, is_inner: bool = False, **roles: bool) -> Any:

@@ -49,7 +49,7 @@ class ProbedRun(NamedTuple):
     @property
     def reads(self) -> list[Mapping[Numbers, Numbers | None]]:
         """The map entries that a rejected call has read."""
-        return [*map(get_map_reads, self.refusal.call.maps)] if self.refusal else []
+        return list(map(get_map_reads, self.refusal.call.maps)) if self.refusal else []
 
 
 class CallReplay:
@@ -153,18 +153,16 @@ class CallReplay:
         other_apps = iter_reachable_apps(self._call.around) if self._call.effects is None else ()
         codes = [self._app.code, *(other.app.code for other in other_apps)]
         with _probe_lock:
-            original_codes = {
-                function: function.__code__ for code in codes for function in code.functions
-            }
-            probed_codes = {
-                f: compile_with_probes(
-                    original_codes[f],
-                    original_codes[f].co_filename,
-                    code.texts.get(original_codes[f].co_filename, ""),
-                )
-                for code in codes
-                for f in code.functions
-            }
+            original_codes = {}
+            probed_codes = {}
+            for code in codes:
+                for function in code.functions:
+                    original = function.__code__
+                    text = code.texts.get(original.co_filename, "")
+                    original_codes[function] = original
+                    probed_codes[function] = compile_with_probes(
+                        original, original.co_filename, text
+                    )
             try:
                 for function, new_code in probed_codes.items():
                     function.__code__ = new_code or original_codes[function]
@@ -231,11 +229,9 @@ class CallReplay:
             f"{location.place(error.file, error.line)}: {n}" for n in (message, filled_message)
         )
         if rejection.raised is not None:  # the circuit has named the `if` above the `raise`
-            error.file, error.line, new_text = (
-                file,
-                line,
-                f"{location.place(file, line)}: {filled_message}",
-            )
+            new_text = f"{location.place(file, line)}: {filled_message}"
+            error.file = file
+            error.line = line
             error.__cause__ = None if has_secrets else rejection.raised
         error.args = (error.args[0].replace(escaped(old_text), escaped(new_text), 1),)
 
@@ -243,4 +239,4 @@ class CallReplay:
 def _restore_coins(argument: Any) -> Any:
     if isinstance(argument, tuple) and isinstance(argument[0], int):
         return Coin(*argument)
-    return [*map(_restore_coins, argument)] if isinstance(argument, list | tuple) else argument
+    return list(map(_restore_coins, argument)) if isinstance(argument, list | tuple) else argument

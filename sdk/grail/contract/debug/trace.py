@@ -118,7 +118,7 @@ class CallTrace(Renderable):
         yield "payments and events" if self.events else "payments", ("", ""), results
 
     def _truncate_lines(self) -> list[Line]:
-        lines = [*self.lines]
+        lines = list(self.lines)
         half = MAX_LINES // 2
         if len(lines) <= MAX_LINES:
             return lines
@@ -130,7 +130,7 @@ class CallTrace(Renderable):
         for (file, function), group in groupby(
             self._truncate_lines(), lambda n: (n.file, n.function)
         ):
-            lines = [*group]
+            lines = list(group)
             yield f"{location.place(file, lines[0].line)}, in {function}", lines
 
     def __str__(self) -> str:
@@ -138,7 +138,8 @@ class CallTrace(Renderable):
         for heading, lines in self._group_lines_by_function():
             text.append(heading)
             for line in lines:
-                code, comment = f"{line.line:5}  {line.code}", f"  # {line.values}"
+                code = f"{line.line:5}  {line.code}"
+                comment = f"  # {line.values}"
                 if not line.values or len(code + comment) <= LINE:
                     text.append(code + comment * bool(line.values))
                 else:
@@ -180,11 +181,16 @@ class Trace(Renderable):
 
     def _label_calls(self) -> list[str]:
         """Number the user's own calls, if there are several. Apps make the others."""
-        steps = [*accumulate(not call.is_called for call in self.calls)]
-        return [
-            "called: " if call.is_called else f"step {n}: " * (steps[-1] > 1)
-            for n, call in zip(steps, self.calls, strict=True)
-        ]
+        steps = list(accumulate(not call.is_called for call in self.calls))
+        labels = []
+        for step, call in zip(steps, self.calls, strict=True):
+            if call.is_called:
+                labels.append("called: ")
+            elif steps[-1] > 1:
+                labels.append(f"step {step}: ")
+            else:
+                labels.append("")
+        return labels
 
     def __str__(self) -> str:
         return "\n\n".join(map("{}{}".format, self._label_calls(), self.calls))
@@ -224,7 +230,11 @@ def _format_change(change: Change) -> str:
     before, after = change
     if type(before) is int and type(after) is int:
         return f"{after - before:+,}" if after != before else ""
-    return "" if before == after else "new" if before is None else "gone" * (after is None) or "set"
+    if before == after:
+        return ""
+    if before is None:
+        return "new"
+    return "gone" if after is None else "set"
 
 
 class CallTraceBuilder:
@@ -340,7 +350,11 @@ class CallTraceBuilder:
         """Name a guarded coin by its serial number, and an escrow by its place in the call."""
         coin_class = self._get_coin_class(coin)
         serial = dict(zip(dict(coin_class.fields), coin[1], strict=False)).get("serial")
-        return f"{coin_class.name} {index + 1 if coin[0] < 0 else serial}" if coin[0] else ""
+        kind = coin[0]
+        if not kind:  # the main UTXO needs no label
+            return ""
+        number = index + 1 if kind < 0 else serial
+        return f"{coin_class.name} {number}"
 
     def _fields(self, effects: Effects, tokens: Sequence[str]) -> dict[str, Change]:
         sides: list[dict[str, CoinNumbers]] = [{}, {}]

@@ -105,33 +105,26 @@ class Costs(Table):
         return ("action", "paths", "constraints", "proof, ms", "vbytes")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [
-            (
-                name,
-                cost.paths,
-                span(cost.constraints),
-                None if cost.proof_seconds is None else round(cost.proof_seconds * 1000),
-                span(cost.vbytes),
-            )
-            for name, cost in self.actions.items()
-        ]
+        rows: list[Sequence[Cell]] = []
+        for name, cost in self.actions.items():
+            proof_ms = None if cost.proof_seconds is None else round(cost.proof_seconds * 1000)
+            rows.append((name, cost.paths, span(cost.constraints), proof_ms, span(cost.vbytes)))
+        return rows
 
     def _build_line_rows(self) -> list[Sequence[Cell]]:
         rows: list[Sequence[Cell]] = []
         for name, cost in self.actions.items():
-            action_rows: list[tuple[int, str, str]] = [
-                (
-                    line_cost.constraints,
-                    location.place(line_cost.file, line_cost.line),
-                    shorten(line_cost.code, 60),
-                )
-                if line_cost.file
-                else (line_cost.constraints, "", "the apps that mint its own tokens")
-                for line_cost in cost.lines[:SHOWN_LINES]
-            ]
-            if other_constraints := sum(
-                line_cost.constraints for line_cost in cost.lines[SHOWN_LINES:]
-            ):
+            action_rows: list[tuple[int, str, str]] = []
+            for line_cost in cost.lines[:SHOWN_LINES]:
+                if line_cost.file:
+                    position = location.place(line_cost.file, line_cost.line)
+                    code = shorten(line_cost.code, 60)
+                else:
+                    position = ""
+                    code = "the apps that mint its own tokens"
+                action_rows.append((line_cost.constraints, position, code))
+            other_constraints = sum(line_cost.constraints for line_cost in cost.lines[SHOWN_LINES:])
+            if other_constraints:
                 action_rows.append((other_constraints, "", "its other lines"))
             overhead = cost.constraints[1] - sum(line_cost.constraints for line_cost in cost.lines)
             action_rows.append((overhead, "", "no line: inputs, fields and outputs"))
@@ -189,7 +182,7 @@ def measure_costs(
     tracer = PathTracer(app, description)
     circuits = description.compiled.circuits
     methods = {name: method for name, method in description.methods.items() if method.is_action}
-    runs = {name: [*tracer.trace_paths(name).values()] for name in methods}
+    runs = {name: list(tracer.trace_paths(name).values()) for name in methods}
     sizer = TxSizeEstimator(description, [call for calls in runs.values() for call in calls])
     sizer.one_token_output = one_token_output
     sizer.include_children = include_children
@@ -201,32 +194,36 @@ def measure_costs(
             sizes = [
                 sizer.estimate_vbytes(c, p.action) for c, p in zip(runs[name], paths, strict=True)
             ]
-            callees = [
-                {
-                    callee.field: [*iter_callee_proofs(callee, include_children=include_children)]
-                    for callee in iter_used_apps(c, include_children=include_children)
+            callees = []
+            counts = []
+            for path, run in zip(paths, runs[name], strict=True):
+                proofs_by_callee = {
+                    callee.field: list(
+                        iter_callee_proofs(callee, include_children=include_children)
+                    )
+                    for callee in iter_used_apps(run, include_children=include_children)
                 }
-                for c in runs[name]
-            ]
-            counts = [
-                circuits[path.action].constraints
-                + sum(n for callee_proofs in proofs_by_callee.values() for _, n in callee_proofs)
-                for path, proofs_by_callee in zip(paths, callees, strict=True)
-            ]
+                constraints = circuits[path.action].constraints
+                for callee_proofs in proofs_by_callee.values():
+                    constraints += sum(count for _, count in callee_proofs)
+                callees.append(proofs_by_callee)
+                counts.append(constraints)
+            # The time and the costs by line are those of the worst case.
             index = counts.index(max(counts))
-            largest_path, largest_callees = paths[index], callees[index]
-            proofs = [
-                largest_path,
-                *(path for callee_proofs in largest_callees.values() for path, _ in callee_proofs),
-            ]
+            largest_path = paths[index]
+            largest_callees = callees[index]
+            proofs = [largest_path]
+            for callee_proofs in largest_callees.values():
+                proofs += [callee_path for callee_path, _ in callee_proofs]
+            seconds = None
+            if timed:
+                seconds = sum(measure_proof_seconds(path.r1cs, path.program) for path in proofs)
             actions[name] = ActionCost(
                 len(paths),
                 (min(counts), max(counts)),
                 (min(sizes), max(sizes)),
                 max(len(call.answered) for call in runs[name]),
-                sum(measure_proof_seconds(path.r1cs, path.program) for path in proofs)
-                if timed
-                else None,
+                seconds,
                 _compute_line_costs(largest_path, tracer.files, largest_callees),
                 _count_max_requests(paths, Child),
                 _count_max_requests(paths, Invoke),

@@ -80,7 +80,7 @@ class Coverage:
 
     def to_json(self) -> str:
         """Serialize the counts, for `add_json` in another process."""
-        return json.dumps([*self.items.items()])
+        return json.dumps(list(self.items.items()))
 
     def add_json(self, text: str) -> None:
         """Add the counts that `to_json` wrote."""
@@ -250,36 +250,35 @@ def _measure_method_coverage(
         elif path.file in tracer.files:
             add_rejections(path, (path.answers, None))
 
-    def count_guarded_calls(decisions: Branches, guards: Iterable[Guard | None]) -> int:
-        """Return the highest number of a path's calls that ran under one of these guards."""
-        return max(
-            path_counts[decisions]
-            if guard is None
-            else sum(outcome_counts.get((decisions, ~s.number), 0) for s in guard.sides)
-            for guard in guards
-        )
+    def count_guarded_calls(decisions: Branches, guard: Guard | None) -> int:
+        """Return the number of a path's calls that ran under this guard."""
+        if guard is None:
+            return path_counts[decisions]
+        return sum(outcome_counts.get((decisions, ~side.number), 0) for side in guard.sides)
 
     def count_calls_by_path(source_line: SourceLine) -> list[int]:
-        return [
-            count_guarded_calls(
-                decisions,
-                (g for n in t.lines if tracer.statement(*n) == source_line for g in t.guards[n]),
-            )
-            for decisions, t in traces.items()
-            if source_line in statements_by_path[decisions]
-        ]
+        call_counts = []
+        for decisions, trace in traces.items():
+            if source_line not in statements_by_path[decisions]:
+                continue
+            # A statement may span several lines, each with its own guards.
+            lines = [line for line in trace.lines if tracer.statement(*line) == source_line]
+            guards = [guard for line in lines for guard in trace.guards[line]]
+            call_counts.append(max(count_guarded_calls(decisions, guard) for guard in guards))
+        return call_counts
 
     # A path may run a rule's line without the rule, as in `if big: tx.require(..)`.
     pass_counts = defaultdict[tuple[SourceLine, str], dict[Branches, int]](dict)
     for decisions, trace in traces.items():
         for file, line, message in trace.required:
-            calls = count_guarded_calls(decisions, trace.guards[file, line, message])
+            rule_guards = trace.guards[file, line, message]
+            calls = max(count_guarded_calls(decisions, guard) for guard in rule_guards)
             pass_counts[tracer.statement(file, line), message][decisions] = calls
 
     rule_lines = {source_line for source_line, _ in rejection_counts}
     for decisions, trace in traces.items():
         if not any(map(_is_excluded, statements_by_path[decisions] - rule_lines)):
-            text = _describe_path(trace, [*traces])
+            text = _describe_path(trace, list(traces))
             branches = "".join("ny"[answer] for answer in decisions)
             yield template._replace(text=text, branches=branches), HitCount(path_counts[decisions])
     yield from _measure_merged_branch_coverage(template, traces, tracer, outcome_counts)
@@ -288,9 +287,9 @@ def _measure_method_coverage(
             text = message.partition("\n")[0]  # pytest adds lines to the message of an `assert`
             if text in {"", "does not hold"}:
                 text = linecache.getline(*source_line).strip() or message
-            counts = [*pass_counts[source_line, message].values()] or count_calls_by_path(
-                source_line
-            )
+            counts = list(pass_counts[source_line, message].values())
+            if not counts:
+                counts = count_calls_by_path(source_line)
             pass_count = sum(counts) if counts else None
             item = template._replace(
                 kind="rule", file=source_line[0], line=source_line[1], text=text
@@ -337,11 +336,11 @@ def _is_excluded(source_line: SourceLine) -> bool:
 
 def _describe_path(trace: Trace, paths: Sequence[Branches]) -> str:
     """Name a path by the branches at which another path leaves it."""
-    parts = [
-        f"{condition_text} (line {line})"
-        for i, ((_, line), condition_text) in trace.conditions.items()
-        if any(other[: i + 1] == (*trace.went[:i], not trace.went[i]) for other in paths)
-    ]
+    parts = []
+    for index, ((_, line), condition_text) in trace.conditions.items():
+        other_branch = (*trace.went[:index], not trace.went[index])
+        if any(other[: index + 1] == other_branch for other in paths):
+            parts.append(f"{condition_text} (line {line})")
     if trace.places.exact:
         parts.insert(0, f"{len(trace.answered)} of {type(trace.answered[0]).__name__}")
     return f"path: {', '.join(parts)}" if parts else "the only path"

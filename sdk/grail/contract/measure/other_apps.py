@@ -78,14 +78,16 @@ def find_callee_rejections(app: Any, outcomes: Iterable[CallOutcome]) -> Iterato
             candidate for candidate in description.method(name).ways if candidate.answers == answers
         ]
         if isinstance(path, FailingPath):  # such as an `assert`: only its line says whose it is
-            yield from [*_find_rule_rejections(app, "", (path.file, path.line, path.message))][:1]
+            yield from list(_find_rule_rejections(app, "", (path.file, path.line, path.message)))[
+                :1
+            ]
         elif constraint is not None:
             spans = [first for first, end in path.links.spans if first < constraint < end]
             if spans:
                 claim = path.claim_at(constraint)
                 method = path.claim_at(max(spans)).message
                 rule = claim.file, claim.line, claim.message
-                yield from [*_find_rule_rejections(app, method.partition(".")[2], rule)][:1]
+                yield from list(_find_rule_rejections(app, method.partition(".")[2], rule))[:1]
 
 
 def _find_rule_rejections(

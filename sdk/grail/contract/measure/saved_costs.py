@@ -65,12 +65,10 @@ def lacks_children(saved: SavedCosts, costs: Costs, key: str) -> bool:
 
 def format_updated_file(saved: SavedCosts, costs: Costs, key: str, source: str) -> str:
     """Return the file's text with this app's costs. Each action has one line, for short diffs."""
-    app_figures = {
-        name: Figures(
-            cost.constraints, cost.vbytes, source if name == DEPLOY else "", cost.children
-        )
-        for name, cost in costs.actions.items()
-    }
+    app_figures = {}
+    for name, cost in costs.actions.items():
+        saved_source = source if name == DEPLOY else ""
+        app_figures[name] = Figures(cost.constraints, cost.vbytes, saved_source, cost.children)
     apps = []
     for app, actions in sorted({**saved, key: app_figures}.items()):
         lines = ",\n".join(

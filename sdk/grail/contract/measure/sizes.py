@@ -70,15 +70,15 @@ class TxSizeEstimator:
                 sha256(contract.identity + bytes([i])).digest(), bytes(32)
             ).token
         # A class of coins holds a token only if some path puts the token into such a coin.
-        self._held_tokens = {
-            (self._get_coin_kind(coin), ref)
-            for call in calls
-            for coin in call.live
-            for ref in self._tokens
-            if (units := units_of(coin)[ref].element.terms)
-            and units
-            not in [input_units.terms for _, input_units in _iter_input_amounts(call, ref)]
-        }
+        self._held_tokens: set[tuple[int, AppRef]] = set()
+        for call in calls:
+            for coin, ref in product(call.live, self._tokens):
+                units = units_of(coin)[ref].element.terms
+                if not units:
+                    continue
+                input_units = [amount.terms for _, amount in _iter_input_amounts(call, ref)]
+                if units not in input_units:
+                    self._held_tokens.add((self._get_coin_kind(coin), ref))
 
     def _get_coin_kind(self, coin: Held) -> int:
         return self._kinds[type(coin).__name__]
@@ -99,18 +99,16 @@ class TxSizeEstimator:
                 self._build_token_charms((ref, n.element) for ref, n in units_of(escrow).items())
             )
         payment_indexes = tuple(range(len(outs), len(outs) + len(call.paid)))
-        outs += [
-            self._build_token_charms((r, n.element) for r, n in units.items())
-            for _, units in call.paid
-        ]
+        for _, units in call.paid:
+            amounts = ((ref, amount.element) for ref, amount in units.items())
+            outs.append(self._build_token_charms(amounts))
         dynamic_tokens = self._add_dynamic_tokens(call, outs)
         flows = {ref: self._compute_sender_amount(call, ref) for ref in self._tokens}
         if sender_charms := self._build_token_charms(flows.items()):
-            outs += (
-                [sender_charms]
-                if self.one_token_output
-                else [{t: n} for t, n in sender_charms.items()]
-            )
+            if self.one_token_output:
+                outs.append(sender_charms)
+            else:
+                outs += [{token: amount} for token, amount in sender_charms.items()]
         # The sender needs a coin of a token unless each term of what he gets is positive.
         token_input_count = sum(
             any(centered(coefficient) < 0 for coefficient in flow.terms.values())
@@ -171,13 +169,12 @@ class TxSizeEstimator:
                 token for name, token in fields.items() if name not in self._description.apps
             )
             other._tokens |= zip(moved_tokens, caller_tokens, strict=False)
-            other._held_tokens |= {*product(other._kinds.values(), description.tokens)}
+            other._held_tokens |= set(product(other._kinds.values(), description.tokens))
             outs += [other._build_coin_charms(run, coin) for coin in run.live]
             payment_indexes = tuple(range(len(outs), len(outs) + len(run.paid)))
-            outs += [
-                other._build_token_charms((r, n.element) for r, n in units.items())
-                for _, units in run.paid
-            ]
+            for _, units in run.paid:
+                amounts = ((ref, amount.element) for ref, amount in units.items())
+                outs.append(other._build_token_charms(amounts))
             if path is not None:
                 public_inputs[other._contract] = Inputs(
                     (), (), payment_indexes, (0,) * (Name.SIGNER in run.known)
@@ -203,7 +200,7 @@ class TxSizeEstimator:
                 placeholder = Contract(len(tokens).to_bytes(32), b"\1" * 32).token
                 if (token := tokens.setdefault(key, placeholder)) and amount.element.terms:
                     out[token] = MAX_VALUES["u64"]
-        return [*tokens.values()]
+        return list(tokens.values())
 
     def _build_coin_charms(self, call: TracedCall, coin: Held) -> dict[App, Data]:
         kind = self._get_coin_kind(coin)

@@ -103,7 +103,8 @@ class Trace(TracedCall):
 
 
 def _get_current_guard() -> Guard | None:
-    return None if (flow := current_flow.get()) is None else flow.guard
+    flow = current_flow.get()
+    return None if flow is None else flow.guard
 
 
 def _describe_condition(condition: Condition, answer: bool) -> str:

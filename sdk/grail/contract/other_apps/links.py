@@ -136,7 +136,7 @@ def write_links(links: Links) -> list[Any]:
         [use.route, use.method, use.arguments, use.coins, write_accesses(use.accesses)]
         for use in links.uses
     ]
-    optional = [[*map(_encode_request, links.requests)], links.offers]
+    optional = [list(map(_encode_request, links.requests)), links.offers]
     return [uses, links.spans, *(optional if any(optional) else ())]
 
 

@@ -84,7 +84,7 @@ def bind_arguments(
         coins = coins_of(hint)
         is_value = isinstance(hint, ListType) or hint in FIELD_CLASSES
         is_value = is_value or (is_price_type(hint) and is_action(method))
-        if not is_value and not (coins and {*coins} <= {*coins_in(app)}):
+        if not is_value and not (coins and set(coins) <= set(coins_in(app))):
             misused(
                 f"{app.__name__}.{name} takes {parameter}, which one app cannot pass to another",
                 "use a method that takes values and lists of them; an action may also take prices, "

@@ -33,7 +33,8 @@ def make_token_names(app: str | None, fields: list[str]) -> dict[str, str | None
     if app is None:
         return dict.fromkeys(fields)
     full_names = {field: f"{app}.{field}" for field in fields}
-    return {
-        field: name if len(name) <= 16 and name.isascii() else f"{app[:12]}.t{number}"
-        for number, (field, name) in enumerate(full_names.items(), 1)
-    }
+    token_names: dict[str, str | None] = {}
+    for number, (field, name) in enumerate(full_names.items(), 1):
+        is_valid = len(name) <= 16 and name.isascii()
+        token_names[field] = name if is_valid else f"{app[:12]}.t{number}"
+    return token_names

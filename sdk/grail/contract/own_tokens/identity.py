@@ -106,9 +106,8 @@ def _find_missing_attribute(error: InvalidInput, app: type) -> str | None:
 def _get_traced_names(code: AppCode) -> frozenset[str] | None:
     # a running trace has noted no code yet
     codes, needed = _trace_results.get(code.app, ([], None))
-    return (
-        needed if not codes or codes == [function.__code__ for function in code.functions] else None
-    )
+    is_current = not codes or codes == [function.__code__ for function in code.functions]
+    return needed if is_current else None
 
 
 def calls_other_apps(code: AppCode, *, has_callees: bool) -> bool:

@@ -45,11 +45,13 @@ def update_annotations(cls: type) -> None:
 
 def _unparse_annotations(annotations: Iterable[tuple[str, ast.expr | None]]) -> dict[str, str]:
     """Return annotations as `from __future__ import annotations` keeps them, but never quoted."""
-    return {
-        name: str(node.value) if isinstance(node, ast.Constant) else ast.unparse(node)
-        for name, node in annotations
-        if node is not None
-    }
+    texts = {}
+    for name, node in annotations:
+        if isinstance(node, ast.Constant):  # a quoted annotation
+            texts[name] = str(node.value)
+        elif node is not None:
+            texts[name] = ast.unparse(node)
+    return texts
 
 
 def _parse_reloaded_class(cls: type) -> list[ast.stmt] | None:

@@ -81,7 +81,7 @@ class Carried:
         methods = (member for member in vars(app).values() if isinstance(member, FunctionType))
         if any(member.__code__.co_filename.startswith("<") for member in methods):
             definition = re.compile(rf"\bclass\s+{app.__name__}\b")
-            carried.nearby = [*filter(definition.search, _iter_caller_strings())]
+            carried.nearby = list(filter(definition.search, _iter_caller_strings()))
         return carried
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -190,7 +190,7 @@ def _iter_caller_strings() -> Iterator[str]:
     frame: FrameType | None = sys._getframe(2)  # noqa: SLF001 -- inspect.stack() is slow
     for _ in range(_NEAREST_FRAMES):
         if frame is not None:
-            yield from (value for value in [*frame.f_locals.values()] if type(value) is str)
+            yield from (value for value in list(frame.f_locals.values()) if type(value) is str)
             frame = frame.f_back
 
 
@@ -274,7 +274,7 @@ def normalize_bytecode(code: CodeType) -> list[object]:
             c.co_names,
             c.co_varnames,
             c.co_freevars,
-            [*map(normalize_constant, c.co_consts)],
+            list(map(normalize_constant, c.co_consts)),
         )
         for c in iter_code_objects(code)
     ]

@@ -80,7 +80,7 @@ def find_unbounded_loops(functions: Iterable[FunctionType]) -> Loops:
 
 @lru_cache(256)
 def _list_loops(tree: ast.AST, name: str) -> list[tuple[str, ast.While | ast.For]]:
-    return [*_walk_loops(tree, name)]
+    return list(_walk_loops(tree, name))
 
 
 def _walk_loops(node: ast.AST, name: str) -> Iterator[tuple[str, ast.While | ast.For]]:
@@ -93,8 +93,9 @@ def _walk_loops(node: ast.AST, name: str) -> Iterator[tuple[str, ast.While | ast
 def _is_unbounded_iterable(iterable: ast.expr, function: FunctionType) -> bool:
     """Return whether an expression has a huge range or an endless iterator."""
     names = {n.id for n in ast.walk(iterable) if isinstance(n, ast.Name)}
-    names -= {*function.__code__.co_varnames}
-    namespace = {n: value for n in names if (value := source.resolve_name(function, n)) is not None}
+    names -= set(function.__code__.co_varnames)
+    resolved = {name: source.resolve_name(function, name) for name in names}
+    namespace = {name: value for name, value in resolved.items() if value is not None}
     for call in (node for node in ast.walk(iterable) if isinstance(node, ast.Call)):
         with suppress(Exception):  # a local name has no value yet
             callee = _evaluate_if_pure(call.func, namespace)

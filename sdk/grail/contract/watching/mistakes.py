@@ -84,7 +84,7 @@ def _diagnose_error(error: Exception) -> tuple[str, str]:
     if call := _METHOD_CALL_PATTERN.match(message):
         method = getattr(Call if call[1] == "tx" else Held, call[2], None)
         if method is not None and not hint:
-            parameters = [*inspect.signature(method).parameters.values()][1:]
+            parameters = list(inspect.signature(method).parameters.values())[1:]
             names = (p.name if p.default is p.empty else f"{p.name}=.." for p in parameters)
             hint = f"its parameters are {call[2]}({', '.join(names)})"
         subject = "the coin's class" if call[2] == "__init__" else f"{call[2]}()"

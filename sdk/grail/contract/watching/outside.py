@@ -66,7 +66,7 @@ class ExternalContainers:
 
     def undo_changes(self) -> str:
         """Restore the contents. Returns the type of a container that had changed, or ""."""
-        changes = [*self._iter_changed_containers()]
+        changes = list(self._iter_changed_containers())
         for container, saved_items in changes:
             container.clear()
             if isinstance(container, dict):
@@ -116,7 +116,7 @@ _containers_by_layout: WeakKeyDictionary[Layout, dict[int, Container]] = WeakKey
 
 
 def _list_items(container: Container) -> list[Any]:
-    return [*container, *container.values()] if isinstance(container, dict) else [*container]
+    return [*container, *container.values()] if isinstance(container, dict) else list(container)
 
 
 def _find_containers(layout: Layout) -> dict[int, Container]:

@@ -160,14 +160,14 @@ class _SortedIterationMixin:
     """Iterates a set in the order that the running check has chosen, or else ascending."""
 
     def __iter__(self) -> Iterator[Any]:
-        items = [*_iter_in_native_order(self)]
+        items = list(_iter_in_native_order(self))
         is_descending = _is_descending.get(None)
         if len(items) > 1 and any(map(_has_unstable_hash, items)):
             items.sort(key=repr, reverse=bool(is_descending and is_descending(location.app_line())))
         return iter(items)
 
     def __repr__(self) -> str:
-        return repr([*self])
+        return repr(list(self))
 
 
 class _Set(_SortedIterationMixin, set[Any]):
@@ -257,7 +257,7 @@ def get_unsorted_code(code: CodeType) -> CodeType:
 
 def sort_sets(tree: ast.FunctionDef) -> None:
     """Pass each value of a function that may be a set through the hook `in_order`."""
-    tree.body = [*map(_SetOrderRewriter().visit, tree.body)]
+    tree.body = list(map(_SetOrderRewriter().visit, tree.body))
 
 
 in_order = _Hooks.in_order

@@ -36,9 +36,11 @@ def patch_globals(replacements: Iterable[Replacement]) -> Iterator[None]:
     patches = {
         (id(scope), name): (scope, name, stand_in) for scope, name, stand_in in replacements
     }.values()
-    originals = [
-        (scope, name, {name: scope[name]} if name in scope else {}) for scope, name, _ in patches
-    ]
+    originals = []
+    for scope, name, _ in patches:
+        # A builtin is not among the globals, so there is nothing to restore for it.
+        binding = {name: scope[name]} if name in scope else {}
+        originals.append((scope, name, binding))
     try:
         for scope, name, stand_in in patches:
             scope[name] = stand_in
@@ -120,6 +122,5 @@ def is_nondeterministic(function: object) -> bool:
     if isinstance(owner, type) and issubclass(owner, date):
         return name in {"now", "utcnow", "today"}
     library = source.get_stdlib_module(function) if callable(function) else ""
-    return library == "secrets" or (library, name.removesuffix("_ns")) in {
-        *(("time", "time"), ("uuid", "uuid1"), ("uuid", "uuid4"), ("posix", "urandom"))
-    }
+    functions = {("time", "time"), ("uuid", "uuid1"), ("uuid", "uuid4"), ("posix", "urandom")}
+    return library == "secrets" or (library, name.removesuffix("_ns")) in functions

@@ -117,16 +117,13 @@ def check_traced_code(layout: Layout, trace_methods: Callable[[], object]) -> li
     with stand_ins.preserve_random_state():
         findings = _collect_findings(trace_methods)
         _raise_definite_errors(findings)
-        return [
-            *(doubt for helper in helpers for doubt in _check_helper_without_source(helper)),
-            *(finding.doubt for finding in findings if finding.is_number_match),
-            *_retrace_with_python_types(
-                [finding for finding in findings if finding.mockable_builtin], try_trace
-            ),
-            *_retrace_with_other_clocks(
-                [finding for finding in findings if finding.is_nondeterministic], try_trace
-            ),
-        ]
+        warnings = [doubt for helper in helpers for doubt in _check_helper_without_source(helper)]
+        warnings += [finding.doubt for finding in findings if finding.is_number_match]
+        type_checks = [finding for finding in findings if finding.mockable_builtin]
+        warnings += _retrace_with_python_types(type_checks, try_trace)
+        clock_reads = [finding for finding in findings if finding.is_nondeterministic]
+        warnings += _retrace_with_other_clocks(clock_reads, try_trace)
+        return warnings
 
 
 def patch_type_builtin(layout: Layout, doubts: Sequence[Doubt]) -> AbstractContextManager[None]:
@@ -211,10 +208,10 @@ def _retrace_with_other_clocks(
     if not findings:
         return []
     names = [
-        (f.module_globals, n.id)
-        for f in findings
-        for n in ast.walk(f.node)
-        if isinstance(n, ast.Name)
+        (finding.module_globals, node.id)
+        for finding in findings
+        for node in ast.walk(finding.node)
+        if isinstance(node, ast.Name)
     ]
     clocks = [(module, name) for module, name in names if _may_be_clock(module.get(name))]
     random.seed(0)
@@ -299,7 +296,7 @@ def _collect_findings(run: Callable[[], object]) -> list[SuspectNode]:
 
 def _is_only_displayed(suspect: ast.AST, function: ast.AST, scope: FrameScope) -> bool:
     """Return whether a node's result reaches only prints and logs, also through locals."""
-    nodes = [*ast.walk(function)]
+    nodes = list(ast.walk(function))
     tainted_nodes = {suspect}
     harmless_nodes = set[ast.AST]()
     for node in nodes * 2:  # twice, for a loop; an answer that takes longer counts as used
@@ -522,7 +519,7 @@ def _diagnose_pattern(
                 i for i, subpattern in enumerate(patterns) if isinstance(subpattern, ast.MatchStar)
             )
             star = next(stars, len(patterns))
-            subpatterns = [*zip(patterns[:star], value, strict=False)]
+            subpatterns = list(zip(patterns[:star], value, strict=False))
             subpatterns += zip(patterns[:star:-1], value[::-1], strict=False)
         case ast.MatchOr(patterns):
             subpatterns = [(subpattern, value) for subpattern in patterns]
@@ -611,7 +608,8 @@ def _is_unsafe_identity_test(a: ast.expr, b: ast.expr, scope: FrameScope) -> boo
         return False
     if is_tracked(x) or is_tracked(y) or isinstance(x, Choice) or isinstance(y, Choice):
         return True
-    enums = run._layout.enums if (run := current_traced_call.get(None)) else ()  # noqa: SLF001
+    run = current_traced_call.get(None)
+    enums = run._layout.enums if run else ()  # noqa: SLF001
     if (x is _UNKNOWN and type(y) in enums) or (y is _UNKNOWN and type(x) in enums):
         return True
     if isinstance(x, Id) and isinstance(y, Id):  # two fields never hold the same token
@@ -657,7 +655,7 @@ def _list_expression_examples(node: ast.expr, scope: FrameScope) -> list[object]
         ):
             return []
     has_placeholder = any(_has_placeholder(part) for part in _evaluate_subexpressions(node, scope))
-    return [*EXAMPLE_VALUES.values()] if has_placeholder else []
+    return list(EXAMPLE_VALUES.values()) if has_placeholder else []
 
 
 def _list_placeholder_examples(value: object) -> list[object]:
