@@ -53,7 +53,7 @@ class TokenClaim(msgspec.Struct):
     vout: Annotated[int, msgspec.Meta(ge=0)]
 
 
-class Report(msgspec.Struct):
+class StudentReport(msgspec.Struct):
     """A student's names and results. `known` is the hash of the student's copy of all names."""
 
     name: str | None = None
@@ -111,7 +111,7 @@ class ClassRegister:
         student.names = [*(old_name for old_name in student.names if old_name != name), name]
         return self.students.setdefault(student_id, student)
 
-    def record_report(self, student_id: str, report: Report) -> Student:
+    def record_report(self, student_id: str, report: StudentReport) -> Student:
         """Store a student's results, and the wallet and token names with valid proofs."""
         student = self.enroll_student(student_id, report.name)
         for wallet in report.wallets:

@@ -29,7 +29,7 @@ from grail.storage.private_files import private_folder, write_private
 from grail.types import Txid
 from grail_enclave.system.sockets import address
 from grail_host.founding import first_roster, next_roster
-from grail_host.founding.progress import Blocker, call_enclave
+from grail_host.founding.progress import FoundingBlocker, call_enclave
 from grail_host.runtime.enclave_client import EnclaveClient, SocketClient
 from grail_operator import consent, wallet
 from grail_operator.board import Board
@@ -54,7 +54,7 @@ async def connect_own_enclave(folder: OperatorFolder) -> AsyncIterator[EnclaveCl
 
 
 @dataclass(frozen=True)
-class RosterChange:
+class ProposedChange:
     """What a proposal is to change.
 
     - `accept`: the first digits of newcomers' builds that the roster does not accept yet
@@ -140,7 +140,7 @@ async def _fetch_newcomer_notice(card: Card, charter: Charter) -> Notice:
     return host_notices[0]
 
 
-def _compute_next_builds(last: RosterState, change: RosterChange) -> set[Image]:
+def _compute_next_builds(last: RosterState, change: ProposedChange) -> set[Image]:
     newcomer_builds = {card.build for card in change.add}
     builds = {*last.images, *change.add_builds}
     consent.check_builds(newcomer_builds, builds, change.accept, change.add)
@@ -174,7 +174,7 @@ def check_keys_never_seated(status: Status, joining: Sequence[Seat]) -> None:
             )
 
 
-async def create_proposal(folder: OperatorFolder, change: RosterChange) -> ProposalShown:
+async def create_proposal(folder: OperatorFolder, change: ProposedChange) -> ProposalShown:
     """Make a proposal, to which nobody has agreed yet. Raises `GrailError`."""
     async with connect_own_enclave(folder) as enclave:
         last, status = await _fetch_current_roster(enclave), await enclave.status()
@@ -272,7 +272,7 @@ async def set_leave_request(folder: OperatorFolder, *, leaving: bool) -> None:
         (folder / "leaving").unlink(missing_ok=True)
 
 
-def _make_not_ready_error(blocker: Blocker | None) -> Unavailable:
+def _make_not_ready_error(blocker: FoundingBlocker | None) -> Unavailable:
     hint = blocker.hint if blocker else ""
     return Unavailable(f"nothing was published: {blocker}", hint=hint or "grail operator status")
 

@@ -316,7 +316,7 @@ def propose(
     from grail_operator.initialization import read_image_pcrs
 
     images = [read_image_pcrs(path) for path in add_build or ()]
-    change = changes.RosterChange(
+    change = changes.ProposedChange(
         _read_cards(add), remove or (), quorum, builds or (), images, drop_build or ()
     )
     summary = _run_coroutine(changes.create_proposal(_open_operator_folder(home), change))

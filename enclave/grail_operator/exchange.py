@@ -46,7 +46,7 @@ from grail_host.runtime.enclave_client import EnclaveClient, choose_log_level
 from grail_host.runtime.peers import Peers
 from grail_host.runtime.periodic import run_periodically
 from grail_operator.board import Board
-from grail_operator.folder import OperatorFolder, Report, Trouble
+from grail_operator.folder import HostErrorReport, OperatorFolder, Trouble
 
 MIN_PAUSE: Final = 0.05
 STEP_PAUSE: Final = 0.5
@@ -85,7 +85,7 @@ class NoticeExchange:
         self._saved_state = self.board.state
         self._peers = self.board.list_peers()
         self.peers = CardPeers(self._key, self.board.charter.policy.network.id, lambda: self._peers)
-        self._report = self._saved_report = Report()
+        self._report = self._saved_report = HostErrorReport()
         self._board_changed = asyncio.Event()
         self._contacts: dict[Card, tuple[asyncio.Task[None], asyncio.Event]] = {}
         self._proposal_mtime: int | None = None
@@ -182,7 +182,7 @@ class NoticeExchange:
             log.exception("notices")
         proposal = self.board.proposal
         is_called = time.monotonic() - self._last_called_at < CALLED_SECONDS
-        self._report = Report(
+        self._report = HostErrorReport(
             error, self._report.others, proposal.digest.hex() if proposal else "", is_called
         )
         if self._report != self._saved_report:

@@ -72,7 +72,7 @@ class Trouble(msgspec.Struct, frozen=True):
     stuck: bool = False
 
 
-class Report(msgspec.Struct, frozen=True):
+class HostErrorReport(msgspec.Struct, frozen=True):
     """The running host's errors: in its own steps, and with other hosts, by operator's name.
 
     `proposal` is the digest in hex of the proposal that the host has last worked on. `is_called`
@@ -168,9 +168,9 @@ class OperatorFolder:
         """Store a value as JSON. Raises `Unavailable`."""
         write_private(self / name, msgspec.json.format(msgspec.json.encode(value)) + b"\n")
 
-    def read_report(self) -> Report:
+    def read_report(self) -> HostErrorReport:
         """Return the running host's report."""
-        return _read_json(self / "report.json", Report) or Report()
+        return _read_json(self / "report.json", HostErrorReport) or HostErrorReport()
 
     def read_host_settings(self) -> Settings:
         """Return the settings of the host's last start."""

@@ -16,11 +16,11 @@ from grail.protocol.roster.shown import RosterShown, Sight
 from grail.storage.private_files import read_private
 from grail.types import OutPoint, XOnlyKey
 from grail_host.founding import first_roster, handover, next_roster
-from grail_host.founding.progress import Blocker, call_enclave
+from grail_host.founding.progress import FoundingBlocker, call_enclave
 from grail_operator import wallet
 from grail_operator.board import Board
 from grail_operator.changes import connect_own_enclave
-from grail_operator.folder import OperatorFolder, Report
+from grail_operator.folder import HostErrorReport, OperatorFolder
 from grail_operator.readiness import Readiness, probe_members
 
 INVITE_URLS: Final = 4
@@ -34,7 +34,7 @@ MAX_NAMED_MEMBERS: Final = 3
 
 
 @dataclass(frozen=True)
-class Stage:
+class OperatorStage:
     """An operator's stage. `name` is for programs; `waits` says that others must act next."""
 
     name: str
@@ -53,7 +53,7 @@ class StatusFacts:
     """
 
     board: Board
-    report: Report
+    report: HostErrorReport
     enclave: Status
     roster_view: RosterShown
     has_share: bool = False
@@ -73,19 +73,21 @@ class StatusFacts:
         return self.readiness.describe_problem(key) if self.readiness and is_member else ""
 
 
-def _make_blocked_stage(name: str, blocker: Blocker) -> Stage:
-    return Stage(
+def _make_blocked_stage(name: str, blocker: FoundingBlocker) -> OperatorStage:
+    return OperatorStage(
         "stuck" if blocker.is_stuck else name, str(blocker), blocker.hint, not blocker.is_stuck
     )
 
 
-def _make_agreed_stage(facts: StatusFacts, summary: str, document: str) -> Stage:
+def _make_agreed_stage(facts: StatusFacts, summary: str, document: str) -> OperatorStage:
     if facts.is_publisher:
-        return Stage("agreed", f"{summary}: it is your turn", "grail operator publish", waits=False)
-    return Stage("agreed", f"{summary}, and the {document}'s maker publishes it")
+        return OperatorStage(
+            "agreed", f"{summary}: it is your turn", "grail operator publish", waits=False
+        )
+    return OperatorStage("agreed", f"{summary}, and the {document}'s maker publishes it")
 
 
-def determine_stage(facts: StatusFacts) -> Stage:
+def determine_stage(facts: StatusFacts) -> OperatorStage:
     """Return where a running operator stands. Raises `StatementInvalid`."""
     stage = _determine_base_stage(facts)
     alarm = facts.enclave.alarm
@@ -98,22 +100,22 @@ def determine_stage(facts: StatusFacts) -> Stage:
     text = f"a quorum signed the incorrect transaction {alarm}"
     hint = "the enclave signs only roster changes"
     if facts.board.pending_proposal is None:
-        return Stage("alarm", text, hint, waits=False)
-    return Stage("alarm", f"{text}; {stage.text}", stage.hint or hint, stage.waits)
+        return OperatorStage("alarm", text, hint, waits=False)
+    return OperatorStage("alarm", f"{text}; {stage.text}", stage.hint or hint, stage.waits)
 
 
-def _diagnose_spent_charter_coin(board: Board) -> Stage | None:
+def _diagnose_spent_charter_coin(board: Board) -> OperatorStage | None:
     """Return a founder's stage if the charter's coin is spent, but seemingly not by its deploy."""
     if not board.is_founding or any(statement.founded for statement in board.statements):
         return None
     text = "the charter's coin is spent, but no founder here has accepted a first roster"
     hint = "ask the charter's maker for a new one, and run that with --afresh"
     if len(board.statements) == len(board.charter.cards):
-        return Stage("stuck", text, hint, waits=False)
-    return Stage("reading", text, f"if this lasts, {hint}")
+        return OperatorStage("stuck", text, hint, waits=False)
+    return OperatorStage("reading", text, f"if this lasts, {hint}")
 
 
-def _determine_base_stage(facts: StatusFacts) -> Stage:
+def _determine_base_stage(facts: StatusFacts) -> OperatorStage:
     board = facts.board
     enclave = facts.enclave
     error = facts.report.own
@@ -122,17 +124,17 @@ def _determine_base_stage(facts: StatusFacts) -> Stage:
         return spent_stage
     if facts.depth is not None and facts.depth < k:
         tx_name = "deploy" if board.state.epoch is None else "next roster"
-        return Stage("published", f"the {tx_name} has {facts.depth} of {k} confirmations")
+        return OperatorStage("published", f"the {tx_name} has {facts.depth} of {k} confirmations")
     if facts.depth is not None or enclave.epoch != board.state.epoch:
         hint = "if this lasts, the host's log says why the enclave refuses a roster"
-        return Stage("reading", "the enclave reads the rosters from the chain", hint)
+        return OperatorStage("reading", "the enclave reads the rosters from the chain", hint)
     own_notice = board.state.own
     proposal = board.pending_proposal
     is_seen = proposal is None or facts.report.proposal == proposal.digest.hex()
     if own_notice is None or own_notice.enclave != enclave.key or not is_seen:
-        return Stage("starting", "the host has not taken its next step yet")
+        return OperatorStage("starting", "the host has not taken its next step yet")
     if error is not None and error.stuck:
-        return Stage("stuck", error.text, error.hint, waits=False)
+        return OperatorStage("stuck", error.text, error.hint, waits=False)
     if enclave.epoch is None:
         owners = [card.name for card in board.charter.cards]
         if blocker := first_roster.find_founding_blocker(
@@ -154,10 +156,10 @@ def _determine_base_stage(facts: StatusFacts) -> Stage:
     return _make_agreed_stage(facts, "a quorum has agreed to the next roster", "proposal")
 
 
-def _determine_member_stage(facts: StatusFacts) -> Stage:
+def _determine_member_stage(facts: StatusFacts) -> OperatorStage:
     enclave = facts.enclave
     if not (facts.has_share and enclave.seats[-1].begun):
-        return Stage("handover", "the enclave waits for its share of the group key")
+        return OperatorStage("handover", "the enclave waits for its share of the group key")
     if own_problem := _diagnose_own_host(facts):
         return own_problem
     alive_keys = {sight.key for sight in facts.roster_view.sights if facts.is_alive(sight)}
@@ -173,7 +175,7 @@ def _determine_member_stage(facts: StatusFacts) -> Stage:
     quorum = enclave.quorum
     counts = f"{ready_count} of {len(enclave.keys)} members are ready, and {quorum} must sign"
     if ready_count >= quorum:
-        return Stage(
+        return OperatorStage(
             "signing", f"the enclave signs in epoch {enclave.epoch}: {counts}", waits=False
         )
     if _is_heartbeat_ignored(facts):
@@ -182,34 +184,38 @@ def _determine_member_stage(facts: StatusFacts) -> Stage:
             "if its store is an older copy from a backup, stop and start the operator once for "
             "each start since then. Or all other members stop at the same time, and start again"
         )
-        return Stage("unheard", text, hint)
+        return OperatorStage("unheard", text, hint)
     names = {notice.enclave: notice.card.name for notice in facts.board.notices}
     causes = sorted(f"{names.get(key, key)}: {reason}" for key, reason in problems.items())
     hint = (
         "ask them to run `grail operator status`. If one has a new URL, get his new card, and "
         "start again with it: grail operator run CARD..."
     )
-    return Stage("alone", "; ".join([f"no quorum: {counts}", *causes[:MAX_NAMED_MEMBERS]]), hint)
+    return OperatorStage(
+        "alone", "; ".join([f"no quorum: {counts}", *causes[:MAX_NAMED_MEMBERS]]), hint
+    )
 
 
-def _diagnose_own_host(facts: StatusFacts) -> Stage | None:
+def _diagnose_own_host(facts: StatusFacts) -> OperatorStage | None:
     """Return the stage of a member whose own host or node keeps users from the enclave."""
     readiness = facts.readiness
     key = facts.enclave.key
     if readiness is None or key not in readiness.probes:
         return None
     if error := readiness.probes[key].error:
-        return Stage("unreachable", f"the host cannot serve users: {error}", "read the host's log")
+        return OperatorStage(
+            "unreachable", f"the host cannot serve users: {error}", "read the host's log"
+        )
     if readiness.count_blocks_behind(key):
         hint = "if this lasts, connect the node to the other operators' nodes (-addnode)"
-        return Stage("behind", f"{readiness.describe_problem(key)} the other members", hint)
+        return OperatorStage("behind", f"{readiness.describe_problem(key)} the other members", hint)
     if readiness.public_url_error:
         text = (
             f"{facts.board.card.url} does not answer, and no member has called: "
             f"{readiness.public_url_error}"
         )
         hint = "check the name, the router and the firewall. For another URL: grail operator init"
-        return Stage("unreachable", text, hint)
+        return OperatorStage("unreachable", text, hint)
     return None
 
 
@@ -225,10 +231,10 @@ def _is_heartbeat_ignored(facts: StatusFacts) -> bool:
     )
 
 
-def _determine_nonmember_stage(facts: StatusFacts) -> Stage:
+def _determine_nonmember_stage(facts: StatusFacts) -> OperatorStage:
     if not any(seat.index is not None for seat in facts.enclave.seats):
         hint = "give a member your card. He proposes, and you agree first"
-        return Stage("outside", "the enclave has no seat", hint, waits=False)
+        return OperatorStage("outside", "the enclave has no seat", hint, waits=False)
     board = facts.board
     enclave = facts.enclave
     late_keys = handover.find_late_members(
@@ -240,9 +246,9 @@ def _determine_nonmember_stage(facts: StatusFacts) -> Stage:
             f"the enclave has left the roster, but {handover.HANDOVER_PENDING_MESSAGE}: "
             f"{', '.join(names)}"
         )
-        return Stage("leaving", text, "keep it running")
+        return OperatorStage("leaving", text, "keep it running")
     text = "the enclave has left the roster, and the members need nothing more from it"
-    return Stage("left", text, "you can stop it", waits=False)
+    return OperatorStage("left", text, "you can stop it", waits=False)
 
 
 @dataclass(frozen=True, repr=False)
@@ -250,7 +256,7 @@ class OperatorStatus(Renderable):
     """An operator's stage. `operators` has each one's name, URL and state."""
 
     name: str
-    stage: Stage
+    stage: OperatorStage
     operators: Sequence[tuple[str, str, str]] = ()
     charter: str = ""
     invite: str = ""
@@ -380,12 +386,12 @@ async def fetch_operator_status(folder: OperatorFolder) -> OperatorStatus:
     name = folder.read_card().name
     if folder.read_charter() is None:
         hint = "grail operator run CHARTER CARD..., or grail operator run INVITE"
-        stage = Stage("new", "he has no network yet", hint, waits=False)
-        stage = Stage("starting", "he checks the network") if folder.is_locked() else stage
+        stage = OperatorStage("new", "he has no network yet", hint, waits=False)
+        stage = OperatorStage("starting", "he checks the network") if folder.is_locked() else stage
         return OperatorStatus(name, stage, address=wallet.find_address(folder))
     board = Board.load(folder)
     account = wallet.load_or_create_account(folder, board.charter.policy.network.chain)
-    stage = Stage("stopped", "he is not running", "grail operator run", waits=False)
+    stage = OperatorStage("stopped", "he is not running", "grail operator run", waits=False)
     base_status = OperatorStatus(
         name, stage, charter=board.charter.fingerprint, address=account.address
     )
@@ -395,12 +401,12 @@ async def fetch_operator_status(folder: OperatorFolder) -> OperatorStatus:
         facts = await _fetch_enclave_facts(folder, board)
     except GrailError as exc:
         hint = "if this lasts, read the host's log. On a standby machine, this is normal"
-        return replace(base_status, stage=Stage("starting", str(exc), hint))
+        return replace(base_status, stage=OperatorStage("starting", str(exc), hint))
     try:
         facts = await _add_chain_facts(facts, folder, account.script)
     except GrailError as exc:
         hint = "start the node, or name another one with `grail operator init`"
-        stage = Stage("no-node", f"his Bitcoin node does not answer: {exc}", hint)
+        stage = OperatorStage("no-node", f"his Bitcoin node does not answer: {exc}", hint)
         return replace(
             base_status,
             stage=stage,
@@ -412,7 +418,7 @@ async def fetch_operator_status(folder: OperatorFolder) -> OperatorStatus:
             facts = replace(facts, readiness=await probe_members(folder, board, facts.enclave))
         stage = determine_stage(facts)
     except GrailError as exc:
-        stage = Stage("stuck", str(exc), exc.hint, waits=False)
+        stage = OperatorStage("stuck", str(exc), exc.hint, waits=False)
     return replace(
         base_status,
         stage=stage,

@@ -19,7 +19,13 @@ from grail.wallet.account import Account
 from grail.wallet.class_names import ClassNames, hash_wallet_claim
 from grail.wallet.names import Labels
 from grail.wallet.payee import script_of
-from grail_devnet.class_register import MAX_NAMES, ClassRegister, Report, TokenClaim, WalletClaim
+from grail_devnet.class_register import (
+    MAX_NAMES,
+    ClassRegister,
+    StudentReport,
+    TokenClaim,
+    WalletClaim,
+)
 
 ZKBTC = App("t", bytes(32), bytes(32))
 ANN, BEN = (Account.generate("alice", REGTEST) for _ in range(2))
@@ -28,8 +34,8 @@ ANN, BEN = (Account.generate("alice", REGTEST) for _ in range(2))
 @pytest.fixture
 def register():
     found = ClassRegister(MemoryStore(), ZKBTC)
-    found.record_report("a", Report("ann", [claim("a", ANN)]))
-    found.record_report("b", Report("ben", [claim("b", BEN)]))
+    found.record_report("a", StudentReport("ann", [claim("a", ANN)]))
+    found.record_report("b", StudentReport("ben", [claim("b", BEN)]))
     return found
 
 
@@ -84,15 +90,15 @@ def test_a_student_cannot_name_anothers_wallet_or_token(register):
     malformed = [TokenClaim("TOK", "t/", b"", 0), issued(BEN, "TOK@ann")[1]]
     wallets = [claim("a", ANN), claim("b", BEN, "x@ann"), WalletClaim("x", b"", b"")]
     register.record_report(
-        "b", Report(None, wallets, [hers, own_parent, no_such_output, *malformed])
+        "b", StudentReport(None, wallets, [hers, own_parent, no_such_output, *malformed])
     )
     assert names(register) == before
 
 
 def test_equal_names_of_two_students_and_a_local_one_stay_apart(register):
     (hers, first), (his, second) = issued(ANN), issued(BEN)
-    register.record_report("a", Report(tokens=[first]))
-    register.record_report("b", Report(tokens=[second]))
+    register.record_report("a", StudentReport(tokens=[first]))
+    register.record_report("b", StudentReport(tokens=[second]))
     store = MemoryStore()
     store.write(class_names.FILE, register.save())
     labels = Labels(store, ZKBTC)
@@ -117,11 +123,11 @@ def test_a_teachers_machine_cannot_give_a_local_name(name):
 
 
 def test_a_solved_exercise_stays_solved_and_a_student_has_limited_room(register):
-    register.record_report("a", Report(results={"1a fee": Progress(True, 2)}))
-    register.record_report("a", Report(results={"1a fee": Progress(False, 5)}))
+    register.record_report("a", StudentReport(results={"1a fee": Progress(True, 2)}))
+    register.record_report("a", StudentReport(results={"1a fee": Progress(False, 5)}))
     assert register.students["a"].results == {"1a fee": Progress(True, 2)}
     register.record_report(
-        "a", Report(tokens=[issued(ANN, f"T{n}")[1] for n in range(MAX_NAMES + 1)])
+        "a", StudentReport(tokens=[issued(ANN, f"T{n}")[1] for n in range(MAX_NAMES + 1)])
     )
     assert len(names(register).tokens) == MAX_NAMES
 
@@ -130,5 +136,5 @@ def test_a_solved_exercise_stays_solved_and_a_student_has_limited_room(register)
 def test_a_token_with_an_unprintable_tag_gets_no_name_and_spoils_no_other(register, tag):
     token, good = issued(ANN)
     bad = msgspec.structs.replace(good, name="BAD", token=tag + good.token[1:])
-    register.record_report("a", Report(tokens=[bad, good]))
+    register.record_report("a", StudentReport(tokens=[bad, good]))
     assert names(register).tokens == {"TOK@ann": token}

@@ -21,7 +21,7 @@ from grail_host.runtime.certificate import generate_tls_identity
 from grail_operator import changes, emulated, initialization, runner, store_reset, wallet
 from grail_operator.board import Board, Known
 from grail_operator.chartering import CharterShown
-from grail_operator.folder import Report, Trouble
+from grail_operator.folder import HostErrorReport, Trouble
 from grail_operator.status import StatusFacts, determine_stage
 
 OLD, NEW = ("ann", "bob", "cat"), ("bob", "cat", "eve")
@@ -143,7 +143,9 @@ def facts_of(board, depth=None, alive=OLD, trouble=None, alarm=None):
     )
     sights = tuple(Sight(key, 0, 0) for key in keys(alive))
     shown = RosterShown(0, None, bytes(32), (), sights)
-    report = Report(trouble, proposal=board.proposal.digest.hex() if board.proposal else "")
+    report = HostErrorReport(
+        trouble, proposal=board.proposal.digest.hex() if board.proposal else ""
+    )
     return StatusFacts(board, report, status, shown, has_share=True, depth=depth)
 
 

@@ -16,7 +16,7 @@ from grail.quorum.transport import Host, HttpTransport
 from grail_host.runtime.certificate import generate_tls_identity
 from grail_operator import status
 from grail_operator.board import Board, Known
-from grail_operator.folder import OperatorFolder, Report
+from grail_operator.folder import HostErrorReport, OperatorFolder
 from grail_operator.readiness import Probe, Readiness, probe_host
 from grail_operator.status import StatusFacts, determine_stage
 
@@ -43,7 +43,7 @@ def facts_of(board, outside="", sights=None, **probes):
     found = {key.public: probes.get(name, Probe(100)) for name, key in KEYS.items()}
     shown = RosterShown(3, None, bytes(32), (), seen)
     return StatusFacts(
-        board, Report(), enclave, shown, True, readiness=Readiness(found, 1, outside)
+        board, HostErrorReport(), enclave, shown, True, readiness=Readiness(found, 1, outside)
     )
 
 

@@ -38,7 +38,7 @@ NUMBERED_KEY_NAME: Final = re.compile(r"(operator-\d+)-(\d+)")
 """Pattern of the names of an operator's keys after its first, such as `operator-01-2`."""
 
 
-class Complaint(Exception):
+class KmsError(Exception):
     """A KMS error response. `kind` is AWS's name for the error."""
 
     def __init__(self, kind: str, message: str) -> None:
@@ -141,17 +141,17 @@ class KmsKey:
 
     @classmethod
     def load(cls, folder: Path, name_or_arn: str) -> Self:
-        """Return the key with this name or ARN. Raises `Complaint` if there is none."""
+        """Return the key with this name or ARN. Raises `KmsError` if there is none."""
         name = name_or_arn.rpartition("/")[2]
         with suppress(OSError, ValueError, TypeError):
             if KEY_NAME.fullmatch(name):
                 key = cls(**json.loads((folder / f"{name}.key").read_bytes()))
                 if name_or_arn in (key.id, key.arn):
                     return key
-        raise Complaint("NotFoundException", f"Key {name_or_arn[:200]!r} does not exist")
+        raise KmsError("NotFoundException", f"Key {name_or_arn[:200]!r} does not exist")
 
     def handle_call(self, action: str, fields: Mapping[str, Any], root: Root) -> dict[str, Any]:
-        """Return the answer to a call whose signature has been verified. Raises `Complaint`."""
+        """Return the answer to a call whose signature has been verified. Raises `KmsError`."""
         handlers: dict[str, Callable[[Mapping[str, Any], RSAPublicKey | None], dict[str, Any]]] = {
             "DescribeKey": self._describe_key,
             "GetKeyPolicy": lambda *_: {"Policy": self.policy, "PolicyName": "default"},
@@ -160,10 +160,10 @@ class KmsKey:
             "Decrypt": self._decrypt_data_key,
         }
         if action not in handlers:
-            raise Complaint("UnknownOperationException", f"no {action[:60]} here")
+            raise KmsError("UnknownOperationException", f"no {action[:60]} here")
         pcrs, recipient = _verify_recipient(fields.get("Recipient"), root)
         if not is_action_allowed(self.policy, f"kms:{action}", pcrs):
-            raise Complaint("AccessDeniedException", f"not authorized to perform: kms:{action}")
+            raise KmsError("AccessDeniedException", f"not authorized to perform: kms:{action}")
         return handlers[action](fields, recipient)
 
     def _describe_key(
@@ -186,7 +186,7 @@ class KmsKey:
         self, fields: Mapping[str, Any], recipient_key: RSAPublicKey | None
     ) -> dict[str, Any]:
         if fields.get("KeySpec") != "AES_256":
-            raise Complaint("ValidationException", "KeySpec: only AES_256 is known here")
+            raise KmsError("ValidationException", "KeySpec: only AES_256 is known here")
         data_key = secrets.token_bytes(32)
         nonce = secrets.token_bytes(NONCE_BYTES)
         ciphertext = AESGCM(bytes.fromhex(self.material)).encrypt(
@@ -207,7 +207,7 @@ class KmsKey:
                 blob[:NONCE_BYTES], blob[NONCE_BYTES:], _encode_encryption_context(fields)
             )
         except (KeyError, TypeError, ValueError, InvalidTag) as exc:
-            raise Complaint("InvalidCiphertextException", "") from exc
+            raise KmsError("InvalidCiphertextException", "") from exc
         return {
             **self._build_key_response(data_key, recipient_key),
             "EncryptionAlgorithm": "SYMMETRIC_DEFAULT",
@@ -253,10 +253,10 @@ def _verify_recipient(recipient: Any, root: Root) -> tuple[dict[str, str], RSAPu
         document = attested(base64.b64decode(recipient["AttestationDocument"], validate=True), root)
         key = load_der_public_key(document.public_key or b"")
     except (KeyError, TypeError, ValueError, AttestationInvalid, InvalidInput) as exc:
-        raise Complaint("ValidationException", f"Recipient: {exc}") from exc
+        raise KmsError("ValidationException", f"Recipient: {exc}") from exc
     algorithm = recipient.get("KeyEncryptionAlgorithm")
     if not isinstance(key, RSAPublicKey) or algorithm != "RSAES_OAEP_SHA_256":
-        raise Complaint(
+        raise KmsError(
             "ValidationException", "Recipient: expected an RSA key and RSAES_OAEP_SHA_256"
         )
     pcrs = {
@@ -272,7 +272,7 @@ def _encode_encryption_context(fields: Mapping[str, Any]) -> bytes:
     """
     context = json.dumps(fields.get("EncryptionContext") or {}, sort_keys=True).encode()
     if len(context) > MAX_CONTEXT:
-        raise Complaint("ValidationException", "EncryptionContext: too long")
+        raise KmsError("ValidationException", "EncryptionContext: too long")
     return context
 
 

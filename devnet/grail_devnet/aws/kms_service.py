@@ -23,7 +23,7 @@ from typing import Any, Final
 
 from grail.protocol.attestation.root import Root
 from grail.storage.private_files import private_folder, write_private
-from grail_devnet.aws.kms_keys import REGION, Complaint, KmsKey
+from grail_devnet.aws.kms_keys import REGION, KmsError, KmsKey
 from grail_devnet.aws.nsm_authority import Authority, Holder, issue_server
 from grail_devnet.aws.nsm_module import now
 from grail_enclave.kms.aws_signature import authorization
@@ -138,7 +138,7 @@ class _Handler(BaseHTTPRequestHandler):
         """Answer a call."""
         try:
             status, body = HTTPStatus.OK, self._handle_call()
-        except Complaint as exc:
+        except KmsError as exc:
             status = HTTPStatus.BAD_REQUEST
             body = {"__type": exc.kind, "message": str(exc)}
         raw = json.dumps(body).encode()
@@ -152,31 +152,31 @@ class _Handler(BaseHTTPRequestHandler):
         size = self.headers.get("Content-Length", "")
         if not size.isdecimal() or int(size) > MAX_REQUEST_BYTES:
             self.close_connection = True
-            raise Complaint("ValidationException", f"a call has at most {MAX_REQUEST_BYTES} bytes")
+            raise KmsError("ValidationException", f"a call has at most {MAX_REQUEST_BYTES} bytes")
         raw = self.rfile.read(int(size))
         try:
             fields = dict(json.loads(raw))
             key = self.server.load_key(str(fields["KeyId"]))
         except (ValueError, KeyError, TypeError, RecursionError) as exc:
-            raise Complaint("ValidationException", "an object with a KeyId is expected") from exc
+            raise KmsError("ValidationException", "an object with a KeyId is expected") from exc
         self._check_signature(key, raw)
         action = self.headers.get("X-Amz-Target", "").removeprefix("TrentService.")
         return key.handle_call(action, fields, self.server.root)
 
     def _check_signature(self, key: KmsKey, body: bytes) -> None:
-        """Raise `Complaint` unless the key's own account has signed the call."""
+        """Raise `KmsError` unless the key's own account has signed the call."""
         auth_header = self.headers.get("Authorization", "")
         match = AUTHORIZATION_PATTERN.fullmatch(auth_header)
         if match is None or match[1] != key.identity:
-            raise Complaint("AccessDeniedException", "the key is another account's")
+            raise KmsError("AccessDeniedException", "the key is another account's")
         headers = {name: self.headers.get(name, "") for name in match[2].split(";")}
         try:
             datetime.strptime(headers.get("x-amz-date", ""), "%Y%m%dT%H%M%SZ")  # noqa: DTZ007
         except ValueError as exc:
-            raise Complaint("IncompleteSignatureException", "x-amz-date is not signed") from exc
+            raise KmsError("IncompleteSignatureException", "x-amz-date is not signed") from exc
         expected = authorization(key.identity, key.secret, REGION, headers, body)
         if not hmac.compare_digest(expected.encode(), auth_header.encode()):
-            raise Complaint("InvalidSignatureException", "the signature is not this account's")
+            raise KmsError("InvalidSignatureException", "the signature is not this account's")
 
     def log_message(self, format: str, *args: Any) -> None:  # noqa: A002 -- the library's name
         """Log no calls."""

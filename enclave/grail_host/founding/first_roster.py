@@ -38,7 +38,7 @@ from grail.protocol.roster.state import RosterState
 from grail.types import XOnlyKey
 from grail.wire import read
 from grail_host.founding.progress import (
-    Blocker,
+    FoundingBlocker,
     StartAfresh,
     StatementInvalid,
     call_enclave,
@@ -135,7 +135,7 @@ class _Founders:
             if (s.keys, s.attempt) != current_attempt or not getattr(s, stage)
         ]
 
-    def find_stuck_founders(self) -> Blocker | None:
+    def find_stuck_founders(self) -> FoundingBlocker | None:
         """Return the founders whose enclaves cannot follow into the newest attempt, or None."""
         owners = list_owners(
             statement
@@ -147,7 +147,7 @@ class _Founders:
             or (statement.restarted and statement.keys != self.keys)
         )
         reason = "a founder has a new key or has begun again, and these enclaves cannot follow"
-        return Blocker(reason, owners, START_AFRESH_HINT, is_stuck=True) if owners else None
+        return FoundingBlocker(reason, owners, START_AFRESH_HINT, is_stuck=True) if owners else None
 
     def reject_invalid_statements(
         self, is_invalid: Callable[[Statement], bool], message: str
@@ -196,7 +196,7 @@ def _is_valid_signature(key: XOnlyKey, digest: bytes, signature: bytes) -> bool:
 
 def find_founding_blocker(
     configuration: Configuration, statements: Collection[Statement], owners: Collection[str] = ()
-) -> Blocker | None:
+) -> FoundingBlocker | None:
     """Return what the founding waits for, or None if all have accepted the first roster.
 
     `statements` are the founders' newest ones, and `owners` are all founders. The result has no
@@ -205,7 +205,7 @@ def find_founding_blocker(
     founders = _Founders.from_statements(configuration, statements)
     if founders is None:
         silent_owners = tuple(sorted(set(owners) - set(list_owners(statements))))
-        return Blocker(
+        return FoundingBlocker(
             "enclaves' keys are missing", silent_owners, "each of them starts its operator"
         )
     seats = [statement.seat for statement in statements]
@@ -214,7 +214,7 @@ def find_founding_blocker(
     if not founders.list_pending_at_stage("founded"):
         return None
     stage = next(stage for stage in STAGES if founders.list_pending_at_stage(stage))
-    return Blocker(STAGES[stage], list_owners(founders.list_pending_at_stage(stage)))
+    return FoundingBlocker(STAGES[stage], list_owners(founders.list_pending_at_stage(stage)))
 
 
 def build_accepted_roster(

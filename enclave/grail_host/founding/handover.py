@@ -12,7 +12,7 @@ from dataclasses import replace
 from grail.protocol.founding.statement import Statement
 from grail.protocol.roster.state import RosterState
 from grail.types import XOnlyKey
-from grail_host.founding.progress import Blocker, reset_if_key_changed
+from grail_host.founding.progress import FoundingBlocker, reset_if_key_changed
 from grail_host.group.keystore_copier import EntryCopier
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
@@ -51,12 +51,14 @@ def find_late_members(
     return late_keys if epoch and len(keys) - len(late_keys) < quorum else set()
 
 
-def find_handover_blocker(newest: RosterState, statements: Collection[Statement]) -> Blocker | None:
+def find_handover_blocker(
+    newest: RosterState, statements: Collection[Statement]
+) -> FoundingBlocker | None:
     """Like `find_late_members()`, but name the members' owners."""
     keys = find_late_members(newest.epoch, newest.keys, newest.quorum, statements)
     owners = tuple(sorted({seat.owner for seat in newest.seats if seat.key in keys}))
     return (
-        Blocker(HANDOVER_PENDING_MESSAGE, owners, "keep the operators that left running")
+        FoundingBlocker(HANDOVER_PENDING_MESSAGE, owners, "keep the operators that left running")
         if owners
         else None
     )

@@ -23,7 +23,7 @@ from grail.protocol.rounds.messages import MAX_OPERATORS
 from grail.types import XOnlyKey
 from grail.wire import read
 from grail_host.founding.progress import (
-    Blocker,
+    FoundingBlocker,
     StatementInvalid,
     call_enclave,
     fetch_link_status,
@@ -134,7 +134,7 @@ def check_seat_owner(proposed: RosterState, own: Seat) -> None:
 
 def find_proposal_blocker(
     last: RosterState, proposed: RosterState, statements: Collection[Statement]
-) -> Blocker | None:
+) -> FoundingBlocker | None:
     """Return who has yet to agree, or None if the proposed roster can be published."""
     by_key = {statement.seat.key: statement for statement in statements}
     agreed_keys = {key for key, statement in by_key.items() if statement.agreed == proposed.digest}
@@ -148,9 +148,11 @@ def find_proposal_blocker(
         list_owners(outsiders)
     ):
         reason = "these newcomers have a new key since the proposal"
-        return Blocker(reason, tuple(sorted(rekeyed_owners)), "make a new proposal", is_stuck=True)
+        return FoundingBlocker(
+            reason, tuple(sorted(rekeyed_owners)), "make a new proposal", is_stuck=True
+        )
     if silent_owners := {seat.owner for seat in new_seats if seat.key not in agreed_keys}:
-        return Blocker(
+        return FoundingBlocker(
             "newcomers have not agreed", tuple(sorted(silent_owners)), "they agree first"
         )
     new_keys = {seat.key for seat in new_seats}
@@ -164,7 +166,7 @@ def find_proposal_blocker(
     if restarted_owners := list_owners(
         by_key[seat.key] for seat in new_seats if by_key[seat.key].restarted
     ):
-        return Blocker(
+        return FoundingBlocker(
             "these newcomers have restarted, and too few members are linked with them",
             restarted_owners,
             "members that had agreed before the restart link again within a minute. If too few do, "
@@ -177,7 +179,7 @@ def find_proposal_blocker(
         return link_blocker
     late_owners = {seat.owner for seat in last.seats if by_key.get(seat.key) not in supporters}
     reason = f"{len(supporters)} members have agreed, and {last.quorum} must; not yet"
-    return Blocker(reason, tuple(sorted(late_owners)))
+    return FoundingBlocker(reason, tuple(sorted(late_owners)))
 
 
 async def agree_to_roster(

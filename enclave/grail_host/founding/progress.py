@@ -16,7 +16,7 @@ from grail_host.runtime.enclave_client import EnclaveClient
 
 
 @dataclass(frozen=True, slots=True)
-class Blocker:
+class FoundingBlocker:
     """Why the next step must wait (`reason`), and the owners for whom it waits.
 
     `is_stuck` says that waiting will not help. `hint` then says what to do.
@@ -61,7 +61,9 @@ def reset_if_key_changed(statement: Statement, key: XOnlyKey) -> Statement:
     )
 
 
-def find_missing_links(statements: Iterable[Statement], seats: Iterable[Seat]) -> Blocker | None:
+def find_missing_links(
+    statements: Iterable[Statement], seats: Iterable[Seat]
+) -> FoundingBlocker | None:
     """Return the links that these operators lack, or None if they lack none."""
     names = {seat.key: seat.owner for seat in seats}
     pairs = {
@@ -76,7 +78,7 @@ def find_missing_links(statements: Iterable[Statement], seats: Iterable[Seat]) -
     suffix = f"; and {len(pairs) - 3} more" if len(pairs) > 3 else ""
     owners = tuple(sorted({owner for pair in pairs for owner in pair}))
     hint = "check that their hosts reach each other, and that they run an accepted build"
-    return Blocker(f"attested links are missing ({pairs_text}{suffix})", owners, hint)
+    return FoundingBlocker(f"attested links are missing ({pairs_text}{suffix})", owners, hint)
 
 
 async def call_enclave(enclave: EnclaveClient, kind: str, body: Any = None) -> Any:

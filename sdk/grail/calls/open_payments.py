@@ -6,7 +6,7 @@ record of the first payment on that list, or it would pay again. So a record is 
 last: after the call has returned, or after the command has written its output.
 
 Ctrl-C can interrupt the caller's thread between any two steps. So that thread does not close
-records, but only sets a flag in the call's `CallContext`. `settle_ended_calls` closes them later.
+records, but only sets a flag in the call's `PaymentScope`. `settle_ended_calls` closes them later.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ NOTHING_PAID_HINT = "stopped in time: this call has paid nothing, and will pay n
 """The hint for a call that Ctrl-C stopped before it sent anything to operators or to the node."""
 
 
-class CallContext:
+class PaymentScope:
     """Records what a running call has paid, and whether its caller has received the result.
 
     - `acknowledged`: the caller has received the result
@@ -123,15 +123,15 @@ class CallContext:
                     callbacks.pop(0)()
 
 
-_UNSETTLED_CALLS: set[CallContext] = set()
+_UNSETTLED_CALLS: set[PaymentScope] = set()
 """The calls of this process whose registered functions have not run yet."""
 
-_CURRENT_CALL: ContextVar[CallContext | None] = ContextVar("the running call", default=None)
+_CURRENT_CALL: ContextVar[PaymentScope | None] = ContextVar("the running call", default=None)
 
 _CALLBACK_LISTS: ContextVar[tuple[list[Callback], ...]] = ContextVar(
     "the steps of paying calls", default=()
 )
-"""What each paying call of this task has registered. Several calls can share a `CallContext`."""
+"""What each paying call of this task has registered. Several calls can share a `PaymentScope`."""
 
 
 def settle_ended_calls() -> None:
@@ -140,13 +140,13 @@ def settle_ended_calls() -> None:
         context.run_callbacks_if_ended()
 
 
-def _get_running_context() -> CallContext | None:
+def _get_running_context() -> PaymentScope | None:
     context = _CURRENT_CALL.get()
     return None if context is None or context.acknowledged or context.failed else context
 
 
-def get_current_context() -> CallContext | None:
-    """The `CallContext` of the call that runs in this thread, or None."""
+def get_current_context() -> PaymentScope | None:
+    """The `PaymentScope` of the call that runs in this thread, or None."""
     context = _get_running_context()
     return context if context is not None and context.thread == get_ident() else None
 
@@ -159,7 +159,7 @@ def acknowledged_on_return(call: Callable[P, T]) -> Callable[P, T]:
 
     @wraps(call)
     def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
-        context = CallContext()
+        context = PaymentScope()
         outer_context = _get_running_context()
         if get_current_context() is None:
             _CURRENT_CALL.set(context)  # ignored once `acknowledged` or `failed` is set
@@ -190,8 +190,8 @@ def get_paid_txids() -> list[str]:
 
 
 @contextmanager
-def use_context(context: CallContext) -> Iterator[CallContext]:
-    """Use this `CallContext` to record the payments that are made inside the `with` block."""
+def use_context(context: PaymentScope) -> Iterator[PaymentScope]:
+    """Use this `PaymentScope` to record the payments that are made inside the `with` block."""
     reset_token = _CURRENT_CALL.set(context)
     try:
         yield context
@@ -201,20 +201,20 @@ def use_context(context: CallContext) -> Iterator[CallContext]:
 
 
 def detach_context() -> AbstractContextManager[object]:
-    """Give each call in the `with` block its own `CallContext`, even inside a running call."""
-    ended_context = CallContext()
+    """Give each call in the `with` block its own `PaymentScope`, even inside a running call."""
+    ended_context = PaymentScope()
     ended_context.acknowledged = True
     return use_context(ended_context)
 
 
 @contextmanager
-def call_context() -> Iterator[CallContext]:
-    """Use one `CallContext` for all calls in the `with` block, and acknowledge them at its end."""
+def call_context() -> Iterator[PaymentScope]:
+    """Use one `PaymentScope` for all calls in the `with` block, and acknowledge them at its end."""
     outer_context = _get_running_context()
     if outer_context is not None:
         yield outer_context
         return
-    with use_context(CallContext()) as context:
+    with use_context(PaymentScope()) as context:
         try:
             yield context
             context.acknowledged = True

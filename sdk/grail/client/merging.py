@@ -10,7 +10,7 @@ from grail.draft.draft import INPUT_VSIZE, Draft, Payment, Purse, can_fit_in_spe
 from grail.draft.fee_limit import FeeLimit, check_worth
 from grail.errors import InvalidInput
 from grail.payments import coin_selection
-from grail.payments.operation import Coins, Operation, get_idempotency_key, make_intent
+from grail.payments.operation import CoinPolicy, Operation, get_idempotency_key, make_intent
 from grail.payments.receipt import Receipt, Receipts
 from grail.payments.records import Outgoing
 from grail.payments.recovery import resume_call
@@ -75,7 +75,7 @@ class CoinMerger:
         funding = coin_selection.select_funding(
             self.wallet.session,
             self.wallet.account.script,
-            Coins.OLD if self.token is None else Coins.USABLE,
+            CoinPolicy.OLD if self.token is None else CoinPolicy.USABLE,
         )
         funding = self.wallet.session.at_rate(funding, self.fee_rate)
         coins = self._select_coins(funding)
@@ -175,13 +175,13 @@ class CoinMerger:
 
         details = [batch[0].outpoint.serialize(), len(batch)]
         # The first transaction may have spent the wallet's only confirmed sats.
-        token_coin_policy = Coins.UNCONFIRMED if number else Coins.USABLE
+        token_coin_policy = CoinPolicy.UNCONFIRMED if number else CoinPolicy.USABLE
         operation = Operation(
             OPERATION_NAME,
             [str(self.token)] if self.once else details,
             build,
             FeeLimit(self.fee_limit, 0 if self.token else total),
-            coins=Coins.PRESELECTED if self.token is None else token_coin_policy,
+            coins=CoinPolicy.PRESELECTED if self.token is None else token_coin_policy,
         )
         wallet = with_shortlist(self.wallet, fee_coins)
         receipt = await send(

@@ -35,7 +35,7 @@ Columns = dict[str, list[float | None]]
 
 
 @dataclass(frozen=True)
-class Entry:
+class ExchangeSetup:
     """An exchange to compare. `base` is the side of the priced token.
 
     `market` is the first price in the market, and `value` that of the reserves then. `index` is
@@ -61,7 +61,7 @@ class Played(NamedTuple):
 class Backtest:
     """An exchange in a market. Prices and values are in units of the token that is not `base`."""
 
-    def __init__(self, entry: Entry) -> None:
+    def __init__(self, entry: ExchangeSetup) -> None:
         self.venue = venue = Venue(copy_without_history(entry.world), entry.contract, entry.index)
         self.base = entry.base
         self.market_price = entry.market
@@ -265,7 +265,7 @@ def choose_sample_steps(steps: int, count: int) -> list[int]:
 
 
 def run_backtest(  # noqa: PLR0917 -- one caller
-    entry: Entry,
+    entry: ExchangeSetup,
     path: Sequence[float],
     orders: Iterator[list[Order]],
     start_value: float,

@@ -12,7 +12,7 @@ from typing import Any, overload
 
 from grail.calls.user_warnings import warn
 from grail.comparison.backtest import (
-    Entry,
+    ExchangeSetup,
     Played,
     choose_sample_steps,
     normalize_rejection,
@@ -189,7 +189,7 @@ def _generate_price_paths(make_path: Any, runs: int, progress: bool) -> list[Any
 class _Game:
     """All that a worker needs to play a run."""
 
-    entries: Mapping[str, Entry]
+    entries: Mapping[str, ExchangeSetup]
     traders: Traders
     seed: Any
     sampled: Sequence[int]
@@ -260,9 +260,9 @@ def _index_exchanges_by_name(exchanges: Any) -> dict[str, SimulatedApp]:
 
 def _build_exchange_entries(
     apps: Mapping[str, Any], token: Any
-) -> tuple[dict[str, Entry], tuple[str, str]]:
+) -> tuple[dict[str, ExchangeSetup], tuple[str, str]]:
     """An entry for each exchange, and the names of the priced token and of the other one."""
-    entries: dict[str, Entry] = {}
+    entries: dict[str, ExchangeSetup] = {}
     names = None
     market_price = None
     sims = {name: app._simulation for name, app in apps.items()}  # noqa: SLF001 -- an app's public names are its methods
@@ -317,7 +317,7 @@ def _build_exchange_entries(
             )
         base = pool.names.index(names[0])
         value = pool.reserves[base] * market_price + pool.reserves[1 - base]
-        entries[name] = Entry(
+        entries[name] = ExchangeSetup(
             copy_without_history(sim.world), app.contract, base, market_price, value, pool.index
         )
     assert names is not None

@@ -17,7 +17,7 @@ from grail.draft.fee_limit import FeeLimit
 from grail.errors import QuorumNotReached
 from grail.payments import coin_selection, recovery, send, signing
 from grail.payments.coin_locks import CoinLocks
-from grail.payments.operation import Coins, Operation
+from grail.payments.operation import CoinPolicy, Operation
 from grail.payments.outbox import Outbox
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing, OutgoingFolder, Sent
@@ -63,7 +63,7 @@ class Sender:
         patience: float = 0,
     ) -> Receipt:
         """Build and publish a transaction, or finish an earlier, interrupted call."""
-        coins = Coins.from_flags(unconfirmed=unconfirmed, foreign=foreign, preselected=funded)
+        coins = CoinPolicy.from_flags(unconfirmed=unconfirmed, foreign=foreign, preselected=funded)
         operation = Operation(what, details, build, fee_limit, allowed, coins, app)
         return await send.send(self, operation, once=once, patience=patience)
 

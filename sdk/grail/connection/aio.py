@@ -19,7 +19,7 @@ from typing import Any, NoReturn, Self
 
 from grail import browser
 from grail.calls import open_payments
-from grail.calls.open_payments import CallContext
+from grail.calls.open_payments import PaymentScope
 from grail.calls.sync_calls import STOPPING_SECONDS, StaysHere, SyncWrapper
 from grail.calls.user_warnings import copy_context_with_call_site
 from grail.client.together.block import Together
@@ -195,7 +195,7 @@ def _make_coroutine(call: Callable[[], Any], name: str) -> Coroutine[Any, Any, A
 
 async def _run_in_thread(call: Callable[[], Any], context_vars: Context) -> Any:
     """Run a blocking call in a thread. Its payments stay open until this task has the result."""
-    context = CallContext()
+    context = PaymentScope()
     thread_future = Future[Any]()
 
     def run_call() -> None:

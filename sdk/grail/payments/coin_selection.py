@@ -16,7 +16,7 @@ from grail.bitcoin.tx import Tx
 from grail.draft.draft import Purse
 from grail.errors import CoinsTaken, InsufficientFunds, TooManyTokens
 from grail.payments import hints
-from grail.payments.operation import Coins, get_idempotency_key
+from grail.payments.operation import CoinPolicy, get_idempotency_key
 from grail.payments.outbox import KEEPER_OBSERVER, Outbox
 from grail.payments.records import Outgoing
 from grail.payments.send_context import SendContext
@@ -70,7 +70,7 @@ def check_conflicts(tx: Tx, attempts: Iterable[EarlierAttempt]) -> None:
 def select_funding(
     session: SendContext,
     script: bytes,
-    coins: Coins = Coins.USABLE,
+    coins: CoinPolicy = CoinPolicy.USABLE,
     intent: bytes = b"",
     *,
     cancel: bool = False,
@@ -91,7 +91,7 @@ def select_funding(
     free = list[Coin]()
     waiting = list[Coin]()
     reserved = set[OutPoint]()
-    if Coins.PRESELECTED not in coins:
+    if CoinPolicy.PRESELECTED not in coins:
         reserved = outbox.locks.locked()
         reserved |= set() if cancel else outbox.list_reserved_coins(intent, ledger)
         wallet_coins = (
@@ -166,13 +166,13 @@ def _can_fund(build: Callable[[Purse], object], funding: Purse) -> bool:
 
 
 def _partition_spendable(
-    session: SendContext, script: bytes, coins: Iterable[Coin], allowed: Coins
+    session: SendContext, script: bytes, coins: Iterable[Coin], allowed: CoinPolicy
 ) -> tuple[list[Coin], list[Coin]]:
     """Return the coins that can be spent now, and those that need a block or a merge."""
     ledger = session.ledger
     height = session.ledger.height + 1
-    allow_unconfirmed = Coins.UNCONFIRMED in allowed
-    allow_foreign = Coins.FOREIGN in allowed
+    allow_unconfirmed = CoinPolicy.UNCONFIRMED in allowed
+    allow_foreign = CoinPolicy.FOREIGN in allowed
     free = list[Coin]()
     waiting = list[Coin]()
     is_own_tx = dict[Txid, bool]()
@@ -191,7 +191,7 @@ def _partition_spendable(
             coin = replace(coin, own=is_own_tx[txid])  # noqa: PLW2901 -- only sets `own`
         trusted = coin.height is not None or coin.own or allow_foreign
         spendable = trusted and coin.spendable(height, unconfirmed=allow_unconfirmed)
-        spendable &= Coins.OLD in allowed or not coin.old
+        spendable &= CoinPolicy.OLD in allowed or not coin.old
         (free if spendable else waiting).append(coin)
     return free, waiting
 

@@ -26,7 +26,7 @@ MAX_KEY_LENGTH = 200
 """Maximum number of characters in a key."""
 
 
-class Coins(Flag):
+class CoinPolicy(Flag):
     """Which coins of the wallet may pay for a transaction."""
 
     USABLE = 0
@@ -47,7 +47,9 @@ class Coins(Flag):
     nothing that spends one."""
 
     @classmethod
-    def from_flags(cls, *, unconfirmed: bool, foreign: bool, preselected: bool = False) -> Coins:
+    def from_flags(
+        cls, *, unconfirmed: bool, foreign: bool, preselected: bool = False
+    ) -> CoinPolicy:
         """Return the combination of these flags."""
         flags = {cls.UNCONFIRMED: unconfirmed, cls.FOREIGN: foreign, cls.PRESELECTED: preselected}
         return cls(sum(flag.value for flag, is_set in flags.items() if is_set))
@@ -74,7 +76,7 @@ class Operation:
     build: Callable[[Purse], Assembled]
     fee_limit: FeeLimit
     check: Callable[[], object] | None = None
-    coins: Coins = Coins.USABLE
+    coins: CoinPolicy = CoinPolicy.USABLE
     app: Contract | None = None
     other_apps: Sequence[Contract] = field(default=(), kw_only=True)
     chosen: Callable[[Assembled], object] | None = field(default=None, kw_only=True)

@@ -11,7 +11,7 @@ from grail.draft.assembled import Assembled
 from grail.draft.draft import Draft, Purse
 from grail.errors import CoinsTaken, NodeError, QuorumNotReached, Refused, Superseded
 from grail.payments import ancestor_fees, coin_selection, hints, signing, steps
-from grail.payments.operation import Coins, get_idempotency_key, make_keyed_intent
+from grail.payments.operation import CoinPolicy, get_idempotency_key, make_keyed_intent
 from grail.payments.receipt import Receipt, Receipts
 from grail.payments.records import Outgoing, Sent
 from grail.payments.send_context import ProgressCallback, SendContext, ignore_progress
@@ -261,7 +261,9 @@ async def cancel_all(
         if session.ledger.is_live(job.txid):
             receipts.append(replace(await finish_pending(session, job.txid), earlier=True))
     if coins := coin_selection.select_coins_to_cancel_all(session, script):
-        funding = coin_selection.select_funding(session, script, Coins.UNCONFIRMED, cancel=True)
+        funding = coin_selection.select_funding(
+            session, script, CoinPolicy.UNCONFIRMED, cancel=True
+        )
         receipts.append(await _send_cancellation(session, account, coins, funding, fee_rate))
     return receipts
 
@@ -269,7 +271,7 @@ async def cancel_all(
 async def cancel_pending(session: SendContext, account: Account, job: Outgoing) -> None:
     """Cancel one pending transaction, if it spends a coin of the account, and leave the others."""
     if coins := coin_selection.select_coins_to_cancel_one(session, account.script, job):
-        funding = coin_selection.select_funding(session, account.script, Coins.UNCONFIRMED)
+        funding = coin_selection.select_funding(session, account.script, CoinPolicy.UNCONFIRMED)
         await _send_cancellation(session, account, coins, funding, None)
 
 

@@ -32,7 +32,7 @@ from grail.errors import (
 )
 from grail.payments import ancestor_fees, coin_selection, hints, recovery, splitting, steps
 from grail.payments.operation import (
-    Coins,
+    CoinPolicy,
     Operation,
     check_has_idempotency_key,
     get_idempotency_key,
@@ -196,7 +196,7 @@ async def send(
             return await _execute_call(call, patience)
         except TooManyTokens as exc:
             # Operators accept the new coins only after a block.
-            needs_block = Coins.UNCONFIRMED not in operation.coins
+            needs_block = CoinPolicy.UNCONFIRMED not in operation.coins
             if needs_block and not (patience or session.automine):
                 raise
             send_split = partial(send, wallet, fee_rate=fee_rate)
@@ -311,7 +311,7 @@ async def _send_with_rebuilds(call: _SendCall) -> Receipt:
             outcome = await retry_while_coins_locked(session, script, partial(_attempt_send, call))
         except InsufficientFunds:
             # The owner of the pending transactions now wants another payment with their coins.
-            may_cancel = Coins.UNCONFIRMED in call.operation.coins and not call.cancel
+            may_cancel = CoinPolicy.UNCONFIRMED in call.operation.coins and not call.cancel
             if not may_cancel or not coin_selection.can_cancel(session, script):
                 raise
             call.cancel = True

@@ -6,13 +6,13 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
 
-from grail.calls.open_payments import CallContext, call_context, use_context
+from grail.calls.open_payments import PaymentScope, call_context, use_context
 from grail.display import amount, notebook
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Draft, Purse
 from grail.draft.fee_limit import SMALL_FEE, FeeLimit
 from grail.errors import InvalidInput, TooManyTokens
-from grail.payments.operation import Coins, Operation
+from grail.payments.operation import CoinPolicy, Operation
 from grail.payments.receipt import Receipt
 from grail.payments.session import Session
 from grail.types import OutPoint
@@ -66,7 +66,7 @@ async def split_off_tokens(
             "fee_limit=, or --fee-limit",
         ) from error
     receipts = list[Receipt]()
-    finished_call = CallContext()
+    finished_call = PaymentScope()
     finished_call.acknowledged = True
     for outpoint in error.coins:
         split = Operation(
@@ -74,7 +74,7 @@ async def split_off_tokens(
             [outpoint.serialize()],
             partial(build_split, outpoint),
             FeeLimit(max_fee),
-            coins=Coins.UNCONFIRMED,
+            coins=CoinPolicy.UNCONFIRMED,
         )
         with use_context(finished_call), call_context():
             receipts.append(await send(split))

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from grail.client.app_arguments import CoinHandle, Reader
+from grail.client.app_arguments import ArgumentReader, CoinHandle
 from grail.contract.abi import scalars
 from grail.contract.abi.types import AbiType, prefix_errors
 from grail.contract.declarations.list_parameters import ListType
@@ -37,7 +37,7 @@ class Coins(NamedTuple):
     """The field that names the coin's app, if that is another app."""
 
 
-class SimulatedReader(Reader):
+class SimulatedReader(ArgumentReader):
     """Reads arguments for an app of a simulation."""
 
     def __init__(self, world: World, app: Deployed) -> None:

@@ -19,7 +19,7 @@ from grail.errors import Unsatisfied
 from grail.simulation.arguments import Coins
 from grail.simulation.history import is_sender_hidden
 from grail.simulation.log import Log
-from grail.simulation.plans import Plan, Trial
+from grail.simulation.plans import Plan, QuotePlan
 from grail.simulation.receipts import format_size_warning
 from grail.simulation.views import Views
 from grail.simulation.world import AppState, Deployed, Order, World
@@ -62,7 +62,7 @@ def warn_of_order_limit(world: World, state: AppState, order: Order) -> None:
             if [(escrows_of(hint) or (None, 1))[1] > 1 for hint in method.types.values()] == [True]:
                 escrows = Coins([_PLACEHOLDER_OUTPOINT], are_escrows=True, is_one=False)
                 try:
-                    trial = Trial(
+                    trial = QuotePlan(
                         world, trial_state, name, [escrows], order.owner, show_prints=False
                     )
                     return views.units([*trial.tx.payouts[0].holds[:-1], 0])

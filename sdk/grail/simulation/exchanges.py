@@ -34,7 +34,7 @@ from grail.protocol.charms.app import Contract
 from grail.simulation.history import read_logged_call
 from grail.simulation.log import Log
 from grail.simulation.other_apps import find_state_by_token, get_field_app_state
-from grail.simulation.plans import Plan, Trial
+from grail.simulation.plans import Plan, QuotePlan
 from grail.simulation.together import SimulatedSum
 from grail.simulation.world import AppState, Deployed, World
 from grail.types import TxOut
@@ -43,7 +43,7 @@ from grail.wallet.coins import Coin
 _NO_LOG = Log()
 
 
-class _Trial(Trial):
+class _Trial(QuotePlan):
     """A trial run of a trade, for a quote. It also serves as the callback `Run.then`."""
 
     index = 0

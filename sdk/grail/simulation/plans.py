@@ -354,7 +354,7 @@ class Plan:
         state.actions = row_index + 1
 
 
-class Trial(Plan):
+class QuotePlan(Plan):
     """A call that only serves a quote. It prints nothing, even if the app refuses it."""
 
     def show(self) -> None:

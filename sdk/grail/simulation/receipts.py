@@ -26,7 +26,7 @@ from grail.display import Cell, Html
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.payments.receipt import Issued, Receipt
 from grail.protocol.charms.app import App
-from grail.simulation.plans import Plan, Trial
+from grail.simulation.plans import Plan, QuotePlan
 from grail.simulation.unsupported_features import REAL_NETWORK_HINT, raise_missing_attribute
 from grail.simulation.views import Views
 from grail.simulation.world import World
@@ -340,7 +340,9 @@ def format_size_warning(plan: Plan) -> str:
 
     def quote_trade(smaller_amounts: dict[str, int]) -> Mapping[str, int]:
         arguments = [*{**named_arguments, **smaller_amounts}.values()]
-        trial = Trial(plan.world, plan.state, plan.name, arguments, plan.sender, show_prints=False)
+        trial = QuotePlan(
+            plan.world, plan.state, plan.name, arguments, plan.sender, show_prints=False
+        )
         return SimulatedReceipt(trial).gets
 
     numbers = {name: value for name, value in named_arguments.items() if type(value) is int}

@@ -12,7 +12,7 @@ from grail.client.together.block import TogetherPreview
 from grail.client.together.checks import (
     OPERATION_NAME,
     OWN_OUTPUT_HINT,
-    Block,
+    BlockLifecycle,
     check_apps_fit_one_tx,
     check_one_action_per_app,
     evaluate_links,
@@ -26,7 +26,7 @@ from grail.client.together.receipts import (
     step_rows,
     total,
 )
-from grail.client.together.steps import Limits, sum_quotes
+from grail.client.together.steps import TotalLimits, sum_quotes
 from grail.client.trade_limits import Quoted
 from grail.contract.plain.interfaces import check_unique_children
 from grail.contract.plain.other_apps import check_call_order
@@ -201,10 +201,10 @@ def _quote_plans(plans: Sequence[Plan]) -> Quoted:
     return sum_quotes([(plan.app_name, quote_plan(plan)) for plan in plans])
 
 
-class SimulatedTogether(Block[SimulatedSum]):
+class SimulatedTogether(BlockLifecycle[SimulatedSum]):
     """The actions of one simulated transaction. The end of its `with` block executes them."""
 
-    def __init__(self, wallet: Owned, limits: Limits, once: str | None) -> None:
+    def __init__(self, wallet: Owned, limits: TotalLimits, once: str | None) -> None:
         self._wallet = wallet
         self._limits = limits
         self._once = once

@@ -20,7 +20,7 @@ from grail.draft.draft import CARRIER, Draft, Purse
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import ChainFull, InvalidInput, Unavailable
 from grail.payments.hints import WAIT_FOR_BLOCK_HINT
-from grail.payments.operation import Coins, Operation
+from grail.payments.operation import CoinPolicy, Operation
 from grail.payments.send import Payer, send
 from grail.types import OutPoint
 
@@ -45,7 +45,7 @@ async def create_origin_coin(
 
     label = f"{app.name} preparation"
     max_fee = FeeLimit(fee_limit)
-    operation = Operation(label, [app.compiled.vk], build, max_fee, coins=Coins.UNCONFIRMED)
+    operation = Operation(label, [app.compiled.vk], build, max_fee, coins=CoinPolicy.UNCONFIRMED)
     return OutPoint((await send(wallet, operation, once=None, fee_rate=fee_rate)).txid, 0)
 
 

@@ -103,7 +103,7 @@ def evaluate_links(
     return values
 
 
-class Block(Renderable, Generic[R]):
+class BlockLifecycle(Renderable, Generic[R]):
     """The lifecycle of a `with wallet.together()` block: open, then sent or cancelled."""
 
     _steps: Sized

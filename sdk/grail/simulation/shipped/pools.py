@@ -17,7 +17,7 @@ from grail.client.pool_calls import read_swap_order
 from grail.client.together.block import AtLeast, read_total_limits
 from grail.client.together.checks import check_apps_fit_one_tx
 from grail.client.together.routes import OWN_LIMIT_HINT, check_deadline
-from grail.client.together.steps import Limits
+from grail.client.together.steps import TotalLimits
 from grail.display import unit
 from grail.display.user_input import SLIPPAGE, limit, whole
 from grail.draft.fee_limit import FeeLimit
@@ -131,7 +131,7 @@ class PoolCalls(Owned):
                     order.make_expected_result(route_quote, names)
                     for route_quote in (order.shown, quote)
                 )
-                Limits(
+                TotalLimits(
                     FeeLimit(None), SLIPPAGE, expected=expected, hint=OWN_LIMIT_HINT
                 ).check_against_previews(actual, "swap")
             plans = [

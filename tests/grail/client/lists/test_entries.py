@@ -17,7 +17,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from sample_size import sample_size
 
-from grail.client.app_arguments import Reader
+from grail.client.app_arguments import ArgumentReader
 from grail.client.lists import sources
 from grail.client.lists.entries import read_entries, read_list_field
 from grail.contract.maps.journal import Column, MapShape
@@ -27,7 +27,7 @@ PEOPLE = ["alice", "bob", "carol", "owner", *(f"bcrt1q{digit * 38}" for digit in
 QUICK = settings(max_examples=60, derandomize=True, deadline=None)
 
 
-class Offline(Reader):
+class Offline(ArgumentReader):
     def owner(self, given):
         if not isinstance(given, str) or given not in PEOPLE:
             raise InvalidInput(f"no wallet is called {given!r}")
