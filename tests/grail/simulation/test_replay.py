@@ -8,7 +8,7 @@ import grail
 from grail import SATS, U64, Hash, Map, Owner, PooledApp, Token, action
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, SimulationDiffers
-from grail.simulation.replay import PICKLED_HINT
+from grail.simulation.replayer import PICKLED_HINT
 
 
 class Notes(PooledApp):
