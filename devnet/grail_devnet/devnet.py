@@ -14,7 +14,7 @@ import contextlib
 import os
 import secrets
 import weakref
-from collections.abc import Callable, Collection, Coroutine, Iterable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Self
@@ -25,23 +25,17 @@ from grail.calls.sync_calls import Portal
 from grail.client.founding import Deployed
 from grail.client.keys.folder import read_folder_path
 from grail.client.keys.network import NetworkKeys
-from grail.client.rosters import RosterChanged
 from grail.contract.compiler import CompiledApp
 from grail.display import Cell, Renderable, notebook
 from grail.display.progress import showing
 from grail.display.user_input import limit, whole
 from grail.errors import GrailError, InvalidInput, Unavailable
-from grail.node.node import Node, NodeSync
+from grail.node.node import Node
 from grail.node.own_node import is_on_own_node
-from grail.protocol.attestation.attested import MEASURED
-from grail.protocol.attestation.builds import read_build
-from grail.protocol.attestation.pcr import CONFIGURATION, measured
-from grail.protocol.attestation.verifier import Measurement, Policy
-from grail.protocol.requests.attesting import Image
-from grail.protocol.requests.configuration import Configuration, check_quorum
+from grail.protocol.attestation.verifier import Policy
+from grail.protocol.requests.configuration import check_quorum
 from grail.protocol.requests.frames import ROSTER_VIEW, Frame
 from grail.protocol.roster.shown import RosterShown
-from grail.protocol.roster.state import RosterState
 from grail.storage.network_file import (
     NetworkFile,
     find,
@@ -56,23 +50,17 @@ from grail_devnet.backend.processes import Process, ProcessBackend
 from grail_devnet.bootstrap import genesis
 from grail_devnet.bootstrap.faucet import Faucet
 from grail_devnet.bootstrap.zones import ZONES
-from grail_devnet.image.changed import copied
-from grail_devnet.image.launch import removed
-from grail_devnet.image.measure import measure
-from grail_devnet.network import clusters, miner, partitions, reverting, saved_states, status
-from grail_devnet.network.equivocator import Equivocated, equivocate
-from grail_devnet.network.impostor import CHANGED, TurnedAway, attempt
-from grail_devnet.network.launcher import believe, disbelieve, policy
-from grail_devnet.network.manager_requests import SECONDS as ASKED_SECONDS
-from grail_devnet.network.manager_requests import ask_manager, serve_requests
-from grail_devnet.network.restart import format_upgrade_advice, restart, resume, salvage
-from grail_devnet.network.roster_change import JOIN_SECONDS, RosterChange
+from grail_devnet.network import clusters, miner, reverting, saved_states, status
+from grail_devnet.network.fault_controls import FaultControls
+from grail_devnet.network.launcher import policy
+from grail_devnet.network.manager_requests import serve_requests
+from grail_devnet.network.restart import format_upgrade_advice, resume, salvage
+from grail_devnet.network.roster_controls import LINE, RosterControls
 from grail_devnet.network.startup import Plan, Progress, Started, zkbtc
 from grail_devnet.network.state import (
     DOWN_SECONDS,
     STOP_SECONDS,
     Claim,
-    StateFolder,
     clear_unnamed,
     end_network,
     stop_manager,
@@ -80,18 +68,14 @@ from grail_devnet.network.state import (
 from grail_devnet.network.state_lock import hold_state_lock
 from grail_devnet.network.status import Status
 from grail_devnet.network.teardown import detach_from_network, shut_down_network
-from grail_devnet.network.upgrade import Upgrade, installed
 from grail_devnet.network.users_node import UsersNode, check_outside_folder, reject_if_users_node
-
-LINE = b"# another build\n"
-"""The line that `accept_build()` appends to a file, once more for each new build."""
 
 __all__ = ["DOWN_SECONDS", "LINE", "STOP_SECONDS", "Devnet", "end_network"]
 
 _OWNED_DEVNETS: weakref.WeakValueDictionary[Path, Devnet] = weakref.WeakValueDictionary()
 
 
-class Devnet(Renderable):
+class Devnet(Renderable, FaultControls, RosterControls):
     """A running network: operators, their security modules, a Bitcoin node and a faucet.
 
     - `file`: the addresses and keys that clients need.
@@ -207,14 +191,6 @@ class Devnet(Renderable):
         self._bitcoind = bitcoind
         _OWNED_DEVNETS[file.folder] = self
         self._portal.call(miner.start_mining, file)
-
-    def _open_network(self, file: NetworkFile, backend: ProcessBackend) -> None:
-        self.file = file
-        self.folder = StateFolder(file.folder)
-        self.backend = backend
-        self.configuration = Configuration.from_file(file.configuration)
-        self.node = NodeSync(Node(file.node_url, file.node_cookie), self._portal)
-        self._nodes.append(self.node.inner)
 
     @classmethod
     def salvage(
@@ -403,42 +379,6 @@ class Devnet(Renderable):
         network = self.configuration.network
         return Faucet.open(self.node.inner, self.file.folder, network.grail_outpoint, network.chain)
 
-    def kill(self, name: str) -> None:
-        """End an operator without warning (`kill -9`).
-
-        `operator-01/enclave` ends only the operator's enclave.
-        """
-        for node in self._resolve_node_names(name):
-            self.backend.kill(node)
-
-    def kill_zone(self, zone: str) -> None:
-        """End all enclaves and hosts in a zone at once, as when a data centre fails.
-
-        Operators with enclaves in other zones continue there after some seconds. `restart(zone)`
-        starts the zone's enclaves again, as spares. Raises `InvalidInput` for an unknown zone.
-        """
-        zones = clusters.zones_in(self.file.operators)
-        if zone not in zones:
-            raise InvalidInput(
-                f"no operator is in {zone[:60]!r}", hint=f"there are: {', '.join(zones)}"
-            )
-        self.kill(zone)
-
-    def _resolve_node_names(self, name: str) -> list[str]:
-        return clusters.expanded(name, self.file.operators)
-
-    def restart(self, name: str) -> None:
-        """Start a killed operator, zone or Bitcoin node again, and wait until it answers.
-
-        The name `nsm` restarts the security modules. An operator has the same key as before, and
-        the node has its old chain. Transactions in the node's mempool are lost. Raises
-        `InvalidInput` if everything with this name runs already.
-        """
-        if self._is_manager:
-            self._portal.call(restart, self.backend, self.file, self._resolve_node_names(name))
-        else:
-            self._send_manager_request("restart", name)
-
     def serve_requests(self) -> None:
         """Perform the actions that other processes have requested. The manager calls this."""
         handlers = {
@@ -447,73 +387,6 @@ class Devnet(Renderable):
             "retire": lambda names: self.retire(*map(str, names)),
         }
         serve_requests(self.folder, handlers)
-
-    @property
-    def _is_manager(self) -> bool:
-        return self.file.manager[0] == os.getpid()
-
-    def _send_manager_request(
-        self, action: str, argument: object, timeout: float = ASKED_SECONDS
-    ) -> None:
-        """Ask the manager for an action, then read the network's file again."""
-        ask_manager(self.folder, action, argument, timeout)
-        self.file = load(self.file.folder)
-        self.backend.close()
-        self.backend = backends.attach_backend(self.file.folder)
-
-    def pause(self, name: str) -> None:
-        """Pause an operator. `resume()` lets the operator continue.
-
-        Raises `InvalidInput` if `name` is a zone and operators have replicas: a paused zone would
-        keep the ports that the other zones need.
-        """
-        if self.file.replicated and name in clusters.zones_in(self.file.operators):
-            raise InvalidInput(
-                f"{name} cannot be paused: it would keep its ports, which the other zones need",
-                hint=f"kill the zone instead, so that another zone takes over: kill_zone({name!r})",
-            )
-        for node in self._resolve_node_names(name):
-            self.backend.pause(node)
-
-    def resume(self, name: str) -> None:
-        """Let an operator continue after `pause()` or `cut()`."""
-        for node in self._resolve_node_names(name):
-            self.backend.resume(node)
-
-    def cut(self, name: str) -> None:
-        """Disconnect an operator, while its enclave keeps running. `resume()` connects it again."""
-        for node in self._resolve_node_names(name):
-            self.backend.cut(node)
-
-    def partition(self, *groups: Iterable[str]) -> None:
-        """Split the operators into groups. Hosts of different groups cannot reach each other.
-
-        Operators that are not named form one more group. Clients can reach all operators. Raises
-        `InvalidInput`.
-        """
-        partitions.partition_operators(self.file, groups)
-
-    def heal(self) -> None:
-        """End a partition."""
-        for operator in self.file.operators:
-            self.folder.cut(operator.name).unlink(missing_ok=True)
-
-    def impostor(self, operator: str = "operator-01", changed: str = CHANGED) -> TurnedAway:
-        """Let an enclave with one added line of code connect to an operator. Returns the refusal.
-
-        Raises `Incorrect` if the operator accepts the enclave, and `InvalidInput` for an unknown
-        operator or file.
-        """
-        return self._portal.call(attempt, self.folder, self.file.operator(operator), changed)
-
-    def equivocate(self, operator: str) -> Equivocated:
-        """Have an operator sign two conflicting lists of operators, each for half of the others.
-
-        The others then expel that operator. Only a faulty build does this, so start the network
-        with `rogue`. Raises `Refused` if the operator's build is honest, and `InvalidInput` for an
-        unknown operator.
-        """
-        return self._portal.call(equivocate, self.file.operator(operator))
 
     def deploy(self, app: CompiledApp | None = None) -> Deployed:
         """Deploy zkBTC on a network that was started with `deploy=False`. Raises `InvalidInput`."""
@@ -526,190 +399,6 @@ class Devnet(Renderable):
             raise Unavailable("the operators have not agreed on a roster")
         roster = roster_view.state.roster
         return await genesis.deploy(self._open_faucet(), sockets, self.configuration, app, roster)
-
-    def change_roster(
-        self,
-        *,
-        remove: Collection[str] = (),
-        add: int = 0,
-        quorum: int | None = None,
-        progress: Progress | None = None,
-    ) -> RosterChanged:
-        """Change the roster (the list of operators): `add` new ones join, those in `remove` leave.
-
-        The old quorum signs a transaction that names the next roster. Once it has enough
-        confirmations, the operators' hosts pass the group key on to that roster. All addresses stay
-        valid. Operators that left keep running without a share of the key, until `retire()` ends
-        them. If an earlier change is not finished, this method waits for that change first. Raises
-        `InvalidInput`, `Unavailable` and `QuorumNotReached`.
-        """
-        # The progress bar has a step for the message "operators to join", and one for their links.
-        # If this process starts the new operators, it also has a step for each operator.
-        join_steps = (add + 2 if self._is_manager else 2) if add else 0
-        with showing("roster", join_steps + 4, shown=progress is None) as bar:
-            report_progress = progress or bar
-            self._portal.call(self._make_roster_change(report_progress).has_key)
-            self._portal.call(self._make_roster_change(report_progress).check, remove, add, quorum)
-            old_names = {operator.name for operator in self.file.operators}
-            if add:
-                report_progress(f"operators to join: {add}")
-                self._add_operators(add, report_progress)
-            return self._portal.call(
-                self._make_roster_change(report_progress).run, remove, quorum, old_names
-            )
-
-    def _add_operators(self, count: int, progress: Progress) -> None:
-        """Start new operators. Returns when they know all rosters."""
-        if not self._is_manager:
-            self._send_manager_request("join", count, JOIN_SECONDS)
-            return
-        change = self._make_roster_change(progress)
-        try:
-            self._portal.call(change.join, count)
-        finally:
-            self.file = change.file
-
-    def _make_roster_change(self, progress: Progress = lambda _: None) -> RosterChange:
-        node = self.node.inner
-        configuration = self.configuration
-        return RosterChange(self.file, self.folder, self.backend, node, configuration, progress)
-
-    def accept_build(
-        self, changed: str = CHANGED, line: bytes = LINE, *, file: Path | None = None
-    ) -> RosterState:
-        """Change to a roster that accepts another build of the enclave, besides the current ones.
-
-        The new build is the network's first build with lines added to the file `changed`. Operators
-        that join from now on run the new build. With `file`, the new build is instead the one in
-        that file, such as dist/grail-enclave.eif for AWS Nitro. No operator of this network runs
-        that build.
-
-        Returns the new roster. Raises `InvalidInput` for an unsuitable file, and `Unavailable` if
-        no quorum agrees.
-        """
-        if file is not None:
-            return self._accept_external_build(read_build(file))
-        number = len(self.folder.builds) + 1
-        image = copied(self.folder.image, self.folder.build(number), changed, line * (number - 1))
-        try:
-            return self._change_accepted_builds((), lambda images: images | {image.registers})
-        except BaseException:
-            removed(image.folder)
-            raise
-
-    def _accept_external_build(self, build: Measurement) -> RosterState:
-        pcrs = {index: build.pcrs[index] for index in MEASURED}
-        registers = tuple(pcrs.values())
-        state = self._change_accepted_builds((), lambda images: images | {registers})
-        pcrs[CONFIGURATION] = measured(self.folder.configuration.read_bytes())
-        measurement_file = self.folder.path / f"image-{pcrs[0].hex()[:12]}.json"
-        believe(measurement_file, Measurement(pcrs))
-        return state
-
-    def drop_build(self, build: str) -> RosterState:
-        """Change to a roster without one of the accepted builds.
-
-        The operators that run this build leave the roster. `build` is the first digits of the
-        build's PCR0 in hex, as `grail roster` shows them. From then on, `policy()` rejects the
-        build, too. Returns the new roster.
-
-        Raises `InvalidInput` if the build is not accepted, if it is the newest build (new operators
-        need it), or if too few operators would remain. Raises `Unavailable` if no quorum agrees.
-        """
-        if measure(self.folder.builds[-1]).pcrs[0].hex().startswith(build.lower()):
-            raise InvalidInput(
-                "the newest build stays accepted, because new operators run it",
-                hint="accept another build first",
-            )
-        change = self._make_roster_change()
-        image, affected_operators = self._portal.call(change.runs, build)
-        if affected_operators:
-            self._portal.call(change.check, affected_operators, 0, None)
-        state = self._change_accepted_builds(affected_operators, lambda images: images - {image})
-        disbelieve(self.folder, state)
-        return state
-
-    def upgrade(self, progress: Progress | None = None) -> RosterState:
-        """Move all operators to the enclave of the installed Grail Pro, while signing goes on.
-
-        Without an upgrade, a network keeps the enclaves with which it was made, even if a newer
-        version of Grail Pro starts the network again. First, the quorum accepts the new build. Then
-        the operators move, a few at a time, and keep their keys and their places in the roster.
-        Finally, the quorum drops the old builds. After an interruption, call this again.
-
-        Returns the newest roster. Raises `InvalidInput` if the installed version has other signing
-        rules, and `Unavailable`.
-        """
-        if not self._is_manager:
-            raise Unavailable(
-                "only the program that runs this network can move its operators",
-                hint="call devnet.upgrade() in that program, or run `grail devnet upgrade`",
-            )
-        with showing("upgrade", len(self.file.operators) + 3, shown=progress is None) as bar:
-            report_progress = progress or bar
-            report_progress("preparing the installed build")
-            image = installed(self.folder, self.configuration)
-            newest_state = self._portal.call(self._make_roster_change().newest)
-            if image.registers not in newest_state.images:
-                report_progress("the quorum accepts the new build")
-                self._change_accepted_builds((), lambda images: images | {image.registers})
-            change = self._make_roster_change()
-            upgrade = Upgrade(self.file, self.backend, image)
-            state = self._portal.call(change.newest)
-            batch_size = max(len(state.seats) - state.quorum, 1)
-            while batch := upgrade.waiting()[:batch_size]:  # the others sign meanwhile
-                report_progress(f"moving: {', '.join(operator.name for operator in batch)}")
-                self._portal.call(upgrade.move, batch)
-                self._portal.call(change.in_step, state.roster)
-            if state.images != (image.registers,):
-                report_progress("the quorum drops the old builds")
-                state = self._change_accepted_builds((), lambda _: {image.registers})
-                disbelieve(self.folder, state)
-        return state
-
-    def _change_accepted_builds(
-        self,
-        remove: Collection[str],
-        select_builds: Callable[[frozenset[Image]], Collection[Image]],
-    ) -> RosterState:
-        """Change to a roster that accepts other builds.
-
-        `select_builds` gets the accepted builds, and returns the builds to accept. `remove` has the
-        operators to remove.
-        """
-        with showing("builds", 6, shown=True) as report_progress:
-            change = self._make_roster_change(report_progress)
-            self._portal.call(change.has_key)
-            images = select_builds(frozenset(self._portal.call(change.newest).images))
-            names = {operator.name for operator in self.file.operators}
-            self._portal.call(change.run, remove, None, names, images)
-            return self._portal.call(change.newest)
-
-    def ask_to_leave(self, name: str, *, leaving: bool = True) -> None:
-        """Have an operator ask to leave the roster. With `leaving=False`, it withdraws the request.
-
-        The operator votes and signs as before, until `change_roster(remove=[name])` removes it.
-        This returns after some seconds, when most other operators know of the request. `grail
-        roster` then shows the request. Raises `InvalidInput` for an operator outside the roster,
-        and `Unavailable` for an operator that is down or cut off.
-        """
-        operator = self.file.operator(name)
-        self._portal.call(self._make_roster_change().leave, operator, leaving=leaving)
-
-    def retire(self, *names: str) -> None:
-        """End operators that are no longer in the newest roster, and forget their URLs.
-
-        First, the members get all users' backups that only these operators have. Raises
-        `InvalidInput` for an unknown operator, and for a member of the roster. Raises `Unavailable`
-        if a backup could be lost.
-        """
-        if not self._is_manager:
-            self._send_manager_request("retire", names)
-            return
-        change = self._make_roster_change()
-        self._portal.call(change.check_left, names)
-        self.backend.stop([node for name in names for node in self._resolve_node_names(name)])
-        self.file = change.without(names)
 
     def save(self, name: str) -> Path:
         """Save the current state under a name: chain, wallets, apps, operators with keys and votes.

@@ -18,9 +18,9 @@ from grail.quorum.transport import Host
 from grail.storage.network_file import NetworkFile, Operator, start_time
 from grail.storage.private_files import private_folder
 from grail.types import OutPoint, Txid, XOnlyKey
-from grail_devnet import devnet
 from grail_devnet.backend.processes import PROCESSES_FILE as PROCESSES
 from grail_devnet.devnet import Devnet
+from grail_devnet.network import handle
 from grail_host.runtime.peers import PartitionFile
 
 NAMES = [f"operator-{number:02}" for number in range(1, 7)]
@@ -94,7 +94,7 @@ def test_what_the_manager_started_again_is_alive_for_who_asked_it(
         listed = json.dumps([{**node, "started": start_time(os.getpid())}])
         (net.file.folder / PROCESSES).write_text(listed)
 
-    monkeypatch.setattr(devnet, "ask_manager", started)
+    monkeypatch.setattr(handle, "ask_manager", started)
     assert net.processes() == []
     net.restart("bitcoind")
     assert [(each.name, each.alive) for each in net.processes()] == [("bitcoind/bitcoind", True)]

@@ -1,0 +1,52 @@
+"""What all parts of a `Devnet` share: its files, its processes, and access to its manager."""
+
+from __future__ import annotations
+
+import os
+
+from grail.calls.sync_calls import Portal
+from grail.node.node import Node, NodeSync
+from grail.protocol.requests.configuration import Configuration
+from grail.storage.network_file import (
+    NetworkFile,
+    load,
+)
+from grail_devnet.backend import backends
+from grail_devnet.backend.processes import ProcessBackend
+from grail_devnet.network import clusters
+from grail_devnet.network.manager_requests import SECONDS as ASKED_SECONDS
+from grail_devnet.network.manager_requests import ask_manager
+from grail_devnet.network.state import (
+    StateFolder,
+)
+
+
+class DevnetHandle:
+    """An open devnet. Only its manager, the process that runs it, may start processes."""
+
+    _portal: Portal
+    _nodes: list[Node]
+
+    def _open_network(self, file: NetworkFile, backend: ProcessBackend) -> None:
+        self.file = file
+        self.folder = StateFolder(file.folder)
+        self.backend = backend
+        self.configuration = Configuration.from_file(file.configuration)
+        self.node = NodeSync(Node(file.node_url, file.node_cookie), self._portal)
+        self._nodes.append(self.node.inner)
+
+    def _resolve_node_names(self, name: str) -> list[str]:
+        return clusters.expanded(name, self.file.operators)
+
+    @property
+    def _is_manager(self) -> bool:
+        return self.file.manager[0] == os.getpid()
+
+    def _send_manager_request(
+        self, action: str, argument: object, timeout: float = ASKED_SECONDS
+    ) -> None:
+        """Ask the manager for an action, then read the network's file again."""
+        ask_manager(self.folder, action, argument, timeout)
+        self.file = load(self.file.folder)
+        self.backend.close()
+        self.backend = backends.attach_backend(self.file.folder)
