@@ -16,6 +16,7 @@ from grail.contract.forms.packed import Packed, find_mutable_record, unpack_valu
 from grail.contract.forms.references import Value, get_record_tracker
 from grail.contract.language.running import current_plain_call, current_traced_call
 from grail.contract.list_fields import Cells
+from grail.contract.maps import methods
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.entries import Entries
 from grail.contract.values import Number, misused, state_that
@@ -396,8 +397,17 @@ class FormedMap:
         runs.run_branch(self.has(key), _identity, partial(self.__setitem__, key, default))
         return self[key]
 
-    def pop(self, key: object, *default: Any) -> Any:
+    def update(self, /, *args: Any, **kwargs: object) -> None:
+        """Write several entries to a map, or add several keys to a set."""
+        write_all = methods.add_keys if self._of.shape.is_set else methods.update_map
+        write_all(self, *args, **kwargs)
+
+    difference_update = methods.discard_keys
+
+    def pop(self, key: object = None, *default: Any) -> Any:
         """Remove a key, and return its value. Without a `default`, a missing key is rejected."""
+        if self._of.shape.is_set and not self._has_maps:
+            return self._entries.pop()  # raises
         flat_key = self._flatten_key(key, "delete")
         value = self.get(key, *default) if default else self[key]
         self.has(key)  # tells the map that keys must leave

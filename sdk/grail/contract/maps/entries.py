@@ -9,7 +9,7 @@ take, a write keeps the entry as it is, and a key that may be out of range becom
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from itertools import repeat
@@ -19,6 +19,7 @@ from grail.contract.bytes32.halves import count_elements, split_row
 from grail.contract.bytes32.traced import Split
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import current_flow, get_branch_guard
+from grail.contract.maps import methods
 from grail.contract.maps.declared import Declared, Size
 from grail.contract.maps.hashes import to_checked_elements
 from grail.contract.maps.journal import Column
@@ -299,7 +300,24 @@ class Entries:
             return where(is_present, value, default)  # type: ignore[call-overload]
         return value if self.has(key) else default
 
-    def pop(self, key: object, *default: Any) -> Any:
+    def setdefault(self, key: object, default: Any = None) -> Any:
+        """Store `default` if the key is absent, and return the key's value."""
+        self._check_supported("setdefault()", is_set=False)
+        if not self.has(key):
+            self[key] = default
+        return self[key]
+
+    def update(self, /, *args: Any, **kwargs: object) -> None:
+        """Write several entries to a map, or add several keys to a set."""
+        write_all = methods.add_keys if self._shape.is_set else methods.update_map
+        write_all(self, *args, **kwargs)
+
+    def difference_update(self, *groups: Iterable[object]) -> None:
+        """Discard several keys from a set."""
+        self._check_supported("difference_update()", is_set=True)
+        methods.discard_keys(self, *groups)
+
+    def pop(self, key: object = None, *default: Any) -> Any:
         """Remove a key, and return its value. Without a `default`, a missing key is rejected."""
         self._check_supported("pop()", is_set=False)
         if not default:
@@ -358,25 +376,21 @@ class Entries:
             self._reject_operation(operation)
 
     def _reject_operation(self, operation: str) -> NoReturn:
-        misused(
-            f"{operation} does not work on {self._name}",
-            "use `in`, add(), discard() and remove()"
-            if self._shape.is_set
-            else "use map[key], map[key] = value, del map[key], `in`, get() and pop()",
-        )
+        if self._shape.is_set:
+            hint = "use `in`, add(), discard() and remove()"
+        else:
+            hint = "use map[key], map[key] = value, del map[key], `in`, get() and pop()"
+        misused(f"{operation} does not work on {self._name}", hint)
 
     def __getattr__(self, name: str) -> NoReturn:
         if name.startswith("_"):
             raise AttributeError(name)
-        if name in {"keys", "values", "items", "copy"}:
-            self._reject_whole_map_use()
+        if name in methods.WHOLE_MAP_HINTS:
+            methods.reject_whole_map_method(self._name, name)
         self._reject_operation(f"{name}()")
 
     def _reject_whole_map_use(self, *_: object) -> NoReturn:
-        misused(
-            f"a method cannot use all of {self._name} at once",
-            "use one key at a time; keep a sum in a field",
-        )
+        methods.reject_whole_map_method(self._name, "keys")
 
     __iter__ = __reversed__ = __len__ = __bool__ = __eq__ = __ne__ = __hash__ = (
         _reject_whole_map_use

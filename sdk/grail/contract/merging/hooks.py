@@ -53,6 +53,7 @@ from grail.contract.merging.lookups import (
     look_up_enum_member,
     pop_map_entry,
     raise_if_key_missing,
+    set_default_entry,
     should_raise_lookup_error,
 )
 from grail.contract.merging.numbers import Kind, Mixed, split_by_kind, unmask_operands
@@ -166,7 +167,11 @@ _LIST_METHODS: Mapping[str, Callable[..., Any]] = {
     "count": count_equal_items,
     "index": find_item_index,
 }
-_MAP_METHODS: Mapping[str, Callable[..., Any]] = {"get": get_map_entry, "pop": pop_map_entry}
+_MAP_METHODS: Mapping[str, Callable[..., Any]] = {
+    "get": get_map_entry,
+    "pop": pop_map_entry,
+    "setdefault": set_default_entry,
+}
 
 _NEUTRAL_ELEMENTS: Mapping[int, object] = {
     id(sum): 0,

@@ -70,7 +70,13 @@ def get_map_entry(entries: Entries, key: object, default: Any = None) -> Any:
     return select_value(entries.has(key), value, default)
 
 
-def pop_map_entry(entries: Entries, key: object, *default: Any) -> Any:
+def set_default_entry(entries: Entries, key: object, default: Any = None) -> Any:
+    """`entries.setdefault(key, default)`."""
+    branch(entries.has(key), identity, partial(entries.__setitem__, key, default))
+    return entries[key]
+
+
+def pop_map_entry(entries: Entries, key: object = None, *default: Any) -> Any:
     """`entries.pop(key, *default)`."""
     if not default:
         return entries.pop(key)

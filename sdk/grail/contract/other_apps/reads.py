@@ -11,6 +11,7 @@ from typing import Any, NoReturn, Self
 
 from grail.contract.held import Held, Pooled, collect_app_code, fields_of, get_field_wrappers
 from grail.contract.language.edition import Correction
+from grail.contract.maps import methods
 from grail.contract.other_apps.rules import reject_foreign_write
 from grail.contract.values import misused
 
@@ -26,6 +27,8 @@ SAME_APP = "two fields may name the same app"
 """Marks a path's branch on whether an earlier call has gone to the app that is read."""
 
 _MINT_METHODS = frozenset({"mint", "mint_share", "buy_shares"})
+
+_READING_METHODS = frozenset({"keys", "values", "items", *dir(frozenset)})
 
 
 class OtherMap:
@@ -63,6 +66,8 @@ class OtherMap:
     def __getattr__(self, name: str) -> NoReturn:
         if name.startswith("_"):
             raise AttributeError(name)
+        if name in methods.WHOLE_MAP_HINTS and name in _READING_METHODS:
+            methods.reject_whole_map_method(f"{self._app}.{self._name}", name)
         self._reject_write()
 
     def _reject_write(self, *_: object) -> NoReturn:
