@@ -7,6 +7,7 @@ from contextlib import suppress
 
 import grail
 from grail.apps.batch.book import book, find_clearings
+from grail.apps.batch.rules import Exchange
 from grail.errors import Incorrect, InsufficientFunds, InvalidInput, LimitMissed, Unsatisfied
 
 LEAST_REWARD = 500
@@ -18,7 +19,7 @@ REJECTED = (Incorrect, InvalidInput, LimitMissed, Unsatisfied)
 
 def setup(keeper: grail.Keeper, net: grail.Connection, market: str) -> None:
     """Clear the exchange with the name or id `market`."""
-    exchange = net.app(market)
+    exchange = net.app(market, Exchange)
 
     def send_clearing() -> bool:
         """Send the first clearing that pays its fee. Returns whether the book has changed."""

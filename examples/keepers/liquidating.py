@@ -9,6 +9,9 @@ import json
 from pathlib import Path
 
 import grail
+from grail.apps.lending.bank import Bank
+from grail.apps.lending.rules import Lending
+from grail.errors import InvalidInput
 
 MOST_FEE = 5_000
 """Sats. A liquidation earns about 4 % of the collateral: fit this to the bank's smallest loan."""
@@ -16,7 +19,10 @@ MOST_FEE = 5_000
 
 def setup(keeper: grail.Keeper, net: grail.Connection, bank: str, prices: str) -> None:
     """Watch the bank with the name or id `bank`, at the signed price in the file `prices`."""
-    app = net.app(bank)
+    try:
+        app = net.app(bank, Bank)
+    except InvalidInput:  # the SDK has two lending apps
+        app = net.app(bank, Lending)
 
     @keeper.on_block
     def liquidate() -> None:

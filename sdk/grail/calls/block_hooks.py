@@ -35,6 +35,11 @@ class BlockHooks(dict[bytes, KeeperHook]):
     automine = False
     """Whether the node mines a block for each transaction. `Portal.call` then runs the hooks."""
 
+    def __init__(self) -> None:
+        super().__init__()
+        self.app_warnings: dict[object, Warning | None] = {}
+        """For each app's contract, the warning of its last opening. Keepers log these."""
+
     def after_block(self) -> None:
         """Run each keeper's block handlers once, unless hooks are paused."""
         if self and not _PAUSED.get():

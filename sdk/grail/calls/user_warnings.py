@@ -29,6 +29,10 @@ class PrivacyWarning(UserWarning):
     """A call would reveal its caller on the chain, or link two calls that should stay apart."""
 
 
+class EnumWarning(UserWarning):
+    """An app is opened without its class, so its enums may be strings and not members."""
+
+
 def _find_call_site() -> CallSite:
     if (call_site := _CALL_SITE.get()) is not None:
         return call_site

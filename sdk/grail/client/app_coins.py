@@ -127,6 +127,7 @@ class CoinViews:
         self._session = session
         self._app = app
         self._name = name
+        self.classes = app.description.author_classes
         self._owners: dict[int, OwnerName] = {}
 
     def of(self, coin: Coin) -> CoinView:
@@ -160,7 +161,7 @@ class CoinViews:
         app = self._app if outcome is None else self._app.after(outcome, self._app.pool)
         maps = {
             tree.shape.name: (SetView if tree.shape.is_set else MapView)(
-                tree.shape, tree.entries, self.part, read
+                tree.shape, tree.entries, self.part, read, self.classes
             )
             for tree in app.trees_at(app.pool)
         }
@@ -173,7 +174,7 @@ class CoinViews:
             if isinstance(of, Outcome)
             else of.charms[self._app.contract.nft]
         )
-        return published(self._app.description.journal, state, self.part)
+        return published(self._app.description.journal, state, self.part, self.classes)
 
     def part(self, column: Column, number: int) -> Any:
         """Decode one column of a key, a value or an event, like a field of the same type."""

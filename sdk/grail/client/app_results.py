@@ -29,6 +29,7 @@ from grail.client.app_coins import (
 from grail.client.apps import past_calls
 from grail.client.apps.changes import CoinChanges
 from grail.client.maps.views import Published, plain
+from grail.contract.abi.names import Names, get_author_classes
 from grail.contract.abi.results import Record, format_inline
 from grail.contract.abi.scalars import BYTES32, HexBytes, get_scalar
 from grail.contract.forms.enums import get_enum_class
@@ -267,11 +268,11 @@ class Returned:
                 self._make_file_name(tx), json.dumps(_encode_return_value(value)).encode()
             )
 
-    def of(self, tx: Tx) -> Answer:
+    def of(self, tx: Tx, names: Names | None = None) -> Answer:
         """Return the stored value for this transaction, or None."""
         with suppress(ValueError):  # the file is damaged
             return _decode_return_value(
-                json.loads(self._session.store.read(self._make_file_name(tx)) or b"null")
+                json.loads(self._session.store.read(self._make_file_name(tx)) or b"null"), names
             )
         return None
 
@@ -308,15 +309,16 @@ def _encode_return_value(value: Answer) -> object:
     return value
 
 
-def _decode_return_value(stored: object) -> Answer:
+def _decode_return_value(stored: object, names: Names | None = None) -> Answer:
     """The inverse of `_encode_return_value`. Raises `ValueError`."""
     match stored:
         case {"record": dict(parts)}:
-            return Record.of({name: _decode_return_value(part) for name, part in parts.items()})
+            fields = {name: _decode_return_value(part, names) for name, part in parts.items()}
+            return Record.of(fields, get_author_classes(names).find_record(fields))
         case list():
-            return tuple(map(_decode_return_value, stored))
+            return tuple(_decode_return_value(item, names) for item in stored)
         case {"type": str(name), "number": int(number)}:
-            return cast(Answer, get_scalar(name).to_python(number))
+            return cast(Answer, get_scalar(name).to_python(number, names))
         case {"hash": str(digits)}:
             return Digest(int(digits, 16))
         case {"name": str(name), "owner": str(digits), "address": str(address)}:

@@ -18,6 +18,7 @@ from grail.commands.shared_options import (
     Once,
     WalletName,
     format_epilog,
+    open_app,
     open_network,
     parse_token_amount,
     print_result,
@@ -143,7 +144,7 @@ def use(
 ) -> None:
     """Call an action of an app."""
     with open_network(network) as net:
-        app, user = net.app(which), net.existing(wallet)
+        app, user = open_app(net, which), net.existing(wallet)
         bound_action = app.action(action)
         values, keywords = parse_arguments_with_notes(net, app, bound_action.method, given or ())
         call = bound_action(*values, **keywords)
@@ -266,7 +267,7 @@ def place(
             f"{options[0]} is no field of an order", hint="see grail app place --help"
         )
     with open_network(network) as net:
-        user, app = net.existing(wallet), net.app(which)
+        user, app = net.existing(wallet), open_app(net, which)
         holding: dict[Any, int] = {
             SATS if name.lower() == "sats" else net.token(name): n for name, n in units
         }
@@ -317,7 +318,7 @@ def take_back(
 
     order_id = outpoint(order)
     with open_network(network) as net:
-        user, app = net.existing(wallet), net.app(which)
+        user, app = net.existing(wallet), open_app(net, which)
         matches = [position for position in app.positions if position.handle == order_id]
         if matches:
             receipt = user.take_back(
@@ -348,7 +349,7 @@ def public_key(
     """The key with which a wallet signs messages for an app."""
     with open_network(network) as net:
         key = net.existing(wallet).public_key(
-            load_app_class(which) if ":" in which else net.app(which)
+            load_app_class(which) if ":" in which else open_app(net, which)
         )
     emit({"key": key}, as_json=as_json, text=key)
 
@@ -370,7 +371,7 @@ def sign(
     from grail.contract.description import Method
 
     with open_network(network) as net:
-        app, names = net.app(which), dict.fromkeys(word.partition("=")[0] for word in given)
+        app, names = open_app(net, which), dict.fromkeys(word.partition("=")[0] for word in given)
         shape = find_message_shape(app.inner.description, message, names)
         values, fields = parse_method_arguments(
             Method(message, False, "", dict(shape.fields), {}, ()), given
@@ -387,7 +388,7 @@ def show_app(which: AppName, *, network: Network = None, as_json: Json = False) 
     from grail.client.app_coins import coin_told
 
     with open_network(network) as net:
-        app = net.app(which)
+        app = open_app(net, which)
         state, positions, actions = app.state, app.positions, app.actions
     summary = {
         "state": state.as_dict(),
@@ -431,7 +432,7 @@ def show_keys(
     if keys is not None and not send:
         raise InvalidInput("--keys names the files for --send", hint="add --send")
     with open_network(network) as net:
-        app, call = net.app(which).inner, net.portal.call
+        app, call = open_app(net, which).inner, net.portal.call
         key_report = call(send_keys, app, keys) if send else call(inspect_proving_keys, app)
     emit(key_report.as_dict(), as_json=as_json, text=str(key_report))
 

@@ -13,6 +13,7 @@ from grail.display.user_input import APART, advice
 from grail.errors import GrailError, InvalidInput
 
 if TYPE_CHECKING:
+    from grail.client.deployed_app import DeployedApp
     from grail.connection.connection import Connection
 
 Network = Annotated[
@@ -93,3 +94,11 @@ def parse_token_amount(text: str) -> tuple[str, int]:
             hint=f"write it as {suggestion or 'zkBTC:50000'}",
         )
     return token, int(units)
+
+
+def open_app(net: Connection, which: str) -> DeployedApp:
+    """Open an app by its name or id. Commands print enums by name, so they need no class."""
+    from grail.client.apps.enum_warning import open_without_class
+
+    app: DeployedApp = open_without_class(net, which)
+    return app

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from grail.commands.map_arguments import parse_arguments_with_notes
-from grail.commands.shared_options import parse_token_amount
+from grail.commands.shared_options import open_app, parse_token_amount
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ def add_steps(net: Connection, together: Together, steps: Sequence[str]) -> None
                 f"got {step[:60]!r}, expected APP ACTION, then the action's arguments",
                 hint=QUOTING_HINT,
             ) from None
-        deployed_app = net.app(app_name)
+        deployed_app = open_app(net, app_name)
         action = deployed_app.action(name)
         method = action.method
         values, keywords = parse_arguments_with_notes(

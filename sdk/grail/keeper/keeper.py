@@ -52,6 +52,7 @@ class Keeper(StaysHere, Renderable):
         self._handlers: list[Handler] = []
         self._current = self._itself = Handler("the keeper", self.step)
         self._failures: dict[tuple[str, str], Failure] = {}
+        self._logged_warnings: set[str] = set()
         self._rounds = 0
         self._outage = ""
         self._is_stopped = False
@@ -196,6 +197,7 @@ class Keeper(StaysHere, Renderable):
         """
         self._check_running()
         self._log = log or partial(print, flush=True)
+        self._logged_warnings.clear()
         last_tip = None
         pause = 0.0
         try:
@@ -281,6 +283,7 @@ class Keeper(StaysHere, Renderable):
         if self._is_stopped:
             return
         self._rounds += 1
+        self._log_app_warnings()
         for txid in backend.list_pending():
             if not self._outage:
                 self._call_handler(self._itself, partial(backend.finish_pending, txid))
@@ -396,6 +399,13 @@ class Keeper(StaysHere, Renderable):
         same_origin_count = sum(other.origin == failure.origin for other in self._failures.values())
         is_new = (previous is None and same_origin_count <= SHOWN_ERRORS) or handler.errors == 1
         self._log_line(f"{handler.name} failed: {failure.message}{hint}", urgent=is_new)
+
+    def _log_app_warnings(self) -> None:
+        """Log each warning once: whoever reads a service's log may never see its stderr."""
+        for warning in list(self._backend.hooks.app_warnings.values()):
+            if warning is not None and str(warning) not in self._logged_warnings:
+                self._logged_warnings.add(str(warning))
+                self._log_line(f"warning: {warning}", urgent=True)
 
     def _log_line(self, text: str, *, urgent: bool = False) -> None:
         """Log a line. Outside of `run`, only an urgent one is shown."""

@@ -10,6 +10,8 @@ from typing import Any, Self
 from grail.calls.aliases import resolve_alias
 from grail.calls.block_hooks import BlockHooks
 from grail.calls.shared_help import inherit_help_from
+from grail.calls.user_warnings import warn
+from grail.client.apps.enum_warning import make_enum_warning
 from grail.connection.connection import Connection, check_history
 from grail.contract.debug.trace import Trace
 from grail.contract.interfaces.signatures import as_interface, check_app_offers
@@ -208,6 +210,12 @@ class Simulation(MarketViews, Renderable):
         state = self.world.apps.get(self.contract(which).identity)
         if state is None:
             raise InvalidInput(f"{which!s:.60} is no app of this simulation", hint="deploy it here")
+        enums = state.app.author_classes.enums if written_as is None else ()
+        warning = make_enum_warning(self.world.app_name(state.app), state.app.outline.name, enums)
+        self.hooks.app_warnings[state.app.contract] = warning
+        # A simulation always has the class. Only a keeper's code is meant to run without it.
+        if warning is not None and self.hooks:
+            warn(warning)
         if interface := as_interface(written_as):
             offers = [signature.text for signature in state.app.plain.layout.offers.values()]
             check_app_offers("app", interface, self.world.app_name(state.app), offers)
@@ -217,7 +225,9 @@ class Simulation(MarketViews, Renderable):
                 hint="give the unchanged class, or deploy the changed one",
             )
         elif written_as is not None:
-            return SimulatedApp(self, state.app.with_class(written_as))
+            deployed = state.app.with_class(written_as)
+            state.app.author_classes = deployed.plain.author_classes
+            return SimulatedApp(self, deployed)
         return SimulatedApp(self, state.app)
 
     # ---- time

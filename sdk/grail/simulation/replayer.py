@@ -10,6 +10,7 @@ from itertools import islice
 from typing import Any, NamedTuple, NoReturn
 
 from grail.client.app_history import history as real_history
+from grail.client.apps.enum_warning import open_without_class
 from grail.client.maps.views import Event, Show, entry_name, shown_value
 from grail.contract.abi.defined import Compound
 from grail.contract.abi.scalars import APP, HASH, ORACLE_KEY, OWNER, PUBLIC_KEY, TOKEN, get_scalar
@@ -474,7 +475,7 @@ class Replayer:
         tx_spell = spell.parse(tx)
         identity = identity_of(tx.inputs[0].outpoint)
         return [
-            net.app(contract.token)
+            open_without_class(net, contract.token)
             for contract in (tx_spell.contracts if tx_spell else ())
             if contract.identity == identity
         ]

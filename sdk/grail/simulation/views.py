@@ -12,6 +12,7 @@ from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, Positions, beside
 from grail.client.app_results import Renamed
 from grail.client.maps.views import Event, MapView, SetView, decode_writes
+from grail.contract.abi.author_classes import AuthorClasses
 from grail.contract.abi.results import parse_result_type
 from grail.contract.abi.scalars import get_scalar
 from grail.contract.any_token.amounts import insert_before_sats
@@ -47,6 +48,11 @@ class Views:
     def name(self) -> str:
         """The app's name."""
         return self._world.app_name(self._state.app)
+
+    @property
+    def classes(self) -> AuthorClasses:
+        """The author's enums and record classes."""
+        return self._state.app.author_classes
 
     @property
     def token_names(self) -> list[str]:
@@ -153,7 +159,7 @@ class Views:
         read_key_part = SimulatedReader(self._world, self._state.app).part
         map_views = {
             declared_map.name: (SetView if declared_map.shape.is_set else MapView)(
-                declared_map.shape, entries, self.part, read_key_part
+                declared_map.shape, entries, self.part, read_key_part, self.classes
             )
             for declared_map, entries in zip(self._plain.maps, maps, strict=True)
         }
@@ -212,7 +218,7 @@ class Views:
             for declared_map, map_writes in zip(self._plain.maps, writes, strict=True)
             for key, numbers in map_writes.items()
         ]
-        return decode_writes(rows, self.part)
+        return decode_writes(rows, self.part, self.classes)
 
     def events(self, events: Iterable[tuple[EventShape, Numbers]]) -> tuple[Event, ...]:
         """Return the events of a call."""

@@ -111,6 +111,8 @@ class Deployed(Immutable):
         self.outline = describe_without_circuits(self.plain.layout)
         self.scope = contract.fe, fe(directory.network_id)
         self.as_deployed = DeployedClass(self.plain.rules.app)
+        self.author_classes = self.plain.author_classes
+        """Those of the class that `deploy` or `sim.app` got last. All handles share one log."""
 
     def with_class(self, app: Any) -> Deployed:
         """Return this app for a handle that has the properties of a class with equal rules."""

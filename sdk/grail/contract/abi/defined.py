@@ -16,7 +16,8 @@ from functools import lru_cache, reduce
 from operator import or_
 from typing import Any
 
-from grail.contract.abi.names import NameLookup, Names, Resolver
+from grail.contract.abi.author_classes import is_redefined_as
+from grail.contract.abi.names import NameLookup, Names, Resolver, get_author_classes
 from grail.contract.abi.record import Record, format_inline
 from grail.contract.abi.types import (
     IS_SET,
@@ -38,7 +39,10 @@ MAX_WORDS = 16
 """Maximum size of a record, in words of 128 bits."""
 
 enum_classes: dict[str, type[Enum]] = {}
-"""By the name of its type, each enum whose class this process has read."""
+"""By the name of its type, each enum whose class this process has read.
+
+It serves handles that were opened without their app's class.
+"""
 
 
 def count_words(type_: Scalar) -> int:
@@ -100,10 +104,18 @@ class EnumType(Defined):
     def _find_member_name(self, number: int) -> str | None:
         return next((name for name, value in self.members.items() if value == number), None)
 
+    def _find_class(self, names: Names | None) -> type[Enum] | None:
+        """Prefer the handle's own class, unless the program can no longer name it."""
+        own = get_author_classes(names).find_enum(self.members, self.written, self.name)
+        latest = enum_classes.get(self.name)
+        if own is None or is_redefined_as(own, latest):
+            return latest
+        return own
+
     def to_python(self, number: int, names: Names | None = None) -> Any:
         """Return the member; without the enum's class, its name."""
         label = self._find_member_name(number)
-        enum = enum_classes.get(self.name)
+        enum = self._find_class(names)
         if label is None or enum is None:
             return label or str(number)
         return enum(number) if issubclass(enum, Flag) else enum[label]
@@ -210,6 +222,14 @@ class RecordType(Compound):
         self.pasted = ":".join(parts)
         self.expected = f"a {title}({', '.join(parts)})"
         self.given_as = f"{self.expected}, a tuple or a dict"
+
+    def to_python(self, number: int, names: Names | None = None) -> Any:
+        """Return the value. A `Record` gets the methods of the author's class, if that is known."""
+        value = super().to_python(number, names)
+        if isinstance(value, Record):
+            classes = get_author_classes(names)
+            value.__record_class__ = classes.find_record(self.parts, self.written, self.name)
+        return value
 
     def convert_parts(self, value: Any, convert: Callable[[Scalar, Any], Any]) -> dict[str, Any]:
         """Apply `convert` to each part of a user's record, and return the parts by name."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Protocol
 
+from grail.contract.abi.author_classes import NO_CLASSES, AuthorClasses
+
 NameLookup = Callable[[str, int], str]
 """Returns the name of an id, given its type's name and its number; or an empty text."""
 
@@ -26,10 +28,18 @@ class Resolver(Protocol):
 
 
 class Names(Protocol):
-    """Looks up the display names of owners and tokens by their stored numbers."""
+    """Looks up the display names of owners and tokens by their stored numbers.
+
+    It may also have the attribute `classes`: see `get_author_classes`.
+    """
 
     def owner(self, number: int, /) -> str | None:
         """Return an owner as users see it, or None for an unknown one."""
 
     def token(self, number: int, /) -> str | None:
         """Return a token as users see it, or None for an unknown one."""
+
+
+def get_author_classes(names: Names | None) -> AuthorClasses:
+    """Return the enums and record classes with which `names` decodes values."""
+    return getattr(names, "classes", NO_CLASSES)

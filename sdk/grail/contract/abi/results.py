@@ -13,7 +13,8 @@ from functools import lru_cache, reduce
 from itertools import islice
 from typing import Any
 
-from grail.contract.abi.names import NameLookup, Names
+from grail.contract.abi.author_classes import NO_CLASSES, AuthorClasses
+from grail.contract.abi.names import NameLookup, Names, get_author_classes
 from grail.contract.abi.record import Record as Record  # noqa: PLC0414 -- pickles name it here
 from grail.contract.abi.record import format_inline as format_inline  # noqa: PLC0414
 from grail.contract.abi.scalars import get_scalar
@@ -36,13 +37,16 @@ def iter_leaves(result: object) -> Iterator[Any]:
         yield result
 
 
-def map_leaves(result: Any, convert: Callable[[Any], Any]) -> Any:
+def map_leaves(
+    result: Any, convert: Callable[[Any], Any], classes: AuthorClasses = NO_CLASSES
+) -> Any:
     """Return a result of the same shape, with each single value converted."""
     if not isinstance(result, tuple):
         return convert(result)
-    parts = [map_leaves(part, convert) for part in result]
+    parts = [map_leaves(part, convert, classes) for part in result]
     if isinstance(result, Record):
-        return Record.of(dict(zip(vars(result), parts, strict=True)))
+        fields = dict(zip(vars(result), parts, strict=True))
+        return Record.of(fields, classes.find_record(fields))
     return tuple.__new__(type(result), parts)
 
 
@@ -132,15 +136,20 @@ class Results(Scalar):
                 slots += _split_pieces(number, child.pieces)
         return pack_results(slots)
 
-    def _decode_values(self, number: int, decode: Callable[[Scalar, int], Any]) -> Any:
+    def _decode_values(
+        self, number: int, decode: Callable[[Scalar, int], Any], classes: AuthorClasses = NO_CLASSES
+    ) -> Any:
         numbers = iter(self.numbers(number))
         return map_leaves(
-            self.parts, lambda type_: decode(type_, join_pieces(islice(numbers, type_.pieces)))
+            self.parts,
+            lambda type_: decode(type_, join_pieces(islice(numbers, type_.pieces))),
+            classes,
         )
 
     def to_python(self, number: int, names: Names | None = None) -> Any:
         """Return a tuple, or a `Record` for a `NamedTuple`."""
-        return self._decode_values(number, lambda type_, n: type_.to_python(n, names))
+        classes = get_author_classes(names)
+        return self._decode_values(number, lambda type_, n: type_.to_python(n, names), classes)
 
     def brief(self, number: int, name_of: NameLookup) -> str:
         """Return the values in parentheses."""

@@ -11,6 +11,7 @@ from operator import call
 from typing import Any, NamedTuple, cast
 
 from grail.contract import values
+from grail.contract.abi.author_classes import AuthorClasses
 from grail.contract.abi.results import format_result_type, iter_leaves, pack_results
 from grail.contract.any_token.amounts import Amounts
 from grail.contract.bytes32.halves import split_into_pieces
@@ -224,6 +225,18 @@ class PlainApp:
         roots += map(cast(Any, self.types).copy_of, list_record_and_enum_classes(self.layout))
         own_fingerprint = compute_fingerprint(roots, self.code, self.layout.classes)
         return own_fingerprint, [child.fingerprint for child in self.children.values()]
+
+    @cached_property
+    def author_classes(self) -> AuthorClasses:
+        """The author's own enums and record classes; not the copies that methods run with."""
+        pairs = zip(self.layout.forms, list_record_and_enum_classes(self.layout), strict=True)
+        declared = {form.ABI.name: class_ for form, class_ in pairs if class_ is not None}
+        map_values = {}
+        for map_type in self.maps:
+            form = map_type.of.form
+            map_values[map_type.name] = form.RECORD if form else map_type.of.record
+        reachable = [value for value in self.layout.code.objects if isinstance(value, type)]
+        return AuthorClasses(declared, map_values, reachable)
 
     @cached_property
     def others(self) -> Mapping[str, PlainApp]:
