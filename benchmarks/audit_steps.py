@@ -27,14 +27,14 @@ def audit_steps_per_second(app: type[grail.PooledApp], seconds: float = 2) -> fl
     arguments, and the check of all promises after it.
     """
     search: Any = Search(app, 1)
-    act, steps = search.chain.act, 0
+    act, steps = search.chain.execute, 0
 
     def counted(*given: object) -> object:
         nonlocal steps
         steps += 1
         return act(*given)
 
-    search.chain.act = counted
+    search.chain.execute = counted
     seed, spent, done = 0, 0.0, 0
     while spent < seconds:
         search.begin(seed := seed + 1)

@@ -26,9 +26,9 @@ from two_meanings import HEAD, app_of
 from wide_forms import WIDE_HEAD, WideWriter
 
 from grail.contract.audit.circuits import Circuits
-from grail.contract.audit.invariant import promises
-from grail.contract.audit.random_steps import Players
-from grail.contract.audit.simulation import Coin, Refusal, State
+from grail.contract.audit.invariant import list_invariants
+from grail.contract.audit.random_steps import StepGenerator
+from grail.contract.audit.simulation import Coin, StepRejected, AuditState
 from grail.contract.plain.refusal import AMOUNT_OVERFLOW
 from grail.contract.values import Condition, Number
 from grail.errors import InvalidInput, Unsatisfied
@@ -41,15 +41,15 @@ from grail.verification.smt import terms as t
 
 def random_steps(chain, seed, games, turns):
     """Yield (state, deed, result) for the calls of the audit's players that succeed."""
-    players = Players(chain, Random(seed))
+    players = StepGenerator(chain, Random(seed))
     for _ in range(games):
-        with suppress(Refusal):
-            state = chain.act(players.deployment(), None).state
+        with suppress(StepRejected):
+            state = chain.execute(players.choose_deployment(), None).state
             for turn in range(turns):
-                deed = players.choose_step(state) if turn else players.market(state)
-                with suppress(Refusal):
-                    done = chain.act(deed, state)
-                    players.worked[deed.action] += 1
+                deed = players.choose_step(state) if turn else players.choose_first_prices(state)
+                with suppress(StepRejected):
+                    done = chain.execute(deed, state)
+                    players.successes[deed.action] += 1
                     yield state, deed, done
                     state = done.state
 
@@ -120,10 +120,12 @@ def mutants(sources, most, seed=1):
         setattr(node, attribute, old)
         proof = induction(app := getattr(module_of(text), name))
         chain, broken = proof.model.chain, set()
-        own = [each for each in promises(app) if each.name in proof.invariants]
+        own = [each for each in list_invariants(app) if each.name in proof.invariants]
         for played in random_steps(chain, seed, games=8, turns=30):
             step = counterexamples.build_plain_step(chain, *played)
-            broken |= {each.name for each in own if each.name not in broken and each.broken(step)}
+            broken |= {
+                each.name for each in own if each.name not in broken and each.find_failure(step)
+            }
         counts.update({"mutants": 1, "broken": bool(broken), "broken invariants": len(broken)})
         if broken:
             proof.invariants = [*proof.state_invariants, *sorted(broken)]
@@ -157,7 +159,7 @@ def state_of(proof, example):
         return tuple(stored.unflatten(each, row) for each in types)
 
     kinds = range(1, len(model.classes))
-    return State(
+    return AuditState(
         example.get(HEIGHT, 0),
         coin(0, (each.data if each.op == "int" else example.get(each, 0) for each in pool.cells)),
         tuple(coin(kind, row, serial=next(key)) for kind in kinds for key, row in rows(kind)),
@@ -210,12 +212,12 @@ def in_circuits(app):
             if (key := repr((state, deed))) in seen:
                 continue
             seen.add(key)
-            state.got = {deed.by: (2**64, *chain.nothing[1:])}
+            state.net_flows = {deed.sender: (2**64, *chain.zero_amounts[1:])}
             try:
-                outcome, done = circuits._run_circuit(deed, state), chain.act(deed, state)
+                outcome, done = circuits._run_circuit(deed, state), chain.execute(deed, state)
             except Unsatisfied:
                 counts["refused"] += 1
-            except Refusal as refusal:
+            except StepRejected as refusal:
                 if not any(each in refusal.message for each in OUTSIDE_CIRCUITS):
                     raise
                 counts["no transaction"] += 1
@@ -243,8 +245,8 @@ def random_app(seed):
 
 def small_steps(chain, random, count):
     """As `random_steps`, but each from a new state with coins and small numbers."""
-    players = Players(chain, random)
-    first = state = chain.act(players.deployment(), None).state
+    players = StepGenerator(chain, random)
+    first = state = chain.execute(players.choose_deployment(), None).state
 
     def coin(kind, known):
         fields = (
@@ -259,12 +261,12 @@ def small_steps(chain, random, count):
             0, {name: n for (name, type_), n in pairs if type_ is not Number} | {"opened": 2}
         )
         coins = [coin(1, {"serial": n, "owner": 100 + n}) for n in (1, 2) if chain.types[1:]]
-        state = State(first.height, pool, (*coins,), maps=state.maps)
-        deed = players.use(next(iter(players.actions)), state)
+        state = AuditState(first.height, pool, (*coins,), maps=state.maps)
+        deed = players.choose_call(next(iter(players.actions)), state)
         most = random.choice((3, 50, 2**128))
-        deed.given = {n: v % most if type(v) is int and v > 0 else v for n, v in deed.given.items()}
-        with suppress(Refusal):
-            yield state, deed, (done := chain.act(deed, state))
+        deed.args = {n: v % most if type(v) is int and v > 0 else v for n, v in deed.args.items()}
+        with suppress(StepRejected):
+            yield state, deed, (done := chain.execute(deed, state))
             state = done.state
 
 
@@ -278,7 +280,7 @@ def methods(seeds):
             for state, deed, done in small_steps(proof.model.chain, Random(seed), 16):
                 try:
                     [*samples.evaluate_invariants(proof, state, deed, done.state)]
-                except samples.Differs as error:
+                except samples.ModelMismatch as error:
                     raise AssertionError(f"seed {seed}: {deed} in {state}\n{text}") from error
                 counts["calls"] += bool(deed.action) and not proof.unreadable
             counts.update(

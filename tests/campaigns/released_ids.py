@@ -188,7 +188,15 @@ def run_short_audit(app: type) -> None:
     """Run all steps of an audit, with few calls in each."""
     from grail.contract.audit import report, search
 
-    budgets = ("GAMES", "CLIMBS", "REPEATS", "TRIPS", "REPLAYED", "FOLLOW_UP_GAMES", "VARIATIONS")
+    budgets = (
+        "GAMES",
+        "CLIMBS",
+        "REPEATS",
+        "ROUND_TRIPS",
+        "REPLAYED",
+        "FOLLOW_UP_GAMES",
+        "VARIATIONS",
+    )
     with (
         patch.multiple(search, DEPLOYMENT_SAMPLES=20, **dict.fromkeys(budgets, 2)),
         patch.multiple(report, SEEDS=1),

@@ -12,15 +12,22 @@ from contextlib import ExitStack
 import pytest
 
 import grail
-from grail.contract.audit.invariant import Step, View, promises
-from grail.contract.audit.simulation import OWNERS, Chain, CoinRef, Deed, Quote, Refusal
+from grail.contract.audit.invariant import Step, View, list_invariants
+from grail.contract.audit.simulation import (
+    OWNERS,
+    AuditChain,
+    CoinRef,
+    StepInput,
+    PriceArgument,
+    StepRejected,
+)
 from grail.contract.held import coins_of, fields_of
 from grail.contract.parameters import parameters
 from grail.contract.price import Price
 from grail.contract.values import Token
 from grail.errors import Unsatisfied
 
-REFUSED = (Refusal, Unsatisfied)
+REFUSED = (StepRejected, Unsatisfied)
 
 
 def defaults_of(method):
@@ -33,16 +40,16 @@ class Simulated:
     """Runs the methods as the audit does, and checks the app's invariants after each step."""
 
     def __init__(self, app, **given):
-        self.app, self.chain = app, Chain(app)
+        self.app, self.chain = app, AuditChain(app)
         self.ids = {each.name: each for each in (*OWNERS, *self.chain.tokens, *self.chain.keys)}
         ids = {each.name: each for each in (*self.chain.tokens, *self.chain.keys)}
         given = defaults_of(app.start) | given
         given = ids | {name: self.ids.get(value, value) for name, value in given.items()}
-        self._state = self.chain.act(Deed(OWNERS[0], "deploy", given), None).state
+        self._state = self.chain.execute(StepInput(OWNERS[0], "deploy", given), None).state
 
     @property
     def state(self):
-        now = self.chain.now(self._state)
+        now = self.chain.get_visible_state(self._state)
         return View(self.chain, now.pool, now.height, now.maps)
 
     def holds(self, token):
@@ -51,18 +58,20 @@ class Simulated:
     def ask(self, question, *given):
         coins = self._named(question, given).values()
         seen = [
-            View(self.chain, self.chain.coin(self._state, each)) if type(each) is CoinRef else each
+            View(self.chain, self.chain.get_coin(self._state, each))
+            if type(each) is CoinRef
+            else each
             for each in coins
         ]
         return getattr(self.state, question)(*seen)
 
     def use(self, who, action, *given):
         """What the sender gets of each token, without zeros and sats."""
-        step = self._step(Deed(self.ids[who], action, self._named(action, given)))
+        step = self._step(StepInput(self.ids[who], action, self._named(action, given)))
         return {u: n for u, n in zip(step.units[:-1], step.flows(step.sender), strict=False) if n}
 
     def wait(self, blocks):
-        self._step(Deed(None, blocks=blocks))
+        self._step(StepInput(None, blocks=blocks))
 
     def _named(self, method, given):
         named = defaults_of(getattr(self.app, method))
@@ -70,7 +79,7 @@ class Simulated:
             list(parameters(getattr(self.app, method), self.app))[: len(given)], given, strict=True
         ):
             if type_ is Price:
-                named[name] = Quote(value, 0, self.chain.keys[0])
+                named[name] = PriceArgument(value, 0, self.chain.keys[0])
             elif kinds := coins_of(type_):
                 named[name] = CoinRef(self.chain.layout.number(kinds[0]), value)
             else:
@@ -78,9 +87,19 @@ class Simulated:
         return named
 
     def _step(self, deed):
-        done = self.chain.act(deed, self._state)
-        step = Step(self.chain, deed, self.chain.now(self._state), self.chain.now(done.state), done)
-        broken = [found.says for each in promises(self.app) if (found := each.broken(step))]
+        done = self.chain.execute(deed, self._state)
+        step = Step(
+            self.chain,
+            deed,
+            self.chain.get_visible_state(self._state),
+            self.chain.get_visible_state(done.state),
+            done,
+        )
+        broken = [
+            found.description
+            for each in list_invariants(self.app)
+            if (found := each.find_failure(step))
+        ]
         assert not broken, broken
         self._state = done.state
         return step

@@ -9,7 +9,7 @@ from itertools import count
 from types import ModuleType
 
 from grail import SATS, U64, Guarded, Map, Owner, PooledApp, Token, action, invariant
-from grail.contract.audit.simulation import Chain
+from grail.contract.audit.simulation import AuditChain
 from grail.verification.induction import Induction
 from grail.verification.model import Model
 from grail.verification.verify import list_invariant_names
@@ -43,7 +43,7 @@ def promise(self, step):
 
 def induction(app, names=None):
     """The proof alone. In `verify`, a sample call could hide that it is false."""
-    return Induction(Model(Chain(app)), list_invariant_names(app) if names is None else names)
+    return Induction(Model(AuditChain(app)), list_invariant_names(app) if names is None else names)
 
 
 def proved(proof):

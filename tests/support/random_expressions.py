@@ -5,7 +5,7 @@ from random import Random
 
 from proved_apps import induction, module_of
 
-from grail.contract.audit.simulation import OWNERS, Deed
+from grail.contract.audit.simulation import OWNERS, StepInput
 from grail.contract.audit.views import to_builtin_value
 from grail.contract.values import has_wide
 from grail.verification import counterexamples, samples
@@ -79,10 +79,10 @@ def compared(texts):
     for name in names:
         setattr(app, name, getattr(module, name[1:]))
     proof = induction(app, [])
-    chain, wait = proof.model.chain, Deed(None)
+    chain, wait = proof.model.chain, StepInput(None)
     chain.used_names.update(names)
-    state = chain.act(Deed(OWNERS[0], "deploy"), None).state
-    view = counterexamples.build_plain_step(chain, state, wait, chain.act(wait, state)).after
+    state = chain.execute(StepInput(OWNERS[0], "deploy"), None).state
+    view = counterexamples.build_plain_step(chain, state, wait, chain.execute(wait, state)).after
     values, read, wrong = samples.build_evaluator(proof, state, wait), 0, []
 
     def in_model(invariant):

@@ -6,8 +6,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any, Protocol
 
-from grail.contract.audit.messages import Message
-from grail.contract.audit.simulation import Chain, CoinRef, NamedForm, NumberedNote, Quote
+from grail.contract.audit.messages import MessageArgument
+from grail.contract.audit.simulation import (
+    AuditChain,
+    CoinRef,
+    NamedValue,
+    NumberedNote,
+    PriceArgument,
+)
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
 from grail.contract.forms.enums import Choice
@@ -24,7 +30,7 @@ from grail.verification import functions, objects, stored
 from grail.verification.coins import SymbolicCoin
 from grail.verification.interpreter import call
 from grail.verification.numbers import Cond, Num, NumberKind, apply_arithmetic
-from grail.verification.paths import Unreadable, current, decide, mark_owned, need
+from grail.verification.paths import Unreadable, current, decide, mark_owned, require_fact
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.values import Builtin, Modelled, Namespace, SymbolicId, id_term
@@ -39,13 +45,13 @@ class CallContext(Protocol):
         """Return a coin that the call takes."""
 
 
-def to_step_argument(chain: Chain, type_: Any, number: int) -> Any:
+def to_step_argument(chain: AuditChain, type_: Any, number: int) -> Any:
     """Convert a stored number to the argument of a concrete step."""
-    decoded = chain.shown(type_, number)
+    decoded = chain.decode_value(type_, number)
     if not issubclass(type_, Choice | Packed):
         return decoded
-    value = NamedForm(number, repr(decoded))
-    value.shown = decoded
+    value = NamedValue(number, repr(decoded))
+    value.decoded = decoded
     return value
 
 
@@ -73,7 +79,7 @@ def _run_post_init(type_: Any, value: object) -> None:
 class SymbolicParameter:
     """A parameter with one value. `parts` has the types of its numbers, by the ends of names."""
 
-    def __init__(self, chain: Chain, hint: Any, parts: dict[str, Any]) -> None:
+    def __init__(self, chain: AuditChain, hint: Any, parts: dict[str, Any]) -> None:
         self.chain = chain
         self.hint = hint
         self.parts = parts
@@ -83,7 +89,7 @@ class SymbolicParameter:
         """Return the solver variables that stand for an arbitrary argument."""
         return [stored.make_variables(type_, name + suffix) for suffix, type_ in self.parts.items()]
 
-    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
+    def value(self, rows: Sequence[Terms], context: CallContext) -> Any:
         """Return an argument as the running method or invariant sees it."""
         if self.types == [Token]:
             for token in map(t.integer, self.chain.tokens):
@@ -92,11 +98,11 @@ class SymbolicParameter:
         return _decode_argument(self.types[0], rows[0])
 
     def to_numbers(self, argument: Any, height: int) -> list[int]:
-        """Return the stored numbers of a `Deed`'s argument."""
-        return [self.chain.stored(self.types[0], argument)]
+        """Return the stored numbers of a `StepInput`'s argument."""
+        return [self.chain.encode_value(self.types[0], argument)]
 
     def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
-        """Return a `Deed`'s argument from its stored numbers."""
+        """Return a `StepInput`'s argument from its stored numbers."""
         return to_step_argument(self.chain, self.types[0], numbers[0])
 
 
@@ -107,20 +113,20 @@ class ListParameter(SymbolicParameter):
         width = len(self.hint.parts)
         return (cells[1 + index * width :][:width] for index in range(count))
 
-    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
+    def value(self, rows: Sequence[Terms], context: CallContext) -> Any:
         *shorter, max_length = self.hint.lengths
         count = next(
             (length for length in shorter if decide(t.equal(rows[0][0], t.integer(length)))),
             max_length,
         )
-        need(t.equal(rows[0][0], t.integer(count)))
+        require_fact(t.equal(rows[0][0], t.integer(count)))
         return _allow_mutation(
             self.hint.build_list(self._split_items(rows, count), _decode_argument)
         )
 
     def to_numbers(self, argument: Any, height: int) -> list[int]:
         cells = [len(argument), *(cell for item in argument for cell in self.hint.split_item(item))]
-        numbers = list(map(self.chain.stored, self.types, cells))
+        numbers = list(map(self.chain.encode_value, self.types, cells))
         padding = [0] * (len(self.types) - len(cells))
         return [*numbers, *padding]
 
@@ -139,8 +145,8 @@ class CoinParameter(SymbolicParameter):
         coins = tuple(map(make, kinds, serials))
         return coins[0] if self.hint in coins_of(self.hint) else coins
 
-    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
-        return self._build_coins(scene.coin_at, rows)
+    def value(self, rows: Sequence[Terms], context: CallContext) -> Any:
+        return self._build_coins(context.coin_at, rows)
 
     def to_numbers(self, argument: Any, height: int) -> list[int]:
         coins = argument if isinstance(argument, tuple) else [argument]
@@ -153,14 +159,14 @@ class CoinParameter(SymbolicParameter):
 class PriceParameter(SymbolicParameter):
     """A price: its value, its height and its oracle, which may sign any price."""
 
-    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
+    def value(self, rows: Sequence[Terms], context: CallContext) -> Any:
         value, signed_at, oracle = map(stored.decode_value, self.types, rows)
 
         def require_signed(key: object, within: object, of: object = None) -> None:  # noqa: ARG001
-            need(t.at_most(t.ONE, value.term))
-            need(t.at_most(signed_at.term, scene.block))
-            need(t.at_most(scene.block, (signed_at + within).term))
-            need(t.equal(id_term(OracleKey, key), oracle.term))
+            require_fact(t.at_most(t.ONE, value.term))
+            require_fact(t.at_most(signed_at.term, context.block))
+            require_fact(t.at_most(context.block, (signed_at + within).term))
+            require_fact(t.equal(id_term(OracleKey, key), oracle.term))
 
         parts = {
             "value": value,
@@ -168,7 +174,7 @@ class PriceParameter(SymbolicParameter):
         }
         if current().in_invariant:
             return Namespace(
-                parts | {"age": Num(t.sub(scene.block, signed_at.term), NumberKind.PLAIN)}
+                parts | {"age": Num(t.sub(context.block, signed_at.term), NumberKind.PLAIN)}
             )
         buys = Builtin(lambda amount: functions.mul_div(amount, UNIT, value))
         return Namespace(
@@ -179,7 +185,7 @@ class PriceParameter(SymbolicParameter):
         return [argument.value, max(0, height - argument.age), argument.key]
 
     def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
-        return Quote(numbers[0], height - numbers[1], numbers[2])
+        return PriceArgument(numbers[0], height - numbers[1], numbers[2])
 
 
 class _SymbolicMessage(Modelled):
@@ -194,7 +200,7 @@ class _SymbolicMessage(Modelled):
 
     def attribute(self, name: str) -> Any:
         if name == "require_signed":
-            return Builtin(lambda key: need(self.is_signed_by(key)))
+            return Builtin(lambda key: require_fact(self.is_signed_by(key)))
         return objects.get_attribute(call, self._record, name)
 
     def stream(self) -> Iterator[Any]:
@@ -204,7 +210,7 @@ class _SymbolicMessage(Modelled):
 class MessageParameter(SymbolicParameter):
     """A signed message: its fields and its signer, who may sign anything."""
 
-    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
+    def value(self, rows: Sequence[Terms], context: CallContext) -> Any:
         *parts, signer = map(stored.decode_value, self.types, rows)
         fields = dict(zip(self.hint.shape.names, parts, strict=True))
         message = _SymbolicMessage(stored.build_record(self.hint.record, fields), signer.term)
@@ -212,11 +218,11 @@ class MessageParameter(SymbolicParameter):
         return Namespace({"signed_by": signed_by, **fields}) if current().in_invariant else message
 
     def to_numbers(self, argument: Any, height: int) -> list[int]:
-        return list(map(self.chain.stored, self.types, (*argument.values, argument.key)))
+        return list(map(self.chain.encode_value, self.types, (*argument.values, argument.key)))
 
     def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
-        *fields, key = map(self.chain.shown, self.types, numbers)
-        return Message(self.hint.shape, tuple(fields), key)
+        *fields, key = map(self.chain.decode_value, self.types, numbers)
+        return MessageArgument(self.hint.shape, tuple(fields), key)
 
 
 _SEAL = t.Function("seal", 0, compute=lambda *parts: poseidon([SEALED, *parts]))
@@ -225,7 +231,7 @@ _SEAL = t.Function("seal", 0, compute=lambda *parts: poseidon([SEALED, *parts]))
 class SecretParameter(SymbolicParameter):
     """A `Note`; or a `Secret`, which has a number and a salt."""
 
-    def value(self, rows: Sequence[Terms], scene: CallContext) -> Any:
+    def value(self, rows: Sequence[Terms], context: CallContext) -> Any:
         if self.hint is Note:
             return SymbolicId(rows[0][0], Note)
         own_seal = _SEAL(*rows[0], *rows[1])
@@ -240,7 +246,7 @@ class SecretParameter(SymbolicParameter):
         return NumberedNote(*numbers) if self.hint is Note else Secret(*numbers)
 
 
-def _build_parameter(chain: Chain, hint: Any) -> SymbolicParameter:
+def _build_parameter(chain: AuditChain, hint: Any) -> SymbolicParameter:
     if isinstance(hint, ListType):
         cells = enumerate(hint.parts * hint.most)
         item_types = {f"[{index}]": type_ for index, type_ in cells}
@@ -268,7 +274,7 @@ def _build_parameter(chain: Chain, hint: Any) -> SymbolicParameter:
     return SymbolicParameter(chain, hint, {"": FIELD_CLASSES[hint]})
 
 
-def build_parameters(chain: Chain, action: str) -> dict[str, SymbolicParameter]:
+def build_parameters(chain: AuditChain, action: str) -> dict[str, SymbolicParameter]:
     """Return the parameters of an action, or of `DEPLOY`. Raises `Unreadable`."""
     if "self" in chain.types_of(action):  # its unknowns would be those of the fields
         raise Unreadable("a parameter with the name self")

@@ -13,9 +13,9 @@ from grail.verification.arguments import build_parameters
 from grail.verification.coins import SymbolicCoin
 from grail.verification.containers import as_container
 from grail.verification.interpreter import call
-from grail.verification.model import GOT, CoinRecord, Model, SymbolicState, running
+from grail.verification.model import GOT, CoinRecord, Model, SymbolicState, begin_run
 from grail.verification.numbers import Num
-from grail.verification.paths import Unreadable, need, need_limit
+from grail.verification.paths import Unreadable, require_fact, require_no_overflow
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.stored import AMOUNTS, IDS
@@ -63,7 +63,7 @@ class TermCall(Call):
         self._prefix = prefix
         self._deploys = name == DEPLOY
         self.in_action = name not in {DEPLOY, STATE}
-        self.by = make_sender_variable(prefix)
+        self.sender_term = make_sender_variable(prefix)
         self.minted = Num(t.ZERO)
         self.burned = Num(t.ZERO)
         self.taken: list[CoinRecord] = []
@@ -74,7 +74,7 @@ class TermCall(Call):
             key: parameter.make_variables(prefix + key)
             for key, parameter in self.parameters.items()
         }
-        with running(model) as run:
+        with begin_run(model) as run:
             tables = {**was.tables}
             self.pool = self._add(SymbolicCoin(was.pool, lambda: block, tables))
             arguments = {
@@ -88,7 +88,7 @@ class TermCall(Call):
             pool, *self.left = (live_coin.record() for live_coin in self.live)
         for coin in (pool, *self.left):
             for amount in coin.holds:
-                need_limit(t.at_most(amount, t.integer(AMOUNTS[-1])))
+                require_no_overflow(t.at_most(amount, t.integer(AMOUNTS[-1])))
         # Remove the spent coins first, since one that survives returns under the same serial.
         for coin in self.taken:
             tables[coin.kind] = tables[coin.kind].put(coin.fields["serial"], None)
@@ -97,7 +97,7 @@ class TermCall(Call):
         self.state = SymbolicState(pool, tables)
         if name != STATE:
             recipients = [recipient for recipient, _, _ in self.paid]
-            for owner in (self.by, *recipients):
+            for owner in (self.sender_term, *recipients):
                 received = was.tables[GOT].row((owner,))[1:]
                 totals = list(map(t.add, received, self.flows(owner)))
                 tables[GOT] = tables[GOT].put((owner,), totals)
@@ -109,16 +109,16 @@ class TermCall(Call):
 
     def coin_at(self, kind: int, serial: Terms) -> SymbolicCoin:
         """Take a coin. A transaction cannot spend one twice."""
-        need(self.was.tables[kind].has(serial))
+        require_fact(self.was.tables[kind].has(serial))
         for record in self.taken:
-            need(t.not_(t.rows_equal(serial, record.fields["serial"])))
+            require_fact(t.not_(t.rows_equal(serial, record.fields["serial"])))
         self.taken.append(self.model.coin(self.was, kind, serial))
         return self._add(SymbolicCoin(self.taken[-1], lambda: self.block))
 
     def flows(self, owner: Term) -> Terms:
         """Return what an owner receives, in the order of `holds`; negative if they pay."""
         flows = []
-        for place in range(len(self.model.nothing)):
+        for place in range(len(self.model.zero_amounts)):
             paid = [(to, amount) for to, index, amount in self.paid if index == place]
             ins = [coin.holds[place] for coin in (self.was.pool, *self.taken)]
             outs = [coin.holds[place] for coin in (self.state.pool, *self.left)]
@@ -126,7 +126,7 @@ class TermCall(Call):
             total_in = t.add(*ins, supply, self.collected.get(place, t.ZERO))
             total_out = t.add(*outs, *(amount for _, amount in paid))
             # The sender receives the surplus, or pays the shortfall.
-            paid.append((self.by, t.sub(total_in, total_out)))
+            paid.append((self.sender_term, t.sub(total_in, total_out)))
             received = [t.choice(t.equal(owner, to), amount, t.ZERO) for to, amount in paid]
             flows.append(t.add(*received))
         return tuple(flows)
@@ -146,7 +146,7 @@ class TermCall(Call):
     # ---- the operations of `Call`
 
     _amount = staticmethod(numbers.unsigned)
-    _rounded_up = staticmethod(numbers.rounded_up)
+    _rounded_up = staticmethod(numbers.round_up)
     _set = _give = staticmethod(SymbolicCoin.assign)
 
     def _ignore(self, *_: object, **__: object) -> None:
@@ -155,20 +155,20 @@ class TermCall(Call):
     _moved = _counted = _empty = _check_keys = _ignore
 
     def _require(self, holds: object, _: object) -> None:
-        need(numbers.condition(holds))
+        require_fact(numbers.condition(holds))
 
     _state = _require
 
     def _quotient(self, dividend: object, divisor: object) -> Any:
         quotient = numbers.unsigned(dividend) // divisor
-        need_limit(t.at_most(quotient.term, t.integer(AMOUNTS[-1])))
+        require_no_overflow(t.at_most(quotient.term, t.integer(AMOUNTS[-1])))
         return quotient
 
     def _height(self) -> Any:
         return Num(self.block)
 
     def _sender(self) -> Any:
-        return SymbolicId(self.by, Owner)
+        return SymbolicId(self.sender_term, Owner)
 
     def _class_of(self, coin: object) -> type:
         return coin.held if isinstance(coin, SymbolicCoin) else type(coin)
@@ -183,7 +183,7 @@ class TermCall(Call):
         return 0
 
     def _fill(self, coin: SymbolicCoin) -> None:
-        coin.units = list(map(Num, self.model.nothing))
+        coin.units = list(map(Num, self.model.zero_amounts))
         coin.height = lambda: self.block
 
     def _take_out(self, coin: SymbolicCoin, _: object, ref: int, amount: Num) -> None:
@@ -193,7 +193,9 @@ class TermCall(Call):
         if to is not None:
             owner = id_term(Owner, to)
             units = numbers.use_number(amount).term
-            need(t.implies(t.equal(owner, t.ZERO), t.equal(units, t.ZERO)))  # NOBODY has no address
+            require_fact(
+                t.implies(t.equal(owner, t.ZERO), t.equal(units, t.ZERO))
+            )  # NOBODY has no address
             self.paid.append((owner, 0 if ref == OWN else ref, units))
 
     def _keep(self, ref: Any, amount: Num) -> None:

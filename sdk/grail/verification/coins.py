@@ -12,7 +12,7 @@ from grail.contract.values import Number
 from grail.verification import loops, numbers, stored
 from grail.verification.containers import SymbolicSequence, resolve_index
 from grail.verification.maps import SymbolicMap
-from grail.verification.model import CoinRecord, this_run
+from grail.verification.model import CoinRecord, get_current_run
 from grail.verification.numbers import Num
 from grail.verification.paths import Unreadable, current, mark_owned
 from grail.verification.smt import terms as t
@@ -41,13 +41,13 @@ class SymbolicListField(Modelled):
         if isinstance(key, slice):
             return mark_owned(list(map(self.item, range(len(self.rows))[key])))
         index, place = self._locate_item(key)
-        return this_run().references.read(place, self.rows[index])
+        return get_current_run().references.read(place, self.rows[index])
 
     def set_item(self, key: object, value: object) -> None:
-        if self._source is not None and (self._is_shared or this_run().references.is_shared):
+        if self._source is not None and (self._is_shared or get_current_run().references.is_shared):
             raise Unreadable("a change of a list that several fields may share")
         index, place = self._locate_item(key)
-        this_run().references.write(place, value)
+        get_current_run().references.write(place, value)
         if self._source is not None:
             self._source[index] = value
             if numbers.number(key).kind is not numbers.NumberKind.PLAIN:
@@ -85,7 +85,7 @@ class SymbolicCoin(Modelled):
         height: Callable[[], Term] | None = None,
         tables: dict[str | int, SymbolicTable] | None = None,
     ) -> None:
-        model = this_run().model
+        model = get_current_run().model
         self._model = model
         self.kind = record.kind
         self.height = height
@@ -126,11 +126,11 @@ class SymbolicCoin(Modelled):
             return SymbolicMap(self._model.maps[name], self._tables)
         if name in self._cells:
             return list(self._cells[name].stream()) if current().in_invariant else self._cells[name]
-        return this_run().references.read(self._locate_field(name), self._fields[name])
+        return get_current_run().references.read(self._locate_field(name), self._fields[name])
 
     def assign(self, name: str, value: Any) -> None:
         """Set a field or a whole list."""
-        references = this_run().references
+        references = get_current_run().references
         if name not in self._lists:
             references.write(self._locate_field(name), value)
             return
@@ -176,7 +176,7 @@ def new_coin(kind: int, /, **fields: object) -> SymbolicCoin:
     """Return a coin that is not opened yet."""
     if current().in_invariant:
         raise Unreadable("a new coin in an invariant")
-    coin = SymbolicCoin(CoinRecord(kind, this_run().model.defaults(kind), ()))
+    coin = SymbolicCoin(CoinRecord(kind, get_current_run().model.defaults(kind), ()))
     for name, value in fields.items():
         coin.assign(name, value)
     return coin

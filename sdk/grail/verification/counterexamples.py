@@ -14,12 +14,12 @@ from grail.contract.audit import invariant
 from grail.contract.audit.simulation import (
     KEYS,
     OWNERS,
-    Chain,
-    Deed,
-    Done,
-    FirstEntries,
-    Refusal,
-    State,
+    AuditChain,
+    StepInput,
+    StepResult,
+    InitialEntries,
+    StepRejected,
+    AuditState,
 )
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.signed.keys import PublicKey
@@ -31,7 +31,7 @@ from grail.verification.arguments import PriceParameter, to_step_argument
 from grail.verification.calls import TermCall
 from grail.verification.induction import WAITING, Induction
 from grail.verification.model import GOT
-from grail.verification.paths import Unreadable, explore, need
+from grail.verification.paths import Unreadable, explore, require_fact
 from grail.verification.smt import solver
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
@@ -48,34 +48,36 @@ MAX_SATS = 10**14
 MAX_UNITS = 1 << 62
 
 
-def build_plain_step(chain: Chain, was: State, step: Deed, outcome: Done) -> invariant.Step:
+def build_plain_step(
+    chain: AuditChain, was: AuditState, step: StepInput, outcome: StepResult
+) -> invariant.Step:
     """Return a real step, at the height that the app saw."""
     states = (
         state.at(state.height - step.late) if step.late else state for state in (was, outcome.state)
     )
-    before, after = map(chain.now, states)
+    before, after = map(chain.get_visible_state, states)
     return invariant.Step(chain, step, before, after, outcome)
 
 
 def find_violation(
-    chain: Chain, rule: invariant.Promise, steps: Sequence[Deed]
-) -> invariant.Promise | None:
+    chain: AuditChain, rule: invariant.Invariant, steps: Sequence[StepInput]
+) -> invariant.Invariant | None:
     """Return the invariant if plain Python allows these calls and the last one breaks it."""
     try:
-        outcome = chain.act(steps[0], None)
+        outcome = chain.execute(steps[0], None)
         for step in steps[1:]:
             was = outcome.state
-            outcome = chain.act(step, was)
-    except Refusal:
+            outcome = chain.execute(step, was)
+    except StepRejected:
         return None
-    return rule.broken(build_plain_step(chain, was, steps[-1], outcome))
+    return rule.find_failure(build_plain_step(chain, was, steps[-1], outcome))
 
 
 def shrink_counterexample(
-    chain: Chain, rule: invariant.Promise, steps: Sequence[Deed]
-) -> list[Deed] | None:
+    chain: AuditChain, rule: invariant.Invariant, steps: Sequence[StepInput]
+) -> list[StepInput] | None:
     """Drop needless steps. Return None unless the undelayed calls break the invariant."""
-    sequence = [Deed(step.by, step.action, step.given, step.blocks) for step in steps]
+    sequence = [StepInput(step.sender, step.action, step.args, step.blocks) for step in steps]
     if not find_violation(chain, rule, sequence):
         return None
     for index in range(len(sequence) - 2, 0, -1):
@@ -86,11 +88,11 @@ def shrink_counterexample(
     return at_once if find_violation(chain, rule, at_once) else sequence
 
 
-def _restrict_to_known_ids(chain: Chain, type_: Any, row: Terms) -> None:
+def _restrict_to_known_ids(chain: AuditChain, type_: Any, row: Terms) -> None:
     ids = {Owner: OWNERS, Token: chain.tokens, OracleKey: chain.keys, PublicKey: KEYS}
     for leaf, term in zip(stored.leaves(type_).values(), row, strict=True):
         if ids.get(leaf) and term.op == "variable":
-            need(t.or_(*(t.equal(term, t.integer(known_id)) for known_id in ids[leaf])))
+            require_fact(t.or_(*(t.equal(term, t.integer(known_id)) for known_id in ids[leaf])))
 
 
 def _make_wait_variable(index: int) -> Term:
@@ -103,7 +105,9 @@ def _run_sequence(proof: Induction, actions: Sequence[str]) -> tuple[list[TermCa
     chain = proof.model.chain
     calls = list[TermCall]()
     height = t.integer(chain.first_block)
-    state = model.undeployed(modelled.SymbolicState(proof.state.pool, model.empty), height)
+    state = model.build_undeployed_state(
+        modelled.SymbolicState(proof.state.pool, model.empty), height
+    )
     for name, type_ in model.types[0].items():
         _restrict_to_known_ids(chain, type_, state.pool.fields[name])
     for index, action in enumerate((DEPLOY, *actions)):
@@ -118,26 +122,26 @@ def _run_sequence(proof: Induction, actions: Sequence[str]) -> tuple[list[TermCa
         tx = TermCall(model, action, state, height, f"{index}: ")
         calls.append(tx)
         state = tx.state
-        _restrict_to_known_ids(chain, Owner, (tx.by,))
+        _restrict_to_known_ids(chain, Owner, (tx.sender_term,))
         for name, parameter in tx.parameters.items():
             for pair in zip(parameter.types, tx.rows[name], strict=True):
                 _restrict_to_known_ids(chain, *pair)
             if isinstance(parameter, PriceParameter):
-                need(t.rows_equal(tx.rows[name][1], [height]))
-        need(t.and_(*(t.equal(amount, t.ZERO) for amount in tx.collected.values())))
+                require_fact(t.rows_equal(tx.rows[name][1], [height]))
+        require_fact(t.and_(*(t.equal(amount, t.ZERO) for amount in tx.collected.values())))
         limits = 0, *[MAX_UNITS] * len(chain.tokens), MAX_SATS
-        for limit, got in zip(limits, state.tables[GOT].row((tx.by,))[1:], strict=True):
-            need(t.at_most(t.integer(-limit), got))
+        for limit, got in zip(limits, state.tables[GOT].row((tx.sender_term,))[1:], strict=True):
+            require_fact(t.at_most(t.integer(-limit), got))
     return calls, SymbolicStep(state, tx.was, height, tx.name, tx)
 
 
-def stored_number(type_: Any, row: Terms, example: Mapping[Term, int]) -> int:
+def read_stored_number(type_: Any, row: Terms, example: Mapping[Term, int]) -> int:
     """Return the stored number that an example gives to some variables and constants."""
     numbers = (term.data if term.op == "int" else example.get(term, 0) for term in row)
     return stored.unflatten(type_, numbers)
 
 
-def concretize_call(tx: TermCall, example: Mapping[Term, int], height: int) -> Deed:
+def concretize_call(tx: TermCall, example: Mapping[Term, int], height: int) -> StepInput:
     """Return a call with the solver's values."""
     model = tx.model
     chain = tx.model.chain
@@ -145,26 +149,28 @@ def concretize_call(tx: TermCall, example: Mapping[Term, int], height: int) -> D
     if tx.name == DEPLOY:
         for name, type_ in model.types[0].items():
             if name not in model.defaults(0):
-                number = stored_number(type_, tx.was.pool.fields[name], example)
+                number = read_stored_number(type_, tx.was.pool.fields[name], example)
                 arguments[name] = to_step_argument(chain, type_, number)
         for name, declaration in model.maps.items():
             if declaration.is_given:
-                arguments[name] = FirstEntries({}, "{}")
+                arguments[name] = InitialEntries({}, "{}")
     for name, parameter in tx.parameters.items():
-        numbers = map(partial(stored_number, example=example), parameter.types, tx.rows[name])
+        numbers = map(partial(read_stored_number, example=example), parameter.types, tx.rows[name])
         arguments[name] = parameter.from_numbers(list(numbers), height)
-    return Deed(chain.shown(Owner, example.get(tx.by, OWNERS[0])), tx.name, arguments)
+    return StepInput(
+        chain.decode_value(Owner, example.get(tx.sender_term, OWNERS[0])), tx.name, arguments
+    )
 
 
 def _concretize_steps(
     calls: Sequence[TermCall], step: SymbolicStep, example: Mapping[Term, int]
-) -> Iterator[Deed]:
-    height = Chain.first_block
+) -> Iterator[StepInput]:
+    height = AuditChain.first_block
     for index, tx in enumerate(calls):
         yield concretize_call(tx, example, height)
         if tx is not step.tx:
             blocks = example.get(_make_wait_variable(index + 1), 0)
-            yield Deed(None, blocks=blocks)
+            yield StepInput(None, blocks=blocks)
             height += blocks
 
 
@@ -182,7 +188,7 @@ def _iter_action_sequences(
 
 def solve_counterexamples(
     proof: Induction, name: str, failing: Sequence[str], depth: int
-) -> Iterator[list[Deed]]:
+) -> Iterator[list[StepInput]]:
     """Yield sequences of at most `depth` steps that break an invariant in the model."""
     budget = MAX_QUERIES * proof.effort
     readable = [action for action in proof.actions if action not in proof.unreadable]
@@ -209,7 +215,7 @@ def solve_counterexamples(
                     return
 
 
-def solve_deploys(proof: Induction) -> Iterator[Deed]:
+def solve_deploys(proof: Induction) -> Iterator[StepInput]:
     """Yield deploys that would break an invariant about steps, if the deploy were a step."""
     if not source.is_outside_sdk(cast(Any, proof.model.chain.app.start)):
         return
@@ -224,4 +230,4 @@ def solve_deploys(proof: Induction) -> Iterator[Deed]:
                 example = solver.solve([*path.facts, t.not_(holds)]).example
                 if example is not None:
                     with suppress(InvalidInput, ValueError):  # such as a number that is no text
-                        yield concretize_call(deploy, example, Chain.first_block)
+                        yield concretize_call(deploy, example, AuditChain.first_block)

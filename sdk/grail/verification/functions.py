@@ -24,7 +24,7 @@ from grail.errors import Unsatisfied
 from grail.verification import loops, numbers
 from grail.verification.containers import as_container, build_set
 from grail.verification.loops import Lazy, iter_items, stream
-from grail.verification.model import this_run
+from grail.verification.model import get_current_run
 from grail.verification.numbers import Num, NumberKind
 from grail.verification.operators import apply_binary, as_plain, compare, plain_bool
 from grail.verification.paths import (
@@ -35,7 +35,7 @@ from grail.verification.paths import (
     decide,
     mark_may_reject,
     mark_owned,
-    need,
+    require_fact,
 )
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
@@ -178,7 +178,7 @@ def _where(condition: object, if_true: object, if_false: object) -> Any:
 
 def mul_div(a: object, b: object, c: object, *, round_up: object = False) -> Num:
     """See `grail.mul_div`."""
-    if not current().in_invariant and not this_run().model.chain.layout.has_wide:
+    if not current().in_invariant and not get_current_run().model.chain.layout.has_wide:
         mark_may_reject("a quotient above 64 bits")
     numbers.check_no_bool(a, b, c)
     return numbers.mul_div(a, b, c, round_up=is_true(round_up))
@@ -186,7 +186,7 @@ def mul_div(a: object, b: object, c: object, *, round_up: object = False) -> Num
 
 def _root(value: Num) -> Num:
     if value.kind is NumberKind.PLAIN:
-        need(t.at_most(t.ZERO, value.term))
+        require_fact(t.at_most(t.ZERO, value.term))
     return Num(t.root(value.term), value.kind)
 
 
@@ -196,7 +196,7 @@ def _iter_hash_elements(part: Any) -> Iterator[tuple[str, Term]]:
         part = part.value if isinstance(part, Flag) else list(type(part)).index(part)
     if numbers.is_number(part):
         if current().in_invariant:
-            need(t.within(numbers.use_number(part).term, range(-values.BIAS, 1 << 252)))
+            require_fact(t.within(numbers.use_number(part).term, range(-values.BIAS, 1 << 252)))
         yield "", numbers.use_number(part).term
     elif type(part) is str or type(part) is ActionName:
         yield "", t.integer(values.text_number(part))

@@ -114,7 +114,7 @@ class Induction:
         if paths.fork_path():
             return TermCall(self.model, STATE, state, height).state
         exact = [path.facts for path, _ in self._befores(state, height) if path.is_exact]
-        paths.need(t.not_(paths.any_of(exact if self._before_compiles else [])))
+        paths.require_fact(t.not_(paths.any_of(exact if self._before_compiles else [])))
         return state
 
     @cached_property
@@ -141,11 +141,11 @@ class Induction:
             return StateOnly(TermCall(model, STATE, state, HEIGHT).state), (state,)
         if action == WAITING:
             later = t.add(HEIGHT, BLOCKS)
-            paths.need(t.at_most(state.pool.fields["last_block"][0], HEIGHT))
+            paths.require_fact(t.at_most(state.pool.fields["last_block"][0], HEIGHT))
             was = self.compute_visible_state(state, HEIGHT)
             now = self.compute_visible_state(state, later)
             return SymbolicStep(now, was, later, blocks=BLOCKS), (state, was, now)
-        was = model.undeployed(state, HEIGHT) if action == DEPLOY else self.present
+        was = model.build_undeployed_state(state, HEIGHT) if action == DEPLOY else self.present
         assumed = () if action == DEPLOY else (was,)
         if action in self.unreadable:
             return SymbolicStep(model.any_state("step.after"), was, HEIGHT, action), assumed
@@ -184,13 +184,15 @@ class Induction:
             return None
         cases = _split_cases(t.not_(goal)) if _find_nonlinear_terms(goal) else [t.not_(goal)]
         for case in cases:
-            answer = self._refute(case, rules, limits)
+            answer = self._refute_case(case, rules, limits)
             if not answer.is_impossible:
                 reason = GAVE_UP if answer.example is None else FAILS
                 return ProofFailure(reason, [case, *rules, *limits], answer.example)
         return None
 
-    def _refute(self, case: Term, rules: Sequence[Term], limits: Sequence[Term]) -> SolverAnswer:
+    def _refute_case(
+        self, case: Term, rules: Sequence[Term], limits: Sequence[Term]
+    ) -> SolverAnswer:
         """Try to refute a case, with few facts first: nonlinear terms slow the solver down."""
         all_facts = (*rules, *limits)
         case_terms = _find_nonlinear_terms(case)

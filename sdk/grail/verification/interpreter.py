@@ -18,7 +18,7 @@ from grail.contract.audit.vacuity.names import ActionName
 from grail.verification import functions, loops, objects, operators, paths, reach, stored
 from grail.verification.coins import SymbolicListField
 from grail.verification.containers import SymbolicDict, as_container, build_dict, build_set
-from grail.verification.model import make_unreadable_error, this_run
+from grail.verification.model import make_unreadable_error, get_current_run
 from grail.verification.numbers import Cond, Num
 from grail.verification.operators import plain_bool
 from grail.verification.paths import Refused, Unreadable, mark_owned
@@ -105,7 +105,7 @@ def call(function: Any, /, *args: Any, **kwargs: Any) -> Any:
         function.__globals__.get("__name__", ""), function.__code__.co_filename
     ):
         raise Unreadable(f"{getattr(function, '__name__', 'a call of this value')}()")
-    model = this_run().model
+    model = get_current_run().model
     if function not in model.trees:
         model.trees[function] = read_function_source(function, model.chain.app)
     scope = InterpreterScope(model.trees[function], (), None)
@@ -178,7 +178,7 @@ class InterpreterScope:
             scope = scope.outer
         return scope
 
-    def _load(self, name: str) -> Any:
+    def _load_variable(self, name: str) -> Any:
         function = self.source.function
         if home := self._find_defining_scope(name):
             return home.variables[name]
@@ -190,7 +190,7 @@ class InterpreterScope:
             return function.__globals__[name]
         return function.__builtins__[name]
 
-    def _store(self, name: str, value: object) -> None:
+    def _store_variable(self, name: str, value: object) -> None:
         home = self._find_defining_scope(name)
         if home is None or home.path is not paths.current():
             raise Unreadable(f"a change of {name}, which other calls or rounds of a loop share")
@@ -214,10 +214,10 @@ class InterpreterScope:
         raise error
 
     def _check_print(self, print_node: ast.AST) -> None:
-        values = reach.list_app_classes(this_run().model.chain.plain)
+        values = reach.list_app_classes(get_current_run().model.chain.plain)
         for name in (node.id for node in ast.walk(print_node) if isinstance(node, ast.Name)):
             with suppress(KeyError):  # a variable of the print's own loop
-                values.append(self._load(name))
+                values.append(self._load_variable(name))
         reach.check_print(
             print_node, values, lambda function: functions.find_function_model(function, [])
         )
@@ -315,12 +315,12 @@ class InterpreterScope:
                     names: dict[str, Any] = {}
                     if self._matches(case.pattern, subject, names):
                         for name, value in names.items():
-                            self._store(name, value)
+                            self._store_variable(name, value)
                         if case.guard is None or self.branch_on(case.guard):
                             return self.run_block(case.body)
             case ast.Assert():
                 if node.msg is None or isinstance(node.msg, ast.Constant):
-                    paths.need(truth(self.evaluate(node.test)))
+                    paths.require_fact(truth(self.evaluate(node.test)))
                 elif not self.branch_on(node.test):
                     raise paths.Raised
             case ast.Raise():
@@ -331,7 +331,7 @@ class InterpreterScope:
                         _raise_unreadable(node)
                     as_container(self.evaluate(target.value)).delete(self.evaluate(target.slice))
             case ast.FunctionDef(decorator_list=[]):
-                self._store(node.name, self._define_function(node))
+                self._store_variable(node.name, self._define_function(node))
             case ast.Pass() | ast.Nonlocal() | ast.AnnAssign(target=ast.Name()):
                 pass
             case _:
@@ -372,7 +372,7 @@ class InterpreterScope:
         """Return the functions that read and write a variable, an attribute or an item."""
         match node:
             case ast.Name():
-                return partial(self._load, node.id), partial(self._store, node.id)
+                return partial(self._load_variable, node.id), partial(self._store_variable, node.id)
             case ast.Attribute():
                 target = self.evaluate(node.value), node.attr
                 read = partial(objects.get_attribute, call, *target)

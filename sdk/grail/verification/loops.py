@@ -27,7 +27,7 @@ class Spread:
     cases: Sequence[tuple[Term, Sequence[Any]]]
 
 
-def new_keys(sorts: Iterable[str]) -> Terms:
+def make_key_variables(sorts: Iterable[str]) -> Terms:
     """Return variables that no other loop has."""
     return tuple(t.bound(sort, paths.count_step()) for sort in sorts)
 
@@ -36,7 +36,7 @@ def spread(
     sorts: Iterable[str], guard: Callable[[Terms], Term], item: Callable[[Terms], Any]
 ) -> Iterator[Any]:
     """Yield a `Spread` with an item for each key that has the guard."""
-    keys = new_keys(sorts)
+    keys = make_key_variables(sorts)
     all_keys = Spread(keys, guard(keys), [(t.TRUE, [keys])])
     return flat_map(lambda key: [item(key)], [all_keys])
 
@@ -59,7 +59,7 @@ def flat_map(function: Callable[[Any], Iterable[Any]], items: Iterable[Any]) -> 
         for test, inner in item.cases:
             branches = paths.explore(partial(run, item, inner), is_inner=True)
             has_result = paths.any_of([path.facts for path, _ in branches])
-            paths.need(t.for_all(item.keys, item.guard, t.implies(test, has_result)))
+            paths.require_fact(t.for_all(item.keys, item.guard, t.implies(test, has_result)))
             cases += [(t.and_(test, *path.facts), results) for path, results in branches]
         yield Spread(item.keys, item.guard, cases)
 

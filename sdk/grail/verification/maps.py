@@ -10,9 +10,9 @@ from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.maps.declared import Declared
 from grail.contract.values import Number
 from grail.verification import loops, numbers, stored
-from grail.verification.model import this_run
+from grail.verification.model import get_current_run
 from grail.verification.numbers import Cond, Num
-from grail.verification.paths import current, decide, mark_may_reject, need
+from grail.verification.paths import current, decide, mark_may_reject, require_fact
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.stored import StorageSlot, SymbolicTable
@@ -67,7 +67,7 @@ class SymbolicMap(Modelled):
     def _has(self, key: Terms) -> Term:
         if self._has_maps:
             self._check_can_iterate()
-            inner = loops.new_keys(self._table.sorts[len(key) :])
+            inner = loops.make_key_variables(self._table.sorts[len(key) :])
             return t.exists(inner, self._table.has((*key, *inner)))
         return t.equal(self._table.row(key)[self._is_set], t.ONE)
 
@@ -83,7 +83,7 @@ class SymbolicMap(Modelled):
             rows = stored.split(declaration.values, row)
             parts = map(stored.decode_value, declaration.values, rows)
             return stored.build_record(kind, dict(zip(kind._fields, parts, strict=True)))
-        return this_run().references.read(self._locate_entry(key), row)
+        return get_current_run().references.read(self._locate_entry(key), row)
 
     # ---- one key
 
@@ -95,12 +95,12 @@ class SymbolicMap(Modelled):
     def item(self, key: object) -> Any:
         encoded_key = self._encode_key(key)
         if self._declaration.without_zero and not self._has_maps:
-            need(self._has(encoded_key))
+            require_fact(self._has(encoded_key))
         return self._read_value(encoded_key)
 
     def set_item(self, key: object, value: Any) -> None:
         if not self._is_tuple:
-            this_run().references.write(self._locate_entry(self._encode_key(key)), value)
+            get_current_run().references.write(self._locate_entry(self._encode_key(key)), value)
         elif type(value) is self._declaration.record and is_sequence(value):
             self._put(self._encode_key(key), stored.encode_row(self._declaration.values, value))
         else:
@@ -141,7 +141,7 @@ class SymbolicMap(Modelled):
 
     def do_pop(self, key: object, /, *default: object) -> Any:
         if not default:
-            need(self.contains(key))
+            require_fact(self.contains(key))
         value = self.do_get(key, *default)
         self.do_discard(key)
         return value
@@ -151,11 +151,11 @@ class SymbolicMap(Modelled):
 
     def do_discard(self, key: object) -> None:
         encoded_key = self._encode_key(key)
-        this_run().references.forget(self._locate_entry(encoded_key))
+        get_current_run().references.forget(self._locate_entry(encoded_key))
         self._put(encoded_key, None if self._declaration.shape.removes else self._table.missing)
 
     def do_remove(self, key: object) -> None:
-        need(self.contains(key))
+        require_fact(self.contains(key))
         self.do_discard(key)
 
     # ---- all keys
@@ -189,7 +189,7 @@ class SymbolicMap(Modelled):
             return self._map_keys(lambda _: None).length()
         if self._has_maps or self._outer or self._declaration.shape.removes:
             self.raise_unsupported("the length")
-        keys = loops.new_keys(self._table.sorts)
+        keys = loops.make_key_variables(self._table.sorts)
         return Num(t.total(keys, self._table.has(keys), t.ONE))
 
     def compare(self, op: str, other: object) -> Term:

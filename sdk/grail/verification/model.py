@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from grail.contract.audit.simulation import Chain
+from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.vacuity.names import UsedNames
 from grail.contract.held import SATS
 from grail.contract.maps.declared import Declared
@@ -52,7 +52,7 @@ class SymbolicState:
 class Model:
     """An app's types. Its tokens and its address are constants, since code only compares them."""
 
-    def __init__(self, chain: Chain) -> None:
+    def __init__(self, chain: AuditChain) -> None:
         """Raises `Unreadable` for an app whose state the model lacks."""
         self.chain = chain
         self.classes = chain.layout.classes
@@ -68,13 +68,15 @@ class Model:
         hidden = {name for of in self.maps.values() for name in of.fields}
         self.types: list[dict[str, Any]] = [{**field_types} for field_types in chain.types]
         self.types[0] = {name: type_ for name, type_ in self.types[0].items() if name not in hidden}
-        self.nothing = (t.ZERO,) * len(chain.units)
+        self.zero_amounts = (t.ZERO,) * len(chain.units)
         tokens = "shares", *(f"self.{name}" for name in chain.units[1:-1]), "SATS"
         self._holds = [f".holds({name})" for name in tokens]
         self.empty: dict[str | int, SymbolicTable] = {
             name: _build_empty_table(of) for name, of in self.maps.items()
         }
-        self.empty[GOT] = SymbolicTable((Owner,), dict.fromkeys(self._holds, _ANY), self.nothing)
+        self.empty[GOT] = SymbolicTable(
+            (Owner,), dict.fromkeys(self._holds, _ANY), self.zero_amounts
+        )
         for kind, types in enumerate(self.types[1:], 1):
             limits = _compute_ranges({f".{name}": type_ for name, type_ in types.items()})
             limits |= dict.fromkeys(self._holds, AMOUNTS)
@@ -117,7 +119,7 @@ class Model:
         holds = tuple(t.variable(name + suffix, AMOUNTS) for suffix in self._holds)
         return SymbolicState(CoinRecord(0, fields, holds), tables)
 
-    def undeployed(self, chosen: SymbolicState, height: Term) -> SymbolicState:
+    def build_undeployed_state(self, chosen: SymbolicState, height: Term) -> SymbolicState:
         """Return the state before `start`. What the deployer may choose is as in `chosen`."""
         fields = {**chosen.pool.fields, **self.defaults(0), "last_block": (height,)}
         initial_maps = [name for name, declaration in self.maps.items() if declaration.is_given]
@@ -125,19 +127,19 @@ class Model:
             name: chosen.tables[name] if name in initial_maps else table
             for name, table in self.empty.items()
         }
-        return SymbolicState(CoinRecord(0, fields, self.nothing), tables)
+        return SymbolicState(CoinRecord(0, fields, self.zero_amounts), tables)
 
     def coin(self, state: SymbolicState, kind: int, serial: Terms) -> CoinRecord:
         """Return a guarded coin, which may not exist."""
         row = state.tables[kind].row(serial)[1:]
         types = self.types[kind]
         fields = dict(zip(types, stored.split(types.values(), row), strict=True))
-        return CoinRecord(kind, fields | {"serial": serial}, row[-len(self.nothing) :])
+        return CoinRecord(kind, fields | {"serial": serial}, row[-len(self.zero_amounts) :])
 
     def resolve_token_index(self, token: object) -> int:
         """Branch on the place of a token in `holds`. Refuses a token that the app lacks."""
         if token is SATS:
-            return len(self.nothing) - 1
+            return len(self.zero_amounts) - 1
         places = list(enumerate(self.chain.tokens, 1))
         if self.chain.layout.holds_own or current().in_invariant:
             places.append((0, self.chain.token))
@@ -155,7 +157,7 @@ def _compute_ranges(types: Mapping[str, Any]) -> dict[str, range]:
 def _build_empty_table(declaration: Declared) -> SymbolicTable:
     keys = tuple(leaf for key_type in declaration.keys for leaf in stored.leaves(key_type).values())
     names = [f".{column.name}" if declaration.record else "" for column in declaration.shape.values]
-    missing = tuple(map(t.integer, stored.flat(declaration.values, declaration.shape.zeros)))
+    missing = tuple(map(t.integer, stored.flatten(declaration.values, declaration.shape.zeros)))
     ranges = _compute_ranges(dict(zip(names, declaration.values, strict=True)))
     return SymbolicTable(keys, ranges, missing)
 
@@ -168,11 +170,11 @@ class ModelRun(NamedTuple):
 
 
 _run: ContextVar[ModelRun] = ContextVar("run")
-this_run = _run.get
+get_current_run = _run.get
 
 
 @contextmanager
-def running(model: Model) -> Iterator[ModelRun]:
+def begin_run(model: Model) -> Iterator[ModelRun]:
     """Begin a run. An error of the model itself decides nothing, so it becomes `Unreadable`."""
     current().doubled = model.doubled
     token = _run.set(ModelRun(model, RecordReferences()))

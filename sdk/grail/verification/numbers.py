@@ -11,7 +11,14 @@ from types import FunctionType
 
 from grail.contract import source
 from grail.contract.language import powers
-from grail.verification.paths import Unreadable, current, decide, fork_path, need, need_limit
+from grail.verification.paths import (
+    Unreadable,
+    current,
+    decide,
+    fork_path,
+    require_fact,
+    require_no_overflow,
+)
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
 from grail.zk.gadgets.signed import LIMIT
@@ -196,9 +203,9 @@ def _coerce_operands(
 
 def _check_overflow(term: Term, kind: NumberKind) -> Num:
     if kind is NumberKind.SIGNED:
-        need_limit(t.within(term, range(-LIMIT, LIMIT)))
+        require_no_overflow(t.within(term, range(-LIMIT, LIMIT)))
     elif kind is NumberKind.UNSIGNED:
-        need_limit(t.at_most(term, t.integer(MAX_UINT)))
+        require_no_overflow(t.at_most(term, t.integer(MAX_UINT)))
     return Num(term, kind)
 
 
@@ -260,11 +267,11 @@ def apply_arithmetic(op: str, left: object, right: object) -> Num:
         return use_number(number(left) // (1 << right))
     a, b, kind = _coerce_operands(left, right)
     if op in {"floordiv", "mod"}:
-        need(t.not_(t.equal(b, t.ZERO)))
+        require_fact(t.not_(t.equal(b, t.ZERO)))
     if op == "floordiv":
         return _quotient(a, b, kind)
     if op == "sub" and kind is NumberKind.UNSIGNED:
-        need(t.at_most(b, a))
+        require_fact(t.at_most(b, a))
     if (
         op == "and_"
         and kind is NumberKind.SIGNED
@@ -310,11 +317,11 @@ def unsigned(value: object) -> Num:
     a = number(value)
     if a.kind is NumberKind.UNSIGNED:
         return a
-    need(t.at_most(t.ZERO, a.term))
+    require_fact(t.at_most(t.ZERO, a.term))
     return Num(_check_overflow(a.term, NumberKind.UNSIGNED).term, up=a.up, in_doubt=a.in_doubt)
 
 
-def rounded_up(value: object) -> Num:
+def round_up(value: object) -> Num:
     """Round a quotient up, unless it is used already."""
     a = unsigned(value)
     if a.up is not None:
@@ -332,10 +339,10 @@ def fit_to_range(allowed: range, value: object, /) -> Num:
     if a.kind is not NumberKind.UNSIGNED:
         lower_bound = t.at_most(t.integer(allowed.start), a.term)
         if allowed.start:  # a signed type, whose minimum only excludes an overflow
-            need_limit(lower_bound)
+            require_no_overflow(lower_bound)
         else:
-            need(lower_bound)
-    need_limit(t.less(a.term, t.integer(allowed.stop)))
+            require_fact(lower_bound)
+    require_no_overflow(t.less(a.term, t.integer(allowed.stop)))
     return Num(a.term, NumberKind.SIGNED if allowed.start else NumberKind.UNSIGNED)
 
 
@@ -353,7 +360,7 @@ def mul_div(a: object, b: object, c: object, *, round_up: bool) -> Num:
     divisor = use_number(c)
     kind = _infer_result_kind(left, right, divisor)
     product = t.mul(left.term, right.term)
-    need(t.not_(t.equal(divisor.term, t.ZERO)))
+    require_fact(t.not_(t.equal(divisor.term, t.ZERO)))
     if round_up:
         return _check_overflow(_ceil_div(product, divisor.term), kind)
     return _quotient(product, divisor.term, kind)

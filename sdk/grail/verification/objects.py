@@ -21,7 +21,7 @@ from grail.contract.values import Number, Token
 from grail.verification import stored
 from grail.verification.coins import SymbolicCoin, new_coin
 from grail.verification.containers import as_container
-from grail.verification.model import this_run
+from grail.verification.model import get_current_run
 from grail.verification.numbers import check_ordinary
 from grail.verification.operators import as_plain
 from grail.verification.paths import Refused, Unreadable, count_step, current, decide, mark_owned
@@ -120,7 +120,7 @@ def _get_coin_member(call: Caller, coin: SymbolicCoin, bases: Sequence[type], na
     if name == "height" and coin.height is not None:
         return stored.decode_value(Number, (coin.height(),))
     if name in {"token", "own_token"} and not coin.kind:
-        return SymbolicId(t.integer(this_run().model.chain.token), Token)
+        return SymbolicId(t.integer(get_current_run().model.chain.token), Token)
     if name in {"start", "before"} and not coin.kind:
         return Builtin(lambda _: None)
     raise Unreadable(f"{coin.held.__name__}.{name}")
@@ -175,7 +175,7 @@ def get_attribute(call: Caller, value: Any, name: str) -> Any:
 def set_attribute(target: Any, name: str, value: object) -> None:
     """`target.name = value`."""
     if isinstance(target, SymbolicCoin) and target.stores(name):
-        if name in this_run().model.types[target.kind]:
+        if name in get_current_run().model.types[target.kind]:
             check_assignable(target.held, name)
         target.assign(name, value)
     elif (
@@ -183,14 +183,14 @@ def set_attribute(target: Any, name: str, value: object) -> None:
         and name in get_field_values(target)
         and not target.__dataclass_params__.frozen
     ):
-        this_run().references.change(target, name, value)
+        get_current_run().references.change(target, name, value)
     else:
         raise Unreadable(f"an assignment to `.{name}`")
 
 
 def construct(call: Caller, kind: Any, /, *args: Any, **kwargs: Any) -> Any:
     """Return `kind(..)`, for a coin, an enum or a record."""
-    classes = this_run().model.classes
+    classes = get_current_run().model.classes
     if kind in classes[1:]:
         return new_coin(classes.index(kind), *args, **kwargs)
     check_ordinary(kind)

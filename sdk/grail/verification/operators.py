@@ -21,7 +21,7 @@ from grail.verification.paths import (
     current,
     decide,
     mark_owned,
-    need,
+    require_fact,
 )
 from grail.verification.smt import terms as t
 from grail.verification.smt.quantifiers import find_pinned_key
@@ -134,7 +134,7 @@ def unpack_only_item(spread: loops.Spread) -> Any:
             break
         names = dict(zip(spread.keys, key, strict=True))
         record = coin.record()
-        need(t.substitute(t.and_(spread.guard, test), names))
+        require_fact(t.substitute(t.and_(spread.guard, test), names))
         fields: dict[str, t.Terms] = {}
         for name, row in record.fields.items():
             fields[name] = tuple(t.substitute(term, names) for term in row)

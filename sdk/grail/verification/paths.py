@@ -123,11 +123,11 @@ def decide(test: Term) -> bool:
     if test in known or t.not_(test) in known:
         return test in known
     holds = fork_path()
-    need(test if holds else t.not_(test))
+    require_fact(test if holds else t.not_(test))
     return holds
 
 
-def need(fact: Term) -> None:
+def require_fact(fact: Term) -> None:
     """Add a condition to the path. Raises `Refused` if it is known to be false."""
     path = current()
     if t.not_(fact) in path.known:
@@ -137,11 +137,11 @@ def need(fact: Term) -> None:
         path.known.update((fact, *t.conjuncts(fact)))
 
 
-def need_limit(fact: Term) -> None:
-    """As `need`, for a condition that only excludes an overflow."""
+def require_no_overflow(fact: Term) -> None:
+    """As `require_fact`, for a condition that only excludes an overflow."""
     if fact not in current().known:
         current().limits.add(fact)
-    need(fact)
+    require_fact(fact)
 
 
 def mark_may_reject(operation: str) -> None:

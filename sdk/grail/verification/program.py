@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from grail.contract import values
-from grail.contract.audit.simulation import KEYS, OWNERS, Chain, Deed
+from grail.contract.audit.simulation import KEYS, OWNERS, AuditChain, StepInput
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed
@@ -36,9 +36,9 @@ class Story:
 
     def replay(self, net: Any) -> Any:
         """Run the program in `net`, which is a new simulation, and return the app."""
-        if net.height > Chain.first_block:
+        if net.height > AuditChain.first_block:
             raise InvalidInput(
-                f"got a network at height {net.height:,}, expected at most {Chain.first_block:,}",
+                f"got a network at height {net.height:,}, expected at most {AuditChain.first_block:,}",
                 hint="give a new grail.simulate()",
             )
         names: dict[str, Any] = {**self.classes, "net": net}
@@ -65,7 +65,7 @@ Counterexample = Story
 
 
 class _ProgramWriter:
-    def __init__(self, chain: Chain) -> None:
+    def __init__(self, chain: AuditChain) -> None:
         self.chain = chain
         self.classes = dict[str, type]()
         self.setup: dict[str, None] = {}
@@ -112,7 +112,7 @@ class _ProgramWriter:
             return self._format_record(
                 type_.RECORD, list(type_.PARTS.items()), type_.ABI.numbers(number)
             )
-        decoded = chain.shown(type_, number)
+        decoded = chain.decode_value(type_, number)
         if issubclass(type_, Choice):
             has_name = decoded.name in type_.ENUM.__members__
             enum_name = self._format_class(type_.ENUM)
@@ -163,20 +163,22 @@ class _ProgramWriter:
                 return f"grail.{hint.__name__}({', '.join(map(str, numbers))})"
         return self._format_row(types, numbers)
 
-    def _format_arguments(self, step: Deed) -> list[str]:
+    def _format_arguments(self, step: StepInput) -> list[str]:
         parameters = arguments.build_parameters(self.chain, step.action).items()
         return [
-            f"{name}={self._format_argument(parameter, step.given[name])}"
+            f"{name}={self._format_argument(parameter, step.args[name])}"
             for name, parameter in parameters
         ]
 
-    def format_calls(self, first: Deed, *others: Deed) -> Iterator[str]:
+    def format_calls(self, first: StepInput, *others: StepInput) -> Iterator[str]:
         chain = self.chain
-        deploy_args = dict[str, Any](first.given)
+        deploy_args = dict[str, Any](first.args)
         fields: dict[str, str] = {}
         for name, type_ in chain.types[0].items():
             if name in deploy_args and name not in chain.plain.kinds[0].defaults:
-                fields[name] = self.format_value(type_, chain.stored(type_, deploy_args[name]))
+                fields[name] = self.format_value(
+                    type_, chain.encode_value(type_, deploy_args[name])
+                )
         for name, list_field in several_of(chain.app).items():
             if list_field.names and fields.keys() >= set(list_field.names):
                 fields[name] = f"[{', '.join(map(fields.pop, list_field.names))}]"
@@ -186,20 +188,20 @@ class _ProgramWriter:
         app = f"{self._format_class(chain.app)}({', '.join(map('='.join, fields.items()))})"
         yield f"net.mine_to({chain.first_block:_})"
         deployed = ", ".join([app, *self._format_arguments(first)])
-        yield f"app = {self.wallet(first.by or 0)}.deploy({deployed})"
+        yield f"app = {self.wallet(first.sender or 0)}.deploy({deployed})"
         for step in others:
-            if step.by is not None:
+            if step.sender is not None:
                 action = f"app.{step.action}({', '.join(self._format_arguments(step))})"
-                yield f"{self.wallet(step.by)}.use({action})"
+                yield f"{self.wallet(step.sender)}.use({action})"
             elif step.blocks:
                 yield f"net.mine({step.blocks:_})"
 
-    def format_funding(self, steps: Sequence[Deed]) -> Iterator[str]:
+    def format_funding(self, steps: Sequence[StepInput]) -> Iterator[str]:
         state = None
         needs = dict[tuple[int, int], int]()
         for step in steps:
-            state = self.chain.act(step, state).state
-            for owner, (_, *received) in state.got.items():
+            state = self.chain.execute(step, state).state
+            for owner, (_, *received) in state.net_flows.items():
                 for index, amount in enumerate(received):
                     # A wallet needs the most that it has paid, net, after any step.
                     needs[owner, index] = max(needs.get((owner, index), 0), -amount)
@@ -211,7 +213,7 @@ class _ProgramWriter:
                 yield f"net.faucet({self.wallet(owner)}, {units:_})"
 
 
-def build_counterexample(chain: Chain, steps: Sequence[Deed]) -> Story:
+def build_counterexample(chain: AuditChain, steps: Sequence[StepInput]) -> Story:
     """Return the program of calls that plain Python allows. Raises `Unreadable`."""
     writer = _ProgramWriter(chain)
     calls = list(writer.format_calls(*steps))

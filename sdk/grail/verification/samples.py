@@ -35,7 +35,7 @@ _OPERATORS: Mapping[str, Callable[..., int]] = {
 }
 
 
-class Differs(Exception):
+class ModelMismatch(Exception):
     """The model disagrees with concrete execution, which is a bug in the SDK."""
 
 
@@ -48,7 +48,7 @@ class TermEvaluator:
         self.keys: dict[str, set[int]] = defaultdict(set)
 
     def __call__(self, whole: Term, keys: Mapping[Term, int] | None = None) -> int:
-        """Compute a term. Raises `Differs` for a value outside the limits of its term."""
+        """Compute a term. Raises `ModelMismatch` for a value outside the limits of its term."""
         known = self.known
         inner = {**(keys or {})}
         for term in t.walk([whole], lambda each: each not in known and t.is_no_loop(each)):
@@ -64,7 +64,7 @@ class TermEvaluator:
                 compute = _OPERATORS.get(term.op) or term.data.compute
                 into[term] = compute(*args) if compute else self.columns[term.data][args]
             if not term.low <= into[term] <= term.high:
-                raise Differs("a number is outside its limits")
+                raise ModelMismatch("a number is outside its limits")
         return (inner if whole.free else known)[whole]
 
     def _evaluate_loop(self, loop: Term, outer: Mapping[Term, int]) -> int:
@@ -83,30 +83,32 @@ class TermEvaluator:
 def _flatten_coin(model: Model, coin: plain.Coin) -> Row:
     fields = dict(zip(model.chain.names[coin.kind], coin.fields, strict=True))
     types = model.types[coin.kind]
-    return *stored.flat(types.values(), map(fields.__getitem__, types)), *coin.holds
+    return *stored.flatten(types.values(), map(fields.__getitem__, types)), *coin.holds
 
 
-def _flatten_tables(model: Model, state: plain.State) -> dict[str | int, dict[Row, Row]]:
+def _flatten_tables(model: Model, state: plain.AuditState) -> dict[str | int, dict[Row, Row]]:
     tables: dict[str | int, dict[Row, Row]] = {name: {} for name in model.empty}
     for (name, declaration), content in zip(model.maps.items(), state.maps, strict=True):
         for key, row in content.items():
-            cells = (1, *stored.flat(declaration.values, row))  # 1 marks the key as present
-            flat_key = tuple(stored.flat(declaration.keys, key))
+            cells = (1, *stored.flatten(declaration.values, row))  # 1 marks the key as present
+            flat_key = tuple(stored.flatten(declaration.keys, key))
             tables[name][flat_key] = cells
     for coin in state.coins:
-        tables[coin.kind][model.chain.serial(coin),] = 1, *_flatten_coin(model, coin)
-    tables[GOT] = {(int(owner),): (1, *got) for owner, got in state.got.items()}
+        tables[coin.kind][model.chain.get_serial(coin),] = 1, *_flatten_coin(model, coin)
+    tables[GOT] = {(int(owner),): (1, *got) for owner, got in state.net_flows.items()}
     return tables
 
 
 def build_evaluator(
-    proof: Induction, was: plain.State, step: plain.Deed, *later: plain.State
+    proof: Induction, was: plain.AuditState, step: plain.StepInput, *later: plain.AuditState
 ) -> TermEvaluator:
     """Return an evaluator for a concrete step. Loops also cover the keys of `later` states."""
     model = proof.model
     values = TermEvaluator()
     values.assign(proof.state.pool.cells, _flatten_coin(model, was.pool))
-    values.assign([HEIGHT, BLOCKS, make_sender_variable()], [was.height, step.blocks, step.by or 1])
+    values.assign(
+        [HEIGHT, BLOCKS, make_sender_variable()], [was.height, step.blocks, step.sender or 1]
+    )
     for state in (*later, was):
         for name, rows in _flatten_tables(model, state).items():
             table = proof.state.tables[name]
@@ -119,13 +121,13 @@ def build_evaluator(
     if not step.action:
         return values
     for name, parameter in build_parameters(model.chain, step.action).items():
-        numbers = stored.flat(parameter.types, parameter.to_numbers(step.given[name], was.height))
+        numbers = stored.flatten(parameter.types, parameter.to_numbers(step.args[name], was.height))
         values.assign((term for row in parameter.make_variables(name) for term in row), numbers)
     return values
 
 
 def _matches_state(
-    model: Model, values: TermEvaluator, state: SymbolicState, real: plain.State
+    model: Model, values: TermEvaluator, state: SymbolicState, real: plain.AuditState
 ) -> bool:
     if tuple(map(values, state.pool.cells)) != _flatten_coin(model, real.pool):
         return False
@@ -143,27 +145,27 @@ def _matches_state(
 
 
 def _find_matching_path(
-    proof: Induction, values: TermEvaluator, step_paths: Iterable[StepPath], real: plain.State
+    proof: Induction, values: TermEvaluator, step_paths: Iterable[StepPath], real: plain.AuditState
 ) -> StepPath:
     allowed = [step_path for step_path in step_paths if all(map(values, step_path.path.facts))]
     for step_path in allowed:
         if _matches_state(proof.model, values, step_path.step.now, real):
             return step_path
-    raise Differs("the model has another result" if allowed else "the model refuses it")
+    raise ModelMismatch("the model has another result" if allowed else "the model refuses it")
 
 
 def evaluate_invariants(
-    proof: Induction, state: plain.State, step: plain.Deed, after: plain.State
+    proof: Induction, state: plain.AuditState, step: plain.StepInput, after: plain.AuditState
 ) -> Iterator[tuple[str, bool]]:
-    """Yield what the model says of each invariant for a real step. Raises `Differs`."""
+    """Yield what the model says of each invariant for a real step. Raises `ModelMismatch`."""
     chain = proof.model.chain
     action = step.action
-    was = state if action == DEPLOY else chain.now(state)
-    now = chain.now(after)
+    was = state if action == DEPLOY else chain.get_visible_state(state)
+    now = chain.get_visible_state(after)
     if was is not state:
         _find_matching_path(
             proof,
-            build_evaluator(proof, state, plain.Deed(None), was),
+            build_evaluator(proof, state, plain.StepInput(None), was),
             proof.step_paths(WAITING, True),
             was,
         )

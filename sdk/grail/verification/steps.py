@@ -1,4 +1,4 @@
-"""An invariant as one formula. This restates the audit's `SymbolicStep`."""
+"""An invariant as one formula. This restates the audit's `Step`."""
 
 # ruff: noqa: D102 -- `Step` explains the methods
 from __future__ import annotations
@@ -13,7 +13,14 @@ from grail.verification import loops, numbers, paths
 from grail.verification.calls import TermCall, make_sender_variable
 from grail.verification.coins import SymbolicCoin
 from grail.verification.interpreter import call
-from grail.verification.model import GOT, CoinRecord, Model, SymbolicState, running, this_run
+from grail.verification.model import (
+    GOT,
+    CoinRecord,
+    Model,
+    SymbolicState,
+    begin_run,
+    get_current_run,
+)
 from grail.verification.numbers import Cond, Num, NumberKind
 from grail.verification.operators import as_plain
 from grail.verification.paths import Unreadable, decide
@@ -39,14 +46,14 @@ class StateOnly(Modelled):
         return SymbolicCoin(record, None, None if record.kind else {**state.tables})
 
     def _coin(self, state: SymbolicState, kind: int, serial: Terms) -> SymbolicCoin:
-        return self.view(this_run().model.coin(state, kind, serial), state)
+        return self.view(get_current_run().model.coin(state, kind, serial), state)
 
     def _get_kind_index(self, kind: Any) -> int:
-        return this_run().model.classes.index(kind, 1)
+        return get_current_run().model.classes.index(kind, 1)
 
     def attribute(self, name: str) -> Any:
         if name == "units":
-            return this_run().model.chain.units
+            return get_current_run().model.chain.units
         return self.view(self.now.pool, self.now) if name == "after" else super().attribute(name)
 
     def do_coins(self, kind: object) -> loops.Bag:
@@ -98,7 +105,7 @@ class SymbolicStep(StateOnly):
                 return ActionName(self.action, self.used)
             case "sender":
                 if self.tx:
-                    return SymbolicId(self.tx.by, Owner)
+                    return SymbolicId(self.tx.sender_term, Owner)
                 return SymbolicId(make_sender_variable(), Owner) if self.action else None
             case "height" | "blocks":
                 return Num(self.block if name == "height" else self.blocks, NumberKind.PLAIN)
@@ -111,10 +118,12 @@ class SymbolicStep(StateOnly):
     def do_flows(self, who: object) -> tuple[Num, ...]:
         owner = None if who is None else id_term(Owner, who)
         tx = self._call
-        return _to_plain_numbers(tx.flows(owner) if tx and owner else this_run().model.nothing)
+        return _to_plain_numbers(
+            tx.flows(owner) if tx and owner else get_current_run().model.zero_amounts
+        )
 
     def do_gets(self, who: object, token: object) -> Num:
-        return self.do_flows(who)[this_run().model.resolve_token_index(token)]
+        return self.do_flows(who)[get_current_run().model.resolve_token_index(token)]
 
     def do_events(self, name: object) -> list[Namespace]:
         if type(name) is str:
@@ -182,8 +191,8 @@ def translate_invariant(
 
     def run() -> None:
         paths.current().known.update(known)
-        with running(model):
+        with begin_run(model):
             method = getattr(model.chain.app, invariant)
-            paths.need(translate_result(call(method, step.attribute("after"), step)))
+            paths.require_fact(translate_result(call(method, step.attribute("after"), step)))
 
     return paths.any_of([path.facts for path, _ in paths.explore(run, in_invariant=True)])

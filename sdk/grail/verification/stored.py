@@ -14,7 +14,14 @@ from grail.contract.forms.packed import Packed, find_mutable_record
 from grail.contract.language.texts import MAX_TEXT
 from grail.verification import numbers
 from grail.verification.numbers import Cond, Num, NumberKind
-from grail.verification.paths import Unreadable, check_owned, current, decide, mark_owned, need
+from grail.verification.paths import (
+    Unreadable,
+    check_owned,
+    current,
+    decide,
+    mark_owned,
+    require_fact,
+)
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.values import SymbolicId, id_term
@@ -46,17 +53,17 @@ def make_variables(type_: Any, name: str) -> Terms:
     return tuple(t.variable(path, range_of(leaf)) for path, leaf in leaves(type_, name).items())
 
 
-def flat(types: Iterable[Any], stored: Iterable[int]) -> Iterator[int]:
+def flatten(types: Iterable[Any], stored: Iterable[int]) -> Iterator[int]:
     """Convert the numbers that a chain stores to the values of their terms."""
     for type_, number in zip(types, stored, strict=True):
         if issubclass(type_, Packed):
-            yield from flat(type_.PARTS.values(), type_.ABI.numbers(number))
+            yield from flatten(type_.PARTS.values(), type_.ABI.numbers(number))
         else:
             yield int(number) + range_of(type_).start
 
 
 def unflatten(type_: Any, row: Iterator[int]) -> int:
-    """The reverse of `flat`, for one value."""
+    """The reverse of `flatten`, for one value."""
     if not issubclass(type_, Packed):
         return next(row) - range_of(type_).start
     parts = [unflatten(part_type, row) for part_type in type_.PARTS.values()]
@@ -65,7 +72,7 @@ def unflatten(type_: Any, row: Iterator[int]) -> int:
 
 def constant(type_: Any, stored: int) -> Terms:
     """Return the terms for a number that a chain stores."""
-    return tuple(map(t.integer, flat([type_], [stored])))
+    return tuple(map(t.integer, flatten([type_], [stored])))
 
 
 def split(types: Iterable[Any], row: Iterable[Term]) -> list[Terms]:
@@ -131,7 +138,7 @@ def encode_value(type_: Any, value: Any) -> Terms:
         return (numbers.fit_to_range(type_.RANGE, value).term,)
     term = id_term(type_, value)
     if issubclass(type_, values.Text) and getattr(value, "type", None) is not type_:
-        need(t.less(term, t.integer(1 << 8 * getattr(type_, "SIZE", MAX_TEXT))))
+        require_fact(t.less(term, t.integer(1 << 8 * getattr(type_, "SIZE", MAX_TEXT))))
     return (term,)
 
 

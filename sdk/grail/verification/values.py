@@ -17,7 +17,14 @@ from grail.contract.maps.hashes import Digest, Hash, Note
 from grail.contract.values import NOBODY, Owner, Text, text_number
 from grail.verification import numbers
 from grail.verification.numbers import Cond, Num, check_ordinary, is_number
-from grail.verification.paths import Refused, Unreadable, check_not_copied, current, decide, need
+from grail.verification.paths import (
+    Refused,
+    Unreadable,
+    check_not_copied,
+    current,
+    decide,
+    require_fact,
+)
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
 
@@ -175,7 +182,7 @@ def truth(value: Any) -> Term:
         return value.truth()
     if isinstance(value, SymbolicId) and not issubclass(value.type, Text):
         if current().in_invariant:  # NOBODY is false there, but true in a method that it calls
-            need(t.not_(t.equal(value.term, t.ZERO)))
+            require_fact(t.not_(t.equal(value.term, t.ZERO)))
         return t.TRUE
     if is_constant(value) or is_sequence(value) or is_dataclass(value):
         return t.boolean(value)

@@ -10,9 +10,9 @@ from itertools import chain as chained
 from itertools import islice
 
 from grail.contract import syntax
-from grail.contract.audit.invariant import Promise, promises
+from grail.contract.audit.invariant import Invariant, list_invariants
 from grail.contract.audit.search import Search
-from grail.contract.audit.simulation import Chain, Deed, Moment, Refusal
+from grail.contract.audit.simulation import AuditChain, StepInput, SearchNode, StepRejected
 from grail.contract.audit.vacuity.checker import VacuityChecker, issue_warnings
 from grail.contract.audit.vacuity.definitions import find_ignored_invariants
 from grail.contract.call import DEPLOY, check_asserts
@@ -37,7 +37,7 @@ SAMPLES = 12
 MAX_COUNTEREXAMPLES = 8
 """The number of sampled call sequences that are tried for one broken invariant."""
 
-AcceptedCalls = Mapping[str, Sequence[tuple[Moment, Deed]]]
+AcceptedCalls = Mapping[str, Sequence[tuple[SearchNode, StepInput]]]
 """The calls that have succeeded, by action."""
 
 
@@ -71,9 +71,9 @@ def verify(
     ignored = issue_warnings(find_ignored_invariants(Layout(app)))
     if not (names := list_invariant_names(app)):
         return Verdicts(app.__name__, {}, warnings=ignored)
-    chain = Chain(app)
+    chain = AuditChain(app)
     invariants = {
-        invariant.name: invariant for invariant in promises(app) if invariant.name in names
+        invariant.name: invariant for invariant in list_invariants(app) if invariant.name in names
     }
 
     def make_undecided_report(reason: str) -> Verdicts:
@@ -88,7 +88,7 @@ def verify(
             search = Search(app, 1)
             accepted = sample_calls(search)
             count = check_model(proof, invariants, accepted)
-        except (Unreadable, samples.Differs) as error:
+        except (Unreadable, samples.ModelMismatch) as error:
             return make_undecided_report(str(error))
         violations = _find_violations(chain, invariants, accepted)
         outcomes = proof.prove(step)
@@ -126,7 +126,7 @@ def list_invariant_names(app: type[Pooled]) -> list[str]:
 
 def sample_calls(search: Search) -> AcceptedCalls:
     """Run one round of the audit's random calls, and return those that succeed."""
-    search.promises = []
+    search.invariants = []
     with suppress(InvalidInput):  # nobody could deploy it
         for _ in search.play():
             pass
@@ -134,57 +134,57 @@ def sample_calls(search: Search) -> AcceptedCalls:
 
 
 def check_model(
-    proof: Induction, invariants: Mapping[str, Promise], accepted: AcceptedCalls
+    proof: Induction, invariants: Mapping[str, Invariant], accepted: AcceptedCalls
 ) -> int:
-    """Return the number of steps on which the model agrees. Raises `Differs`."""
+    """Return the number of steps on which the model agrees. Raises `ModelMismatch`."""
     chain = proof.model.chain
     count = 0
-    calls: list[tuple[Moment, Deed]] = []
+    calls: list[tuple[SearchNode, StepInput]] = []
     for action_calls in accepted.values():
         stride = -(-len(action_calls) // SAMPLES)  # rounded up, to take at most SAMPLES calls
         calls.extend(action_calls[::stride])
-    deploys = [moment.story()[0] for moment, _ in calls[:SAMPLES]]
+    deploys = [node.list_steps()[0] for node, _ in calls[:SAMPLES]]
     steps = [(chain.build_initial_state(call), call) for call in deploys]
-    for moment, call in calls:
+    for node, call in calls:
         # The model has no delays, so a late call runs at the height that the app saw.
-        state = moment.state.at(moment.state.height - call.late)
+        state = node.state.at(node.state.height - call.late)
         steps.append((state, replace(call, late=0)))
     for state, call in steps:
         try:
-            outcome = chain.act(call, state)
+            outcome = chain.execute(call, state)
             step = counterexamples.build_plain_step(chain, state, call, outcome)
             for name, holds in samples.evaluate_invariants(proof, state, call, outcome.state):
-                if holds and invariants[name].broken(step):
-                    raise samples.Differs(f"{name} is true only in the model")  # noqa: TRY301
-        except Refusal:  # the call needs a payment by another app
+                if holds and invariants[name].find_failure(step):
+                    raise samples.ModelMismatch(f"{name} is true only in the model")  # noqa: TRY301
+        except StepRejected:  # the call needs a payment by another app
             continue
-        except samples.Differs as error:
+        except samples.ModelMismatch as error:
             message = f"a fault of Grail Pro in a sample of {call.action or 'waiting'}: {error}"
-            raise samples.Differs(message) from None
+            raise samples.ModelMismatch(message) from None
         count += call.action not in proof.unreadable
     return count
 
 
 def _find_violations(
-    chain: Chain, invariants: Mapping[str, Promise], accepted: AcceptedCalls
-) -> dict[str, list[list[Deed]]]:
+    chain: AuditChain, invariants: Mapping[str, Invariant], accepted: AcceptedCalls
+) -> dict[str, list[list[StepInput]]]:
     """Return the shortest sampled call sequences that break each invariant."""
-    violations: dict[str, list[list[Deed]]] = {name: [] for name in invariants}
-    for moment, call in sorted(chained(*accepted.values()), key=lambda each: each[0].steps):
-        with suppress(Refusal):
-            outcome = chain.act(call, moment.state)
-            step = counterexamples.build_plain_step(chain, moment.state, call, outcome)
+    violations: dict[str, list[list[StepInput]]] = {name: [] for name in invariants}
+    for node, call in sorted(chained(*accepted.values()), key=lambda each: each[0].depth):
+        with suppress(StepRejected):
+            outcome = chain.execute(call, node.state)
+            step = counterexamples.build_plain_step(chain, node.state, call, outcome)
             for name, invariant in invariants.items():
-                if len(violations[name]) < MAX_COUNTEREXAMPLES and invariant.broken(step):
-                    violations[name].append([*moment.story(), call])
+                if len(violations[name]) < MAX_COUNTEREXAMPLES and invariant.find_failure(step):
+                    violations[name].append([*node.list_steps(), call])
     return violations
 
 
 def _decide_verdict(
     proof: Induction,
-    invariant: Promise,
+    invariant: Invariant,
     outcome: Outcome,
-    violations: Sequence[list[Deed]],
+    violations: Sequence[list[StepInput]],
     depth: int,
 ) -> Verdict:
     actions = {action: failure.reason if failure else PROVED for action, failure in outcome.items()}
@@ -210,7 +210,7 @@ def _decide_verdict(
 
 
 def _confirm_counterexample(
-    chain: Chain, invariant: Promise, verdict: Verdict, candidates: Iterable[list[Deed]]
+    chain: AuditChain, invariant: Invariant, verdict: Verdict, candidates: Iterable[list[StepInput]]
 ) -> Verdict | None:
     """Return a verdict whose counterexample plain Python, and ideally a simulation, confirms."""
     confirmed = filter(
@@ -220,7 +220,7 @@ def _confirm_counterexample(
     refused = None
     for steps in islice(confirmed, MAX_COUNTEREXAMPLES + 2):
         violation = counterexamples.find_violation(chain, invariant, steps)
-        note = violation.says if violation and violation.raised else ""
+        note = violation.description if violation and violation.raised else ""
         with suppress(Unreadable):
             counterexample = build_counterexample(chain, steps)
             broken = replace(verdict, verdict=BROKEN, story=counterexample, note=note)

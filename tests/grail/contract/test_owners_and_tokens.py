@@ -12,9 +12,9 @@ from two_meanings import Compiled
 
 import grail
 from grail import I64, NOBODY, U64, Guarded, Owner, PooledApp, Token, action
-from grail.contract.audit.random_steps import Players
+from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.search import Search
-from grail.contract.audit.simulation import OWNERS, Chain, Deed, Refusal
+from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput, StepRejected
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
 from grail.page.api import arguments
@@ -139,11 +139,13 @@ def test_nobody_can_be_named_but_not_paid(world):
     assert app.preview(bob, app.replace(NOBODY)).state.signers == ["alice", "nobody"]
     with pytest.raises(InvalidInput):
         bob.use(app.spend("USD", 1, NOBODY))
-    chain = Chain(Treasury)
-    state = chain.act(Players(chain, Random(1)).deployment(), None).state
-    with pytest.raises(Refusal):
-        chain.act(Deed(OWNERS[0], "deposit", {"i": 0, "amount": 5, "receiver": 0}), state)
-    chain.act(Deed(OWNERS[0], "deposit", {"i": 0, "amount": 5, "receiver": OWNERS[1]}), state)
+    chain = AuditChain(Treasury)
+    state = chain.execute(StepGenerator(chain, Random(1)).choose_deployment(), None).state
+    with pytest.raises(StepRejected):
+        chain.execute(StepInput(OWNERS[0], "deposit", {"i": 0, "amount": 5, "receiver": 0}), state)
+    chain.execute(
+        StepInput(OWNERS[0], "deposit", {"i": 0, "amount": 5, "receiver": OWNERS[1]}), state
+    )
 
 
 def test_a_coin_names_its_token_and_is_given_to_other_holders(world):
@@ -218,7 +220,7 @@ def test_the_audit_finds_that_anybody_can_become_the_keeper():
             return self.shares == sum(map(self.holds, self.coins)) and self.height == step.height
 
     search = Search(Open, 1)
-    assert next(filter(None, search.play())).promise.name == "owners_keep_their_role"
+    assert next(filter(None, search.play())).invariant.name == "owners_keep_their_role"
 
 
 def test_a_refused_class_leaves_nothing_of_its_run_behind():

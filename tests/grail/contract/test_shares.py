@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from sample_size import sample_size
 
 from grail import U64, Call, PooledApp, Token, action
-from grail.contract.audit.simulation import OWNERS, Chain, Deed, Done, Refusal
+from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput, StepResult, StepRejected
 
 UNITS = st.integers(1, 10**12)
 
@@ -34,19 +34,21 @@ class Jar(PooledApp):
         tx.pay_out(self.coin, tx.burn_share(shares, of=self.holds(self.coin)))
 
 
-def did(chain: Chain, done: Done | None, action: str, by: int = 0, **given: int) -> Done:
-    return chain.act(Deed(OWNERS[by], action, given), done.state if done else None)
+def did(
+    chain: AuditChain, done: StepResult | None, action: str, by: int = 0, **given: int
+) -> StepResult:
+    return chain.execute(StepInput(OWNERS[by], action, given), done.state if done else None)
 
 
 @settings(max_examples=sample_size(200))
 @given(first=UNITS, gift=UNITS, amount=UNITS)
 def test_L3_nobody_pays_for_a_part_of_a_share(first: int, gift: int, amount: int) -> None:
     """Whoever made a share expensive, by a gift or by rounding, gets nothing out of the next one."""
-    chain = Chain(Jar)
+    chain = AuditChain(Jar)
     jar = did(chain, None, "deploy", coin=chain.tokens[0])
     jar = did(chain, did(chain, jar, "buy", amount=first), "give", amount=gift)
     if amount * (first + 1) < first + gift + 1:
-        with pytest.raises(Refusal, match="too little for a share"):
+        with pytest.raises(StepRejected, match="too little for a share"):
             did(chain, jar, "buy", by=1, amount=amount)
         return
     bought = did(chain, jar, "buy", by=1, amount=amount)

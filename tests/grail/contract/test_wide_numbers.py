@@ -9,7 +9,7 @@ from wide_apps import E18, RAY, Indexes
 
 import grail
 from grail.contract import branches
-from grail.contract.audit.simulation import OWNERS, Chain, Deed, Refusal
+from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput, StepRejected
 from grail.contract.layout import Layout
 from grail.errors import InvalidInput, Unsatisfied
 
@@ -84,13 +84,13 @@ def test_a_quotient_is_rounded_up_even_if_its_product_is_too_large():
             self.big = grail.U64(grail.mul_div(a * 2**100, a, a * 2**120 + 1, round_up=True))
 
     alice, bob, carol, _ = OWNERS
-    chain, keepers = Chain(Rounds), {"keepers_0": alice, "keepers_1": bob, "keepers_2": bob}
-    state = chain.act(Deed(alice, "deploy", keepers), None).state
-    pool = chain.act(Deed(bob, "go", {"a": 2**83, "b": -7}), state).state.pool
+    chain, keepers = AuditChain(Rounds), {"keepers_0": alice, "keepers_1": bob, "keepers_2": bob}
+    state = chain.execute(StepInput(alice, "deploy", keepers), None).state
+    pool = chain.execute(StepInput(bob, "go", {"a": 2**83, "b": -7}), state).state.pool
     assert pool.fields[chain.names[0].index("big")] == 2**63
     for who, a in [(bob, 2**84), (alice, 2**83), (carol, 2**83)]:
-        with pytest.raises(Refusal):
-            chain.act(Deed(who, "go", {"a": a, "b": -7}), state)
+        with pytest.raises(StepRejected):
+            chain.execute(StepInput(who, "go", {"a": a, "b": -7}), state)
     assert len(branches.find_execution_paths(Layout(Rounds), "go")) == 1
 
 

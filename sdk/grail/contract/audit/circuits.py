@@ -12,11 +12,11 @@ from typing import Any
 from grail.contract import branches
 from grail.contract.audit.other_apps import ChainOfApps
 from grail.contract.audit.simulation import (
-    Chain,
+    AuditChain,
     Coin,
-    Deed,
-    Done,
-    State,
+    StepInput,
+    StepResult,
+    AuditState,
     iter_coin_refs,
     list_escrows,
 )
@@ -39,7 +39,7 @@ from grail.protocol.charms.fact_list import IN, OUT, Fact, Name
 class Circuits:
     """The circuits of a chain's app. An action is compiled when it is first needed."""
 
-    def __init__(self, chain: Chain) -> None:
+    def __init__(self, chain: AuditChain) -> None:
         self._chain = chain
         self._layout = chain.layout
         self._methods: dict[str, Method] = {}
@@ -74,9 +74,9 @@ class Circuits:
                     shapes += [shape for shape, _ in call.recorder.entries]
         return {shape.name for shape in shapes if isinstance(shape, EventShape)}
 
-    def doubt(self, steps: Iterable[tuple[Deed, Done]]) -> str:
+    def find_mismatch(self, steps: Iterable[tuple[StepInput, StepResult]]) -> str:
         """Say where the circuits disagree with these steps, or return an empty string."""
-        state: State | None = None
+        state: AuditState | None = None
         for step, result in steps:
             if isinstance(self._chain, ChainOfApps):  # these runs lack the facts of other apps
                 if (
@@ -100,7 +100,7 @@ class Circuits:
                 return f"the circuit of {step.action} has another result"
         return ""
 
-    def _run_circuit(self, step: Deed, state: State) -> Outcome:
+    def _run_circuit(self, step: StepInput, state: AuditState) -> Outcome:
         chain = self._chain
         trees = []
         for app_map, content in zip(chain.plain.maps, state.maps, strict=True):
@@ -109,7 +109,7 @@ class Circuits:
                 trees[-1].put(key, values)
         private = {identity.ADDRESS: int(chain.owner), identity.TOKEN: int(chain.token)}
         types = chain.plain.methods[step.action].types
-        for name, value in zip(types, chain.arguments(step, state), strict=True):
+        for name, value in zip(types, chain.encode_arguments(step, state), strict=True):
             if isinstance(value, int):
                 private[name] = value
             elif isinstance(value, Items):
@@ -119,10 +119,12 @@ class Circuits:
         facts = self._build_facts(step, state, trees)
         return self._compile_method(step.action).follow(facts, private, trees=trees)
 
-    def _build_facts(self, step: Deed, state: State, trees: Sequence[Tree]) -> dict[Any, int]:
+    def _build_facts(
+        self, step: StepInput, state: AuditState, trees: Sequence[Tree]
+    ) -> dict[Any, int]:
         facts: dict[Any, int] = {
             Fact(Name.HEIGHT, ()): state.height - step.late,
-            Fact(Name.SIGNER, (0,)): int(step.by or 0),
+            Fact(Name.SIGNER, (0,)): int(step.sender or 0),
             Fact(Name.FRESH, ()): 1,
         }
         main_fields = dict(zip(self._chain.names[0], state.pool.fields, strict=True))
@@ -132,7 +134,7 @@ class Circuits:
                 tree.shape.size_field: len(tree.entries),
             }
         taken = [state.pool._replace(fields=tuple(main_fields.values()))]
-        taken += [self._chain.coin(state, ref) for ref in iter_coin_refs(step)]
+        taken += [self._chain.get_coin(state, ref) for ref in iter_coin_refs(step)]
         taken = [*map(self._split_bytes32_fields, taken)]
         side = OUT if step.action == DEPLOY else IN  # a deployment reads its fields from its output
         for index, (kind, fields, (*units, sats)) in enumerate(taken):
@@ -157,7 +159,9 @@ class Circuits:
             ]
         return facts | {(Fact(Name.ROWS, self._layout.tokens), i): n for i, n in enumerate(rows)}
 
-    def _has_same_effects(self, outcome: Outcome, step: Deed, before: State, result: Done) -> bool:
+    def _has_same_effects(
+        self, outcome: Outcome, step: StepInput, before: AuditState, result: StepResult
+    ) -> bool:
         """Return whether a circuit leaves the same coins and maps, and pays everybody the same."""
         chain = self._chain
         path = outcome.way
@@ -187,7 +191,7 @@ class Circuits:
             flows.append((escrow.owner, tuple(map(int.__sub__, payout, escrow.holds))))
         return all(
             result.gets.get(owner) == tuple(map(sum, zip(*owner_flows, strict=True)))
-            for owner in {*result.gets, *dict(flows)} - {int(step.by or 0)}
+            for owner in {*result.gets, *dict(flows)} - {int(step.sender or 0)}
             for owner_flows in [[numbers for to, numbers in flows if to == owner]]
         )
 

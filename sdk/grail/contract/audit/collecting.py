@@ -11,8 +11,14 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from grail.contract.audit.other_apps import ChainOfApps, omit_waiting_payments
-from grail.contract.audit.simulation import Chain, Deed, Moment, State, list_escrows
-from grail.contract.audit.thief import MAX_HOLDINGS, MIN_HOLDINGS, STATES, Move, PriceThief
+from grail.contract.audit.simulation import (
+    AuditChain,
+    StepInput,
+    SearchNode,
+    AuditState,
+    list_escrows,
+)
+from grail.contract.audit.thief import MAX_HOLDINGS, MIN_HOLDINGS, STATES, ExecutedStep, PriceThief
 
 INVARIANT_NAME = "waiting_payments_are_not_stolen"
 INVARIANT_TEXT = "A newcomer gets no part of a payment that waited before she came"
@@ -23,26 +29,26 @@ CAUSE = "a sender can leave waiting payments out of tx.collect: release income o
 class Skimming(NamedTuple):
     """What honest users did, the thief's moves, and her `gain` of the token at place `at`."""
 
-    moves: Sequence[Move]
+    moves: Sequence[ExecutedStep]
     at: int
     gain: int
 
 
-def find_skimming(chain: Chain, seed: int, moments: Iterable[Moment]) -> Skimming | None:
-    """Return a theft of a waiting payment after one of these moments, or None."""
+def find_skimming(chain: AuditChain, seed: int, nodes: Iterable[SearchNode]) -> Skimming | None:
+    """Return a theft of a waiting payment after one of these nodes, or None."""
     if isinstance(chain, ChainOfApps) and chain.layout.code.uses("collect"):
-        return None if hasattr(chain.app, INVARIANT_NAME) else _Skimmer(chain, seed).first(moments)
+        return None if hasattr(chain.app, INVARIANT_NAME) else _Skimmer(chain, seed).first(nodes)
     return None
 
 
 class _Skimmer(PriceThief):
-    def first(self, moments: Iterable[Moment]) -> Skimming | None:
-        for steps in _select_call_sequences(moments):
-            setup = list[Move]()
+    def first(self, nodes: Iterable[SearchNode]) -> Skimming | None:
+        for steps in _select_call_sequences(nodes):
+            setup = list[ExecutedStep]()
             for step in steps:
-                if move := self._try_step(step, setup[-1].done.state if setup else None):
+                if move := self._try_step(step, setup[-1].result.state if setup else None):
                     setup.append(move)
-            state = setup[-1].done.state
+            state = setup[-1].result.state
             for token_index, held in enumerate(state.pool.holds):
                 if (
                     token_index
@@ -52,18 +58,20 @@ class _Skimmer(PriceThief):
                     return theft._replace(moves=[*setup, *theft.moves])
         return None
 
-    def _skim_token(self, state: State, token_index: int, paid: int) -> Skimming | None:
+    def _skim_token(self, state: AuditState, token_index: int, paid: int) -> Skimming | None:
         """Pay the app as much as it holds of a token, and try to take over 1 % of that."""
-        gifts = tuple(paid * (place == token_index) for place in range(len(state.pool.holds)))
-        gift = self._try_step(Deed(None, blocks=1, prices=state.prices, gifts=gifts), state)
+        incoming = tuple(paid * (place == token_index) for place in range(len(state.pool.holds)))
+        gift = self._try_step(
+            StepInput(None, blocks=1, prices=state.prices, incoming=incoming), state
+        )
         assert gift is not None  # no rule applies to time and payments
-        waiting = gift.done.state
-        unpaid = self._wait(state).done.state
-        for sample in self._sample_moves(unpaid, self.players.actions):
+        waiting = gift.result.state
+        unpaid = self._wait(state).result.state
+        for sample in self._sample_moves(unpaid, self.generator.actions):
             if min(sample.gets[1:]) >= 0 or max(sample.gets[1:]) > 0:  # it is no deposit
                 continue
             deposit = self._enlarge_move(unpaid, sample)
-            if (joined := self._try_step(omit_waiting_payments(deposit.deed), waiting)) is None:
+            if (joined := self._try_step(omit_waiting_payments(deposit.step), waiting)) is None:
                 continue
             gain, moves = self._find_best_exit([joined], waiting, token_index)
             # Neither a reward for any caller, nor a gain without the payment, is this theft.
@@ -76,18 +84,18 @@ class _Skimmer(PriceThief):
         return None
 
     def _find_best_exit(
-        self, first: list[Move], state: State, token_index: int
-    ) -> tuple[int, list[Move]]:
+        self, first: list[ExecutedStep], state: AuditState, token_index: int
+    ) -> tuple[int, list[ExecutedStep]]:
         """Return her largest gain, and its moves: `first`, perhaps a collection, and an exit."""
-        now = first[-1].done.state if first else state
-        calls = (self._choose_call(name, now) for name in self.players.actions for _ in range(3))
+        now = first[-1].result.state if first else state
+        calls = (self._choose_call(name, now) for name in self.generator.actions for _ in range(3))
         moves = filter(
             None, (self._try_step(step, now) for step in calls if not list_escrows(step))
         )
         collecting = {
-            move.deed.action: move
+            move.step.action: move
             for move in moves
-            if move.done.state.waiting != now.waiting and not any(move.gets[1:-1])
+            if move.result.state.waiting != now.waiting and not any(move.gets[1:-1])
         }
         starts = [first, *([*first, move] for move in collecting.values())]
         plans = (
@@ -102,18 +110,18 @@ class _Skimmer(PriceThief):
         )
 
     def _generate_exits(
-        self, before: Sequence[Move], state: State, token_index: int
-    ) -> Iterator[Move]:
+        self, before: Sequence[ExecutedStep], state: AuditState, token_index: int
+    ) -> Iterator[ExecutedStep]:
         """Yield the calls that pay her the most of a token, also with her deposit's amounts."""
-        now = before[-1].done.state if before else state
+        now = before[-1].result.state if before else state
         amounts = {abs(n) for move in before for n in move.gets if n}
-        for sample in self._sample_moves(now, self.players.actions, tries=12):
+        for sample in self._sample_moves(now, self.generator.actions, tries=12):
             if sample.gets[token_index] > 0:
                 yield self._optimize_move(now, sample, lambda move: move.gets[token_index])
-                arguments = sample.deed.given
-                names = self._list_amount_names(sample.deed)
+                arguments = sample.step.args
+                names = self._list_amount_names(sample.step)
                 steps = (
-                    replace(sample.deed, given={**arguments, a: n}) for a in names for n in amounts
+                    replace(sample.step, args={**arguments, a: n}) for a in names for n in amounts
                 )
                 yield from filter(None, (self._try_step(step, now) for step in steps))
 
@@ -122,24 +130,24 @@ def _get_gain(pair: tuple[int, object]) -> int:
     return pair[0]
 
 
-def _compute_gain(moves: Sequence[Move], token_index: int) -> int:
+def _compute_gain(moves: Sequence[ExecutedStep], token_index: int) -> int:
     """Return what moves gain of one token; 0 if they lose more of another than rounding does."""
     columns = [*zip(*(move.gets for move in moves), strict=True)]
     is_loss = any(1_000 * sum(column) < min(0, *column) for column in columns[1:])
     return 0 if is_loss else sum(columns[token_index])
 
 
-def _select_call_sequences(moments: Iterable[Moment]) -> Iterator[list[Deed]]:
+def _select_call_sequences(nodes: Iterable[SearchNode]) -> Iterator[list[StepInput]]:
     """Yield short call sequences that fund the app and leave no payment waiting."""
-    used = (candidate for candidate in moments if candidate.steps and not candidate.state.waiting)
+    used = (candidate for candidate in nodes if candidate.depth and not candidate.state.waiting)
     rich = (
         candidate
         for candidate in used
         if MIN_HOLDINGS <= max(candidate.state.pool.holds[1:]) <= MAX_HOLDINGS
     )
-    seen: list[list[Deed]] = []
-    for moment in sorted(rich, key=lambda candidate: candidate.steps):
-        if (steps := moment.story()) not in seen:
+    seen: list[list[StepInput]] = []
+    for node in sorted(rich, key=lambda candidate: candidate.depth):
+        if (steps := node.list_steps()) not in seen:
             seen.append(steps)
             yield steps
         if len(seen) == 2 * STATES:

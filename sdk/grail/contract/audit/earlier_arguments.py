@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from grail.contract.audit.random_steps import Players
-from grail.contract.audit.simulation import Chain, Deed, State
+from grail.contract.audit.random_steps import StepGenerator
+from grail.contract.audit.simulation import AuditChain, StepInput, AuditState
 
 
-def match_parameters(chain: Chain, action: str, earlier: str) -> dict[str, str]:
+def match_parameters(chain: AuditChain, action: str, earlier: str) -> dict[str, str]:
     """Pair the parameters of two actions: by name and type, and the rest by type, in order."""
     types = chain.types_of(action)
     earlier_types = {**chain.types_of(earlier)}
@@ -23,25 +23,29 @@ def match_parameters(chain: Chain, action: str, earlier: str) -> dict[str, str]:
     return pairs
 
 
-def reuse_arguments(players: Players, action: str, earlier: Deed, state: State) -> Deed:
+def reuse_arguments(
+    generator: StepGenerator, action: str, earlier: StepInput, state: AuditState
+) -> StepInput:
     """Return a call with an earlier call's arguments, and in half of the cases its sender."""
-    call = players.use(action, state)
-    pairs = match_parameters(players.chain, action, earlier.action)
-    arguments = {name: earlier.given[other] for name, other in pairs.items()}
-    sender = players.random.choice((call.by, earlier.by))
-    return replace(call, by=sender, given={**call.given, **arguments})
+    call = generator.choose_call(action, state)
+    pairs = match_parameters(generator.chain, action, earlier.action)
+    arguments = {name: earlier.args[other] for name, other in pairs.items()}
+    sender = generator.random.choice((call.sender, earlier.sender))
+    return replace(call, sender=sender, args={**call.args, **arguments})
 
 
-def make_reverse_trade(players: Players, trade: Deed, amount: int, state: State) -> Deed:
+def make_reverse_trade(
+    generator: StepGenerator, trade: StepInput, amount: int, state: AuditState
+) -> StepInput:
     """Return a call by a trade's sender, with the received amount as an argument."""
-    call = players.use(players.random.choice([*players.actions]), state)
-    types = players.chain.types_of(call.action)
-    names = [n for n, value in call.given.items() if type(value) is int and types[n] is not bool]
-    arguments = {players.random.choice(names): amount} if names else {}
-    return replace(call, by=trade.by, given={**call.given, **arguments})
+    call = generator.choose_call(generator.random.choice([*generator.actions]), state)
+    types = generator.chain.types_of(call.action)
+    names = [n for n, value in call.args.items() if type(value) is int and types[n] is not bool]
+    arguments = {generator.random.choice(names): amount} if names else {}
+    return replace(call, sender=trade.sender, args={**call.args, **arguments})
 
 
-def find_similar_actions(chain: Chain, action: str, candidates: Sequence[str]) -> list[str]:
+def find_similar_actions(chain: AuditChain, action: str, candidates: Sequence[str]) -> list[str]:
     """Return the other actions that share the most parameters with this one."""
     counts = {
         name: len(match_parameters(chain, action, name)) for name in candidates if name != action

@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import replace
 
-from grail.contract.audit.random_steps import Players
+from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.simulation import (
     CoinRef,
-    Deed,
-    Moment,
-    Quote,
-    Refusal,
-    State,
+    StepInput,
+    SearchNode,
+    PriceArgument,
+    StepRejected,
+    AuditState,
     iter_coin_refs,
 )
 
@@ -27,59 +27,63 @@ MAX_NEAR_MISSES = 6
 class HillClimber:
     """The nearest misses of each action."""
 
-    def __init__(self, players: Players) -> None:
-        self.players = players
-        self.random = players.random
-        self._near: dict[str, dict[object, list[tuple[float, Moment, Deed]]]]
+    def __init__(self, generator: StepGenerator) -> None:
+        self.generator = generator
+        self.random = generator.random
+        self._near: dict[str, dict[object, list[tuple[float, SearchNode, StepInput]]]]
         self._near = defaultdict(lambda: defaultdict(list))
 
-    def note(self, moment: Moment, step: Deed, refusal: Refusal | None) -> None:
+    def record_call(self, node: SearchNode, step: StepInput, refusal: StepRejected | None) -> None:
         """Keep a call if it has worked, or was nearer than another. A tie goes to the newer one."""
-        place, gap = ((refusal.message, refusal.line), refusal.gap) if refusal else (("", 0), 0)
+        place, distance = (
+            ((refusal.message, refusal.line), refusal.distance) if refusal else (("", 0), 0)
+        )
         nearest = self._near[step.action][place]
-        if len(nearest) < MAX_NEAR_MISSES or gap <= nearest[-1][0]:
-            nearest.insert(sum(entry[0] < gap for entry in nearest), (gap, moment, step))
+        if len(nearest) < MAX_NEAR_MISSES or distance <= nearest[-1][0]:
+            nearest.insert(sum(entry[0] < distance for entry in nearest), (distance, node, step))
             del nearest[MAX_NEAR_MISSES:]
 
-    def start(self, action: str) -> tuple[Moment, Deed] | None:
+    def choose_start(self, action: str) -> tuple[SearchNode, StepInput] | None:
         """Return a call that was kept. Each rule is as likely, however seldom it has refused."""
         if not (rules := [*self._near[action].values()]):
             return None
         return self.random.choice(self.random.choice(rules))[1:]
 
-    def choose_related_step(self, step: Deed, state: State) -> Deed:
+    def choose_related_step(self, step: StepInput, state: AuditState) -> StepInput:
         """Return a wait, or a call that takes the step's coins if its action can."""
-        if self.random.random() < 0.3 or not (names := self.players.list_possible_actions(state)):
-            return self.players.choose_wait(state)
-        other = self.players.use(self.random.choice(names), state)
+        if self.random.random() < 0.3 or not (names := self.generator.list_possible_actions(state)):
+            return self.generator.choose_wait(state)
+        other = self.generator.choose_call(self.random.choice(names), state)
         refs_by_kind = {ref.kind: ref for ref in iter_coin_refs(step)}
         arguments = {
             name: refs_by_kind.pop(value.kind, value) if isinstance(value, CoinRef) else value
-            for name, value in other.given.items()
+            for name, value in other.args.items()
         }
-        chain = self.players.chain
-        coins = [c for c in state.coins if CoinRef(c.kind, chain.serial(c)) in arguments.values()]
-        owners = [owner for coin in coins for owner in chain.owners(coin)]
-        sender = self.random.choice(owners) if owners else other.by
-        return self._refresh_prices(Deed(sender, other.action, arguments), state)
+        chain = self.generator.chain
+        coins = [
+            c for c in state.coins if CoinRef(c.kind, chain.get_serial(c)) in arguments.values()
+        ]
+        owners = [owner for coin in coins for owner in chain.list_owners(coin)]
+        sender = self.random.choice(owners) if owners else other.sender
+        return self._refresh_prices(StepInput(sender, other.action, arguments), state)
 
-    def vary_arguments(self, step: Deed, state: State) -> Deed:
+    def vary_arguments(self, step: StepInput, state: AuditState) -> StepInput:
         """Return the step with the prices of this state, and with some other arguments."""
-        other = self.players.use(step.action, state)
+        other = self.generator.choose_call(step.action, state)
         chance = self.random.choice((0, 0.3, 0.6))
         arguments = {
-            name: other.given[name] if self.random.random() < chance else old
-            for name, old in step.given.items()
+            name: other.args[name] if self.random.random() < chance else old
+            for name, old in step.args.items()
         }
-        sender = other.by if self.random.random() < chance else step.by
-        return self._refresh_prices(Deed(sender, step.action, arguments), state)
+        sender = other.sender if self.random.random() < chance else step.sender
+        return self._refresh_prices(StepInput(sender, step.action, arguments), state)
 
-    def _refresh_prices(self, step: Deed, state: State) -> Deed:
+    def _refresh_prices(self, step: StepInput, state: AuditState) -> StepInput:
         """Return the step with the oracles' current prices."""
-        keys = self.players.chain.keys
+        keys = self.generator.chain.keys
         prices = {
-            name: Quote(state.prices[name], 0, old.key if old.key in keys else keys[0])
-            for name, old in step.given.items()
-            if isinstance(old, Quote) and keys
+            name: PriceArgument(state.prices[name], 0, old.key if old.key in keys else keys[0])
+            for name, old in step.args.items()
+            if isinstance(old, PriceArgument) and keys
         }
-        return replace(step, given={**step.given, **prices}) if prices else step
+        return replace(step, args={**step.args, **prices}) if prices else step

@@ -14,10 +14,10 @@ from dataclasses import replace
 from random import Random
 from typing import Any
 
-from grail.contract.audit.invariant import NO_LOCK, Promise, Step
-from grail.contract.audit.messages import Message
-from grail.contract.audit.random_steps import WAITS, Players
-from grail.contract.audit.simulation import Chain, Deed, Refusal, State
+from grail.contract.audit.invariant import NO_LOCK, Invariant, Step
+from grail.contract.audit.messages import MessageArgument
+from grail.contract.audit.random_steps import WAITS, StepGenerator
+from grail.contract.audit.simulation import AuditChain, StepInput, StepRejected, AuditState
 
 CALLS = 24
 """Number of random calls of each action that are tried in one state."""
@@ -30,21 +30,25 @@ LAST_HEIGHT = 500_000_000
 
 
 def make_no_lock_invariant(
-    players: Players, refused: Deed, *, exits: Collection[str], accepted: Sequence[Deed] = ()
-) -> Promise:
+    generator: StepGenerator,
+    refused: StepInput,
+    *,
+    exits: Collection[str],
+    accepted: Sequence[StepInput] = (),
+) -> Invariant:
     """Return the invariant that no overflow blocks this step's action for ever.
 
     `exits` are the actions that pay somebody. Another action counts only if all actions are locked.
     `accepted` are calls of the action that have worked in some state.
     """
-    chain = players.chain
+    chain = generator.chain
     known_calls = refused, _cap_arguments(refused, 1), *accepted[:CALLS]
 
-    def is_action_allowed(state: State) -> bool:
+    def is_action_allowed(state: AuditState) -> bool:
         """Return whether the app allows the action, with these arguments or with others."""
         return any(
             _run_allowed_steps(
-                chain, (*known_calls, *_sample_calls(players, refused.action, state)), state
+                chain, (*known_calls, *_sample_calls(generator, refused.action, state)), state
             )
         )
 
@@ -57,70 +61,77 @@ def make_no_lock_invariant(
         ):
             return True  # only a huge argument overflows, and another rule refuses the others
         later = _list_later_states(state)
-        others = [*_generate_next_states(players, state)] or _find_states_after_wait(players, state)
+        others = [*_generate_next_states(generator, state)] or _find_states_after_wait(
+            generator, state
+        )
         if others and refused.action not in exits:
             return True
         return any(map(is_action_allowed, (*later, *others)))
 
     def explain(step: Step) -> str:
         overflow = _find_overflow(chain, refused, step.state)
-        has_other = any(_generate_next_states(players, step.state)) or _find_states_after_wait(
-            players, step.state
+        has_other = any(_generate_next_states(generator, step.state)) or _find_states_after_wait(
+            generator, step.state
         )
         subject = refused.action if has_other else "every action"
         return f"from now on, {subject} is refused for ever: {overflow}"
 
-    return Promise(NO_LOCK, "No overflow locks the app", holds, explain=explain)
+    return Invariant(NO_LOCK, "No overflow locks the app", holds, explain=explain)
 
 
-def _list_later_states(state: State) -> list[State]:
+def _list_later_states(state: AuditState) -> list[AuditState]:
     """Return the state after some waits, and after each height that the app stores."""
     ends = {n + 1 for coin in (state.pool, *state.coins) for n in coin.fields if n < LAST_HEIGHT}
     heights = {*ends, *(state.height + blocks for blocks in WAITS)}
     return [state.at(height) for height in sorted(heights) if height > state.height]
 
 
-def _find_states_after_wait(players: Players, state: State) -> list[State]:
+def _find_states_after_wait(generator: StepGenerator, state: AuditState) -> list[AuditState]:
     """Return the next states at the first later height at which some action works."""
     return next(
-        filter(None, ([*_generate_next_states(players, s)] for s in _list_later_states(state))), []
+        filter(None, ([*_generate_next_states(generator, s)] for s in _list_later_states(state))),
+        [],
     )
 
 
-def _find_overflow(chain: Chain, step: Deed, state: State) -> Refusal | None:
+def _find_overflow(chain: AuditChain, step: StepInput, state: AuditState) -> StepRejected | None:
     try:
-        chain.act(step, state)
-    except Refusal as exc:
+        chain.execute(step, state)
+    except StepRejected as exc:
         return exc if exc.is_overflow else None
     return None
 
 
-def _cap_arguments(step: Deed, cap: int) -> Deed:
+def _cap_arguments(step: StepInput, cap: int) -> StepInput:
     """Return a call whose numbers are at most `cap` in size, also in lists and messages."""
 
     def cap_value(value: Any) -> Any:
-        if isinstance(value, Message):
+        if isinstance(value, MessageArgument):
             return replace(value, values=cap_value(value.values))
         if type(value) in {list, tuple}:
             return type(value)(map(cap_value, value))
         return cap if type(value) is int and (cap == 1 or abs(value) > cap) else value
 
-    return replace(step, given={name: cap_value(argument) for name, argument in step.given.items()})
+    return replace(step, args={name: cap_value(argument) for name, argument in step.args.items()})
 
 
-def _generate_next_states(players: Players, state: State) -> Iterator[State]:
+def _generate_next_states(generator: StepGenerator, state: AuditState) -> Iterator[AuditState]:
     """Yield the states after some allowed calls of each action."""
-    for action in players.actions:
-        yield from _run_allowed_steps(players.chain, _sample_calls(players, action, state), state)
+    for action in generator.actions:
+        yield from _run_allowed_steps(
+            generator.chain, _sample_calls(generator, action, state), state
+        )
 
 
-def _sample_calls(players: Players, action: str, state: State) -> list[Deed]:
-    players = copy(players)
-    players.random = Random(0)  # noqa: S311 -- one state always gets the same verdict
-    return [players.use(action, state) for _ in range(CALLS)]
+def _sample_calls(generator: StepGenerator, action: str, state: AuditState) -> list[StepInput]:
+    generator = copy(generator)
+    generator.random = Random(0)  # noqa: S311 -- one state always gets the same verdict
+    return [generator.choose_call(action, state) for _ in range(CALLS)]
 
 
-def _run_allowed_steps(chain: Chain, steps: Collection[Deed], state: State) -> Iterator[State]:
+def _run_allowed_steps(
+    chain: AuditChain, steps: Collection[StepInput], state: AuditState
+) -> Iterator[AuditState]:
     for step in steps:
-        with suppress(Refusal):
-            yield chain.act(step, state).state
+        with suppress(StepRejected):
+            yield chain.execute(step, state).state

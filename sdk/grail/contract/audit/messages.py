@@ -17,7 +17,7 @@ SIGNER = "signed by"
 
 
 @dataclass(frozen=True, slots=True)
-class Message:
+class MessageArgument:
     """A message that a simulated user, or a stranger, has signed with `key`."""
 
     shape: MessageShape
@@ -35,7 +35,7 @@ class Message:
 
 
 class SimulatedSigned(PlainSigned):
-    """A `Message` as a method sees it."""
+    """A `MessageArgument` as a method sees it."""
 
     __slots__ = ()
 

@@ -2,7 +2,7 @@
 
 Each deployment first deploys these apps. Their token fields get the app's tokens: those of the same
 name, and then the others in their order, or sometimes in reverse. Users also call these apps
-directly. Such a deed's action is called like `pair.sell`.
+directly. Such a step's action is called like `pair.sell`.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from grail.contract.audit.simulation import APP as APP  # noqa: PLC0414 -- expor
 from grail.contract.audit.simulation import (
     OTHER_TOKENS,
     OWN_TOKEN,
-    Chain,
-    Deed,
-    Done,
-    Named,
+    AuditChain,
+    StepInput,
+    StepResult,
+    NamedId,
     OtherDeployment,
     OtherState,
-    State,
+    AuditState,
 )
 from grail.contract.audit.unknown_apps import WorstCaseApps
 from grail.contract.held import Pooled, collect_app_code, fields_of, get_app_fields
@@ -40,28 +40,28 @@ from grail.contract.reflection import traced_code
 from grail.contract.values import Token
 
 
-class LeavingOut(Deed):
+class CallWithoutPayments(StepInput):
     """A call whose sender shows `tx.collect` none of the payments that wait for the app."""
 
     __slots__ = ()
 
 
-def omit_waiting_payments(step: Deed) -> Deed:
+def omit_waiting_payments(step: StepInput) -> StepInput:
     """Return the same call by a sender who leaves the waiting payments out."""
-    return LeavingOut(step.by, step.action, step.given, late=step.late)
+    return CallWithoutPayments(step.sender, step.action, step.args, late=step.late)
 
 
-def chain_of(app: type[Pooled], whole: Chain | None = None) -> Chain:
-    """Return the chain for an app. See `Chain` for `whole`."""
+def create_chain(app: type[Pooled], original: AuditChain | None = None) -> AuditChain:
+    """Return the chain for an app. See `AuditChain` for `original`."""
     has_others = (
         get_app_fields(app) or collect_app_code(app).uses("collect") or uses_app_values(app)
     )
-    return ChainOfApps(app, whole) if has_others else Chain(app, whole)
+    return ChainOfApps(app, original) if has_others else AuditChain(app, original)
 
 
-def create_mutant_chain(original: Chain, codes: traced_code.CodeReplacements) -> Chain:
+def create_mutant_chain(original: AuditChain, codes: traced_code.CodeReplacements) -> AuditChain:
     """Return another chain of an app, on which some of its functions have this code."""
-    chain = chain_of(original.app, original)
+    chain = create_chain(original.app, original)
     plain = chain.plain
     copies = chain.plain.code.copies
     for function in codes.keys() & copies.keys():
@@ -71,30 +71,30 @@ def create_mutant_chain(original: Chain, codes: traced_code.CodeReplacements) ->
     return chain
 
 
-class ChainOfApps(Chain):
+class ChainOfApps(AuditChain):
     """A chain with an app and the apps of its fields. Each of those has such a chain too."""
 
     def __init__(
         self,
         app: type[Pooled],
-        whole: Chain | None = None,
-        tokens: Sequence[Named] | None = None,
-        own: Named = OWN_TOKEN,
+        original: AuditChain | None = None,
+        tokens: Sequence[NamedId] | None = None,
+        own: NamedId = OWN_TOKEN,
         numbers: Iterator[int] | None = None,
     ) -> None:
         """`own` is the app's own token. New tokens get the next of the `numbers`."""
-        super().__init__(app, whole, tokens, own)
+        super().__init__(app, original, tokens, own)
         self.plain.divisions.with_other_apps = compile_dependencies
         self._all_tokens = own, *self.tokens, 0
         self.shares = None if own is OWN_TOKEN else own
         numbers = numbers or count(401)
         self.others = (
-            whole.others
-            if whole
+            original.others
+            if original
             else {f: self._create_field_chains(f, numbers) for f in get_app_fields(app)}
         )
 
-    def _create_field_chains(self, field: str, numbers: Iterator[int]) -> list[Chain]:
+    def _create_field_chains(self, field: str, numbers: Iterator[int]) -> list[AuditChain]:
         """Return the chains of a field's app: one for each order of its tokens."""
         app = get_app_fields(self.app)[field]
         own_tokens = {token.name: token for token in self.tokens}
@@ -106,7 +106,7 @@ class ChainOfApps(Chain):
         }
         free = [token for name, token in shared_tokens.items() if name not in names]
         orders = [free, free[::-1]] if len(free) > 1 else [free]
-        chains: list[Chain] = []
+        chains: list[AuditChain] = []
         for remaining in map(iter, orders):
             tokens = [
                 (
@@ -114,17 +114,17 @@ class ChainOfApps(Chain):
                     if name in get_app_fields(app)
                     else shared_tokens.get(name) or next(remaining, None)
                 )
-                or Named(next(numbers), f"{field}.{name}")
+                or NamedId(next(numbers), f"{field}.{name}")
                 for name in names
             ]
             if Layout(app).any_token:  # users bring it the tokens that this app can have
-                more = [*remaining, *(Named(next(numbers), f"{field}.{n}") for n in OTHER_TOKENS)]
+                more = [*remaining, *(NamedId(next(numbers), f"{field}.{n}") for n in OTHER_TOKENS)]
                 tokens += more[: len(OTHER_TOKENS)]
             chains.append(chain := ChainOfApps(app, None, tokens, own_tokens[field], numbers))
             chain.named[self.owner] = self.owner
         return chains
 
-    def build_context(self, state: State) -> CallContext:
+    def build_context(self, state: AuditState) -> CallContext:
         """Return what the app finds beside its own coins."""
         apps = {}
         for field, (chain, other) in state.others.items():
@@ -136,53 +136,59 @@ class ChainOfApps(Chain):
         )
         return CallContext(self.token, self.owner, state.waiting, apps, unknown_apps)
 
-    def build_initial_state(self, step: Deed) -> State:
+    def build_initial_state(self, step: StepInput) -> AuditState:
         """Deploy the other apps, and return the state in which `start` runs. Raises `Refusal`."""
         state = super().build_initial_state(step)
         others = {}
         for field in self.others:
-            first = step.given[field]
+            first = step.args[field]
             assert isinstance(first, OtherDeployment)
-            others[field] = OtherState(first.chain, first.chain.act(first.deed, None).state)
+            others[field] = OtherState(first.chain, first.chain.execute(first.step, None).state)
         state.others = others
         return state
 
-    def act(self, step: Deed, state: State | None) -> Done:
+    def execute(self, step: StepInput, state: AuditState | None) -> StepResult:
         """Execute a step on the app, or on another one. Raises `Refusal`."""
         field, _, action = step.action.partition(".")
-        if not action and isinstance(step, LeavingOut) and state is not None:
-            result = super().act(step, replace(state, waiting={}))
+        if not action and isinstance(step, CallWithoutPayments) and state is not None:
+            result = super().execute(step, replace(state, waiting={}))
             for token, payments in state.waiting.items():
                 for units in payments:
                     result.state.waiting = add_pending_payment(result.state.waiting, token, units)
             return result
         if not action:
-            result = super().act(step, state)
-            for token, units in zip(self._all_tokens, step.gifts, strict=False):
+            result = super().execute(step, state)
+            for token, units in zip(self._all_tokens, step.incoming, strict=False):
                 if units:
                     result.state.waiting = add_pending_payment(result.state.waiting, token, units)
             return result
         assert state is not None
         chain, other = state.other(field)
-        result = chain.act(replace(step, action=action), other)
+        result = chain.execute(replace(step, action=action), other)
         after = state.at(state.height)
         after.others = {**state.others, field: OtherState(chain, result.state)}
         if result.sent and self.owner is APP:
             after = self._deliver_payments(after, result.sent)
         assert isinstance(chain, ChainOfApps)
-        gets = zip(chain._all_tokens, result.beside or result.gets[step.by or 0], strict=True)  # noqa: SLF001
-        return Done(
-            after, {}, sent=result.sent, other=result, beside=self.order_amounts(dict(gets))
+        gets = zip(
+            chain._all_tokens, result.other_flows or result.gets[step.sender or 0], strict=True
+        )  # noqa: SLF001
+        return StepResult(
+            after, {}, sent=result.sent, other=result, other_flows=self.order_amounts(dict(gets))
         )
 
-    def _settle_call(self, step: Deed, sender: Named, state: State, tx: PlainCall) -> Done:
+    def _settle_call(
+        self, step: StepInput, sender: NamedId, state: AuditState, tx: PlainCall
+    ) -> StepResult:
         result = super()._settle_call(step, sender, state, tx)
         result.state.waiting = remove_collected_payments(state.waiting, tx.collected)
         result.sent = tx.payments(self.token)
         for field, _, inner in (call for call in tx.called if call.field):
             chain, other = state.other(field)
             assert isinstance(chain, ChainOfApps)
-            called = chain._settle_call(Deed(self.owner, inner.inputs[1]), self.owner, other, inner)  # noqa: SLF001
+            called = chain._settle_call(
+                StepInput(self.owner, inner.inputs[1]), self.owner, other, inner
+            )  # noqa: SLF001
             result.state.others = {**result.state.others, field: OtherState(chain, called.state)}
             result.sent = [*result.sent, *called.sent]
             for to, token, units in called.sent:
@@ -195,7 +201,9 @@ class ChainOfApps(Chain):
         """Return amounts by token in the order of `Coin.holds`. Other tokens are left out."""
         return tuple(units.get(token, 0) for token in self._all_tokens)
 
-    def _deliver_payments(self, state: State, sent: Sequence[tuple[int, int, int]]) -> State:
+    def _deliver_payments(
+        self, state: AuditState, sent: Sequence[tuple[int, int, int]]
+    ) -> AuditState:
         """Return a state in which the payments to this app and to the other apps wait."""
         state = state.at(state.height)
         for to, token, units in sent:

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import NamedTuple
 
-from grail.contract.audit.simulation import Chain, Deed, Moment, State
+from grail.contract.audit.simulation import AuditChain, StepInput, SearchNode, AuditState
 from grail.contract.held import is_invariant, several_of
 from grail.contract.values import Number, Token, Wide
 
@@ -38,8 +38,8 @@ def a_round_trip_gains_nothing(self, step):
 
 class _ObservedCall(NamedTuple):
     action: str
-    before: State
-    after: State
+    before: AuditState
+    after: AuditState
     gets: Sequence[int]
 
     def growth(self, place: int) -> int:
@@ -47,17 +47,17 @@ class _ObservedCall(NamedTuple):
 
 
 def propose_invariants(
-    chain: Chain, accepted: Mapping[str, Sequence[tuple[Moment, Deed]]]
+    chain: AuditChain, accepted: Mapping[str, Sequence[tuple[SearchNode, StepInput]]]
 ) -> list[str]:
     """Return the code of each invariant that fits the app. It need not hold."""
     if any(is_invariant(getattr(chain.app, name, None)) for name in dir(chain.app)):
         return []
     calls = []
     for action in (name for name in chain.plain.methods if name in accepted):
-        for moment, step in accepted[action][:SAMPLE]:
-            result = chain.act(step, moment.state)
-            gets = result.gets.get(step.by or 0, chain.nothing)
-            calls.append(_ObservedCall(action, moment.state, result.state, gets))
+        for node, step in accepted[action][:SAMPLE]:
+            result = chain.execute(step, node.state)
+            gets = result.gets.get(step.sender or 0, chain.zero_amounts)
+            calls.append(_ObservedCall(action, node.state, result.state, gets))
     tokens = _format_token_names(chain)
     gains = [call for call in calls if max(call.gets) > 0]
     only_trades = bool(gains) and all(
@@ -71,7 +71,7 @@ def propose_invariants(
     ]
 
 
-def _format_token_names(chain: Chain) -> dict[int, str]:
+def _format_token_names(chain: AuditChain) -> dict[int, str]:
     """Return how an invariant names each of the pool's tokens, by its place in `Coin.holds`."""
     lists = several_of(chain.app).items()
     items = {
@@ -86,7 +86,7 @@ def _format_token_names(chain: Chain) -> dict[int, str]:
 
 
 def _propose_backing(
-    chain: Chain, tokens: Mapping[int, str], calls: Sequence[_ObservedCall]
+    chain: AuditChain, tokens: Mapping[int, str], calls: Sequence[_ObservedCall]
 ) -> Iterator[str]:
     """A map fits if its sum has often grown by just what a call has paid in."""
     for index, app_map in enumerate(chain.plain.maps):

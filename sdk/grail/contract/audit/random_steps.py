@@ -17,7 +17,7 @@ from types import FunctionType
 from typing import Any, cast
 
 from grail.contract import source
-from grail.contract.audit.messages import Message
+from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.other_apps import APP
 from grail.contract.audit.simulation import (
     HASH_CHAINS,
@@ -25,20 +25,20 @@ from grail.contract.audit.simulation import (
     OTHER_TOKENS,
     OWNERS,
     UNTRUSTED_KEY,
-    Chain,
+    AuditChain,
     Coin,
     CoinRef,
-    Deed,
-    FirstEntries,
-    Left,
-    Named,
-    NamedForm,
+    StepInput,
+    InitialEntries,
+    EscrowArgument,
+    NamedId,
+    NamedValue,
     NumberedNote,
-    OtherCoin,
+    OtherCoinRef,
     OtherDeployment,
-    PlainText,
-    Quote,
-    State,
+    NamedText,
+    PriceArgument,
+    AuditState,
     Value,
     decode_named_bytes,
 )
@@ -91,11 +91,11 @@ from grail.errors import InvalidInput
 SECRETS = tuple(Secret(*each) for each in ((0, 1), (1, 0), (2, 0), (3, 0), (5, 4), (100, 0)))
 """The secrets that simulated users choose. The salts are fixed, so that audits are repeatable."""
 
-TEXTS = (PlainText("gold"), PlainText("silver"))
+TEXTS = (NamedText("gold"), NamedText("silver"))
 
 NOTES = tuple(map(NumberedNote, range(1, 7)))
 
-HASHES = tuple(Named(hashes.hash(note), f"the hash of {note!r}") for note in NOTES)
+HASHES = tuple(NamedId(hashes.hash(note), f"the hash of {note!r}") for note in NOTES)
 
 WAITS = (1, 2, 5, 10, 50, 144, 1_000, 52_560)
 """Numbers of blocks that may pass at once, up to one year."""
@@ -111,18 +111,18 @@ OTHER_APP_RATE = 0.25
 """Fraction of calls that go to one of the apps in the app's fields."""
 
 
-class Players:
-    """Chooses the steps of an audit, each as a `Deed`. The same seed chooses the same steps."""
+class StepGenerator:
+    """Chooses the steps of an audit, each as a `StepInput`. The same seed chooses the same steps."""
 
-    def __init__(self, chain: Chain, random: Random) -> None:
+    def __init__(self, chain: AuditChain, random: Random) -> None:
         self.chain = chain
         self.random = random
         self.actions = {
-            name: chain.parameters(method) for name, method in actions_of(chain.app).items()
+            name: chain.get_parameters(method) for name, method in actions_of(chain.app).items()
         }
         types = [(n, t) for parameters in self.actions.values() for n, t in parameters.items()]
-        self.priced = sorted({name for name, type_ in types if _is_price(type_)})
-        self.direct = [
+        self.price_names = sorted({name for name, type_ in types if _is_price(type_)})
+        self.direct_actions = [
             name
             for name, parameters in self.actions.items()
             if not any(_is_price(type_) or escrows_of(type_) for type_ in parameters.values())
@@ -137,18 +137,18 @@ class Players:
                 kind for kind in coins_of(type_) if not find_app_field_for_coin(chain.app, kind)
             ]
 
-        self.takes = {
+        self.coin_kinds = {
             name: {number(kind) for type_ in parameters.values() for kind in own_coins(type_)}
             for name, parameters in self.actions.items()
         }
-        self.worked: Counter[str] = Counter()
+        self.successes: Counter[str] = Counter()
         """How often the app has allowed each action."""
         self.constants = sorted(set(_find_constants(chain.app)))
-        self.ends, self.lasts = _find_time_names(chain.app)
+        self.deadline_names, self.duration_names = _find_time_names(chain.app)
         self.indexes = _find_index_names(chain)
-        app_texts = [*map(PlainText, sorted(set(_find_strings(chain.app))))]
+        app_texts = [*map(NamedText, sorted(set(_find_strings(chain.app))))]
         self.texts = (*TEXTS, *app_texts, *app_texts)
-        self._times = self.ends | self.lasts
+        self._times = self.deadline_names | self.duration_names
         self._choices: Mapping[object, Sequence[Value]] = {
             Condition: (0, 1),
             bool: (0, 1),
@@ -159,7 +159,7 @@ class Players:
             OracleKey: (*chain.keys, UNTRUSTED_KEY),
             Note: NOTES,
         }
-        self._brought = {
+        self._coins_and_prices = {
             name: [
                 (parameter, tuple(map(number, own_coins(t))), typing.get_origin(t) is tuple)
                 for parameter, t in parameters.items()
@@ -171,7 +171,7 @@ class Players:
         self._last_records: dict[type, int] = {}
         self._last_maps: tuple[object, dict[type, list[int]]] = (), {}
 
-    def deployment(self, *, any_owners: bool = False) -> Deed:
+    def choose_deployment(self, *, any_owners: bool = False) -> StepInput:
         """Return a deployment by alice. With `any_owners`, two fields may name the same person."""
         chain = self.chain
         fields = chain.types[0]
@@ -183,8 +183,8 @@ class Players:
             for n, t in types.items()
             if not any(n in app_map.fields for app_map in maps.values())
         }
-        types |= chain.parameters(chain.app.start)
-        ids = {Token: iter(chain.tokens), OracleKey: iter(chain.keys), Owner: self._owners()}
+        types |= chain.get_parameters(chain.app.start)
+        ids = {Token: iter(chain.tokens), OracleKey: iter(chain.keys), Owner: self._iter_owners()}
         if any_owners:
             del ids[Owner]
         arguments = {
@@ -194,53 +194,61 @@ class Players:
         arguments |= {name: self._choose_first_entries(app_map) for name, app_map in maps.items()}
         for field, chains in chain.others.items():
             arguments[field] = deployment = self._choose_other_deployment(
-                cast(Named, arguments[field]), chains
+                cast(NamedId, arguments[field]), chains
             )
             if field in get_own_tokens(chain.app):
-                deployment.deed = replace(
-                    deployment.deed, given={"owner": getattr(chain, "owner", APP)}
+                deployment.step = replace(
+                    deployment.step, args={"owner": getattr(chain, "owner", APP)}
                 )
-        return Deed(OWNERS[0], DEPLOY, arguments)
+        return StepInput(OWNERS[0], DEPLOY, arguments)
 
-    def _choose_other_deployment(self, token: Named, chains: Sequence[Chain]) -> OtherDeployment:
+    def _choose_other_deployment(
+        self, token: NamedId, chains: Sequence[AuditChain]
+    ) -> OtherDeployment:
         """Return a deployment of the app in a field. This app is often an owner of it."""
         chain = chains[-1] if self.random.random() < 0.2 else chains[0]
-        step = self._of(chain).deployment()
-        owners = [name for name in step.given if chain.types[0].get(name) is Owner]
+        step = self._get_generator(chain).choose_deployment()
+        owners = [name for name in step.args if chain.types[0].get(name) is Owner]
         if owners and self._may_own and self.random.random() < 0.6:
             owner = getattr(self.chain, "owner", APP)
-            step = replace(step, given={**step.given, self.random.choice(owners): owner})
+            step = replace(step, args={**step.args, self.random.choice(owners): owner})
         deployment = OtherDeployment(token, token.name)
         deployment.chain = chain
-        deployment.deed = step
+        deployment.step = step
         return deployment
 
-    def _of(self, chain: Chain) -> Players:
-        players: Players = chain.players or Players(chain, self.random)
-        chain.players, players.random = players, self.random
-        return players
+    def _get_generator(self, chain: AuditChain) -> StepGenerator:
+        generator: StepGenerator = chain.generator or StepGenerator(chain, self.random)
+        chain.generator, generator.random = generator, self.random
+        return generator
 
-    def at(self, path: str, state: State) -> Players:
+    def get_field_generator(self, path: str, state: AuditState) -> StepGenerator:
         """Return the players of the app in a field, such as `pair` or `vault.pair`."""
         field, _, rest = path.partition(".")
         chain, other = state.others[field]
-        return self._of(chain).at(rest, other) if rest else self._of(chain)
+        return (
+            self._get_generator(chain).get_field_generator(rest, other)
+            if rest
+            else self._get_generator(chain)
+        )
 
-    def _choose_other_app_action(self, state: State) -> str:
+    def _choose_other_app_action(self, state: AuditState) -> str:
         """Return an action of another app, such as `pair.sell`, or an empty text."""
         field = self.random.choice([*state.others])
         chain, other = state.others[field]
-        players = self._of(chain)
+        generator = self._get_generator(chain)
         if other.others and self.random.random() < 0.5:
-            action = players._choose_other_app_action(other)  # noqa: SLF001 -- of this class
+            action = generator._choose_other_app_action(other)  # noqa: SLF001 -- of this class
         else:
             possible = [
-                name for name in players.list_possible_actions(other) if name in players.direct
+                name
+                for name in generator.list_possible_actions(other)
+                if name in generator.direct_actions
             ]
             action = self.random.choice(possible or [""])
         return action and f"{field}.{action}"
 
-    def _choose_first_entries(self, app_map: Declared) -> FirstEntries:
+    def _choose_first_entries(self, app_map: Declared) -> InitialEntries:
         """Return a few entries for a map. Some users are usually left out."""
 
         def numbers(types: Sequence[type]) -> Numbers:
@@ -251,10 +259,10 @@ class Players:
             numbers(app_map.keys): (1,) if app_map.shape.is_set else numbers(app_map.values)
             for _ in OWNERS
         }
-        view = build_map_view(app_map, content, self.chain.shown)
-        return FirstEntries(content, repr(view if isinstance(view, dict) else sorted(view)))
+        view = build_map_view(app_map, content, self.chain.decode_value)
+        return InitialEntries(content, repr(view if isinstance(view, dict) else sorted(view)))
 
-    def _index_map_numbers(self, state: State | None) -> Mapping[type, list[int]]:
+    def _index_map_numbers(self, state: AuditState | None) -> Mapping[type, list[int]]:
         """Return the parts of all keys and values in the app's maps, by their types."""
         if state is None or not state.maps:
             return {}
@@ -268,29 +276,31 @@ class Players:
                 ):
                     by_type.setdefault(type_, []).extend(column)
             if Signed in by_type:
-                by_type[Signed] = [self.chain.shown(Signed, n) for n in by_type[Signed]]
+                by_type[Signed] = [self.chain.decode_value(Signed, n) for n in by_type[Signed]]
             self._last_maps = state.maps, by_type
         return self._last_maps[1]
 
-    def _owners(self) -> Iterator[Named]:
+    def _iter_owners(self) -> Iterator[NamedId]:
         """Yield the users, and then owners who never act. The last user often stays an outsider."""
         yield from OWNERS[:-1]
         if self.random.random() < 0.5:
             yield OWNERS[-1]
-        yield from (Named(1_000 + i, f"owner {i}") for i in count(len(OWNERS) + 1))
+        yield from (NamedId(1_000 + i, f"owner {i}") for i in count(len(OWNERS) + 1))
 
-    def market(self, state: State | None = None) -> Deed:
+    def choose_first_prices(self, state: AuditState | None = None) -> StepInput:
         """Return the step that sets the oracles' first prices, often near a number in the state."""
-        return Deed(None, prices={name: self._choose_price(state) for name in self.priced})
+        return StepInput(
+            None, prices={name: self._choose_price(state) for name in self.price_names}
+        )
 
-    def _choose_price(self, state: State | None) -> int:
+    def _choose_price(self, state: AuditState | None) -> int:
         fields = () if state is None else state.pool.fields
         near = [n for n in fields if 1_000 <= n <= 10**12]
         if near and self.random.random() < 0.7:
             return self.random.choice(near) * self.random.choice(PRICE_MOVES) // 100
         return int(10 ** self.random.randint(7, 9))
 
-    def choose_step(self, state: State) -> Deed:
+    def choose_step(self, state: AuditState) -> StepInput:
         """Return a step: a call, or time passing. Prefers actions that have rarely succeeded."""
         if self.random.random() < 0.2:
             return self.choose_wait(state)
@@ -299,34 +309,34 @@ class Players:
             and self.random.random() < OTHER_APP_RATE
             and (name := self._choose_other_app_action(state))
         ):
-            return self.use(name, state)
+            return self.choose_call(name, state)
         if not (names := self.list_possible_actions(state)):
             return self.choose_wait(state)
-        weights = [1 / (3 + self.worked[name]) for name in names]
-        return self.use(self.random.choices(names, weights)[0], state)
+        weights = [1 / (3 + self.successes[name]) for name in names]
+        return self.choose_call(self.random.choices(names, weights)[0], state)
 
-    def list_possible_actions(self, state: State) -> list[str]:
+    def list_possible_actions(self, state: AuditState) -> list[str]:
         """Return the actions for which the state has coins."""
         coin_kinds = {coin.kind for coin in state.coins}
-        return [name for name, kinds in self.takes.items() if kinds <= coin_kinds]
+        return [name for name, kinds in self.coin_kinds.items() if kinds <= coin_kinds]
 
-    def use(self, name: str, state: State) -> Deed:
+    def choose_call(self, name: str, state: AuditState) -> StepInput:
         """Return a call of this action, usually by an owner of the coins that the action takes."""
         if "." in name:
             field, _, action = name.partition(".")
             chain, other = state.other(field)
-            return replace(self._of(chain).use(action, other), action=name)
+            return replace(self._get_generator(chain).choose_call(action, other), action=name)
         sender = self.random.choice(OWNERS)
         arguments: dict[str, Value] = {}
         taken: list[Coin] = []
-        for parameter, kinds, is_tuple in self._brought[name]:
+        for parameter, kinds, is_tuple in self._coins_and_prices[name]:
             if kinds:
                 refs = self._choose_coins(kinds, state, taken)
                 arguments[parameter] = refs if is_tuple else refs[0]
             else:
                 arguments[parameter] = self._choose_quote(parameter, state)
         if taken:
-            owners = [owner for coin in taken for owner in self.chain.owners(coin)]
+            owners = [owner for coin in taken for owner in self.chain.list_owners(coin)]
             if owners and self.random.random() < 0.6:
                 sender = self.random.choice(owners)
         ordered: dict[str, Value] = {}
@@ -339,10 +349,10 @@ class Players:
             else:
                 time = parameter in self._times and self._choose_time(parameter, state)
                 ordered[parameter] = time or self._choose_value(type_, sender, state, taken)
-        return Deed(sender, name, ordered)
+        return StepInput(sender, name, ordered)
 
     def _choose_coins(
-        self, kinds: Sequence[int], state: State, taken: list[Coin]
+        self, kinds: Sequence[int], state: AuditState, taken: list[Coin]
     ) -> tuple[CoinRef, ...]:
         """For each kind, choose a coin and add it to `taken`. Serial 0 means that none is left."""
         refs = []
@@ -351,10 +361,10 @@ class Players:
             if free:  # take the larger of two random coins: small amounts reveal few bugs
                 two = self.random.choices(free, k=2)
                 taken.append(max(two, key=lambda coin: max(coin.holds)))
-            refs.append(CoinRef(kind, self.chain.serial(taken[-1]) if free else 0))
+            refs.append(CoinRef(kind, self.chain.get_serial(taken[-1]) if free else 0))
         return tuple(refs)
 
-    def choose_wait(self, state: State) -> Deed:
+    def choose_wait(self, state: AuditState) -> StepInput:
         """Let prices change and time pass. Some waits end near a deadline that the app stores."""
         numbers = [n for coin in (state.pool, *state.coins) for n in coin.fields]
         numbers += self._index_map_numbers(state).get(Number, ())
@@ -368,28 +378,30 @@ class Players:
             else self._choose_price(state)
             for name, price in state.prices.items()
         }
-        gifts = [0] * len(self.chain.units) if self._collects else []
-        if gifts:
-            gifts[self.random.randrange(1, len(gifts))] = (
+        incoming = [0] * len(self.chain.units) if self._collects else []
+        if incoming:
+            incoming[self.random.randrange(1, len(incoming))] = (
                 self._choose_number(OWNERS[0], state, ()) % 10**12
             )
-        return Deed(None, blocks=blocks, prices=prices, gifts=tuple(gifts))
+        return StepInput(None, blocks=blocks, prices=prices, incoming=tuple(incoming))
 
-    def _choose_quote(self, name: str, state: State) -> Quote:
+    def _choose_quote(self, name: str, state: AuditState) -> PriceArgument:
         """Return the current price, or sometimes an old price or a price that a stranger signed."""
         value = state.prices[name]
         chance = self.random.random()
         keys = self.chain.keys or (UNTRUSTED_KEY,)
         if chance < 0.1:
-            return Quote(max(1, value * self.random.choice((1, 10_000)) // 100), 0, UNTRUSTED_KEY)
+            return PriceArgument(
+                max(1, value * self.random.choice((1, 10_000)) // 100), 0, UNTRUSTED_KEY
+            )
         ages = (0,) if chance < 0.8 else (1, 3, 6, 7, 20, 200, 2_000)
-        return Quote(value, self.random.choice(ages), self.random.choice(keys))
+        return PriceArgument(value, self.random.choice(ages), self.random.choice(keys))
 
     def _choose_value(
         self,
         type_: object,
-        sender: Named = OWNERS[0],
-        state: State | None = None,
+        sender: NamedId = OWNERS[0],
+        state: AuditState | None = None,
         taken: Sequence[Coin] = (),
     ) -> Value:
         """Return a random argument of this type. Raises `InvalidInput` for an unsupported type."""
@@ -422,8 +434,10 @@ class Players:
             and (field := find_app_field_for_coin(self.chain.app, kinds[0]))
         ):
             chain, other = state.others[field]
-            [ref] = self._of(chain)._choose_coins([chain.layout.number(kinds[0])], other, [])  # noqa: SLF001
-            return OtherCoin(field, ref)
+            [ref] = self._get_generator(chain)._choose_coins(
+                [chain.layout.number(kinds[0])], other, []
+            )  # noqa: SLF001
+            return OtherCoinRef(field, ref)
         if isinstance(type_, type) and issubclass(type_, AppId):
             return self.random.choice(self.chain.tokens[-len(OTHER_TOKENS) :])
         if type_ is Hash:  # often a hash that the app has stored
@@ -431,16 +445,16 @@ class Players:
             n = self.random.choice((*HASHES, *stored_hashes, *stored_hashes))
             return next(
                 (candidate for candidate in HASHES if candidate == n),
-                Named(n, f"hash {n >> 229:06x}"),
+                NamedId(n, f"hash {n >> 229:06x}"),
             )
         if size := getattr(type_, "SIZE", 0):
             texts = [candidate for candidate in self.texts if not candidate >> 8 * size]
-            return self.random.choice((*texts, PlainText("x" * size)))
+            return self.random.choice((*texts, NamedText("x" * size)))
         if type_ is Bytes32:
             return self._choose_bytes32(state, taken)
         if type_ is Seal:
             secret = self.random.choice(SECRETS)
-            return Named(secret.seal, f"the seal of {secret.number}")
+            return NamedId(secret.seal, f"the seal of {secret.number}")
         if type_ is Secret:  # usually a secret whose seal (commitment) is in one of the coins
             sealed = {n for coin in taken for n in coin.fields}
             fit = [candidate for candidate in SECRETS if candidate.seal in sealed]
@@ -450,8 +464,8 @@ class Players:
         raise InvalidInput(f"audit cannot generate a random {getattr(type_, '__name__', type_)}")
 
     def _choose_enum_or_record(
-        self, type_: Any, sender: Named, state: State | None, taken: Sequence[Coin]
-    ) -> Named:
+        self, type_: Any, sender: NamedId, state: AuditState | None, taken: Sequence[Coin]
+    ) -> NamedId:
         """Return a member, a record or an `X | None`. A record is often the last one again."""
         random = self.random
         chain = self.chain
@@ -463,18 +477,22 @@ class Players:
             number = self._last_records[type_]
         else:
             parts = [
-                chain.stored(t, self._choose_value(t, sender, state, taken))
+                chain.encode_value(t, self._choose_value(t, sender, state, taken))
                 for t in type_.PARTS.values()
             ]
             number = type_.ABI.joined(parts) if type_.RECORD or parts[0] else 0
             self._last_records[type_] = number
-        value = NamedForm(number, text_of(decoded := chain.shown(type_, number)) or "None")
-        value.shown = decoded
+        value = NamedValue(number, text_of(decoded := chain.decode_value(type_, number)) or "None")
+        value.decoded = decoded
         return value
 
     def _choose_message(
-        self, message_type: MessageType, sender: Named, state: State | None, taken: Sequence[Coin]
-    ) -> Message:
+        self,
+        message_type: MessageType,
+        sender: NamedId,
+        state: AuditState | None,
+        taken: Sequence[Coin],
+    ) -> MessageArgument:
         """Return a message that was used before, or a new one, which a stranger may have signed."""
         random = self.random
         in_maps = self._index_map_numbers(state)
@@ -487,7 +505,7 @@ class Players:
             return random.choice(earlier)
         # A serial number or a nonce must be exact, so numbers are often those that the app stores.
         stored = [n for coin in (*taken, *([state.pool] if state else ())) for n in coin.fields]
-        serials = [*map(self.chain.serial, taken)]
+        serials = [*map(self.chain.get_serial, taken)]
         exact = [0, *serials * 4, *(n for n in (*stored, *in_maps.get(Number, ())) if n < 100)]
         values = tuple(
             random.choice(exact)
@@ -497,9 +515,9 @@ class Players:
         )
         stored_keys = [key for key in KEYS if key in (*stored, *in_maps.get(PublicKey, ()))]
         keys = random.choices((stored_keys or KEYS, KEYS, (UNTRUSTED_KEY,)), (8, 1, 1))[0]
-        return Message(message_type.shape, values, random.choice(keys))
+        return MessageArgument(message_type.shape, values, random.choice(keys))
 
-    def _choose_bytes32(self, state: State | None, taken: Sequence[Coin]) -> Named:
+    def _choose_bytes32(self, state: AuditState | None, taken: Sequence[Coin]) -> NamedId:
         """Return 32 bytes: often a value that the app has stored, or a preimage of one."""
         stored_values = [*self._index_map_numbers(state).get(Bytes32, ())]
         for coin in () if state is None else (state.pool, *taken):
@@ -520,13 +538,13 @@ class Players:
         return decode_named_bytes(int(self.random.choice(candidates)))
 
     def _choose_wide_number(
-        self, type_: type[Number], sender: Named, state: State | None, taken: Sequence[Coin]
+        self, type_: type[Number], sender: NamedId, state: AuditState | None, taken: Sequence[Coin]
     ) -> int:
         """Return a `U128` or an `I64`: a scaled amount, or a number near one in the state."""
         random = self.random
         coins = () if state is None else (state.pool, *taken)
         # For a subclass of `int`, `in` would go through the whole range.
-        stored = (int(n) for coin in coins for n in self.chain.values(coin))
+        stored = (int(n) for coin in coins for n in self.chain.decode_fields(coin))
         near = [n for n in stored if n and n in type_.RANGE]
         if near and random.random() < 0.3:
             n = random.choice(near) + random.choice((-1, 0, 0, 1))
@@ -536,7 +554,7 @@ class Players:
             )
         return clamp_to_type(type_, n * random.choice((1, -1)) if type_ is Signed else n)
 
-    def _choose_time(self, name: str, state: State | None = None) -> int:
+    def _choose_time(self, name: str, state: AuditState | None = None) -> int:
         """Return a random height, or number of blocks, for the parameter or field called `name`.
 
         Returns 0 if the app uses `name` neither as a height nor as a duration, and at random in a
@@ -545,9 +563,11 @@ class Players:
         if name not in self._times or self.random.random() < 0.2:
             return 0
         now = self.chain.first_block if state is None else state.height
-        return self.random.choice(WAITS[:-1]) + (now if name in self.ends else 0)
+        return self.random.choice(WAITS[:-1]) + (now if name in self.deadline_names else 0)
 
-    def _choose_escrow(self, numbers: int, sender: Named, state: State | None) -> Left:
+    def _choose_escrow(
+        self, numbers: int, sender: NamedId, state: AuditState | None
+    ) -> EscrowArgument:
         """Return an escrow (such as an order), usually with one token and with easy terms."""
         random = self.random
         owner = self.random.choice((sender, *OWNERS))
@@ -561,9 +581,11 @@ class Players:
             random.choice((0, 1, self._choose_number(owner, state, ()))) for _ in range(numbers)
         )
         is_forged = owner != sender and self.chain.plain.layout.code.uses("belongs_to")
-        return Left(owner, tuple(holds), (owner, *wants), sender if is_forged else None)
+        return EscrowArgument(owner, tuple(holds), (owner, *wants), sender if is_forged else None)
 
-    def _choose_number(self, sender: Named, state: State | None, taken: Sequence[Coin]) -> int:
+    def _choose_number(
+        self, sender: NamedId, state: AuditState | None, taken: Sequence[Coin]
+    ) -> int:
         """Return an amount: a round number, or a number near one that the app uses."""
         random = self.random
         chance = self.random.random()
@@ -580,12 +602,18 @@ class Players:
         else:
             near: list[int] = []
             for coin in (state.pool, *taken):
-                near += (*self.chain.values(coin), *coin.holds)
+                near += (*self.chain.decode_fields(coin), *coin.holds)
             for _, other in state.others.values():
                 near += other.pool.holds
             for type_ in (Number, Wide, Signed) if in_maps else ():
                 near += in_maps.get(type_, ())
-            candidates = [*self.constants, state.height, *state.got.get(sender, ()), *near, *near]
+            candidates = [
+                *self.constants,
+                state.height,
+                *state.net_flows.get(sender, ()),
+                *near,
+                *near,
+            ]
         n = abs(random.choice([*filter(None, candidates)]))
         n = random.choice((n, n, n + 1, n - 1, n // 2, n * 3 // 4, n * 2))
         return min(max(n, 0), MAX_AMOUNT)
@@ -646,7 +674,7 @@ def _find_strings(app: type[Pooled]) -> Iterator[str]:
                     yield text
 
 
-def _find_index_names(chain: Chain) -> dict[str, int]:
+def _find_index_names(chain: AuditChain) -> dict[str, int]:
     """Return the names that the app uses as an index of a list field, with the list's length."""
     classes = chain.layout.classes
     lengths = {

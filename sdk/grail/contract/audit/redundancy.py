@@ -14,14 +14,14 @@ from random import Random
 
 from grail.contract import source
 from grail.contract.audit.other_apps import create_mutant_chain
-from grail.contract.audit.random_steps import Players
+from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.rules import Rule
-from grail.contract.audit.search import DEPLOYMENT_SAMPLES, REPLAYED, Breach, Search
-from grail.contract.audit.simulation import Chain, Deed, Refusal, State
+from grail.contract.audit.search import DEPLOYMENT_SAMPLES, REPLAYED, Violation, Search
+from grail.contract.audit.simulation import AuditChain, StepInput, StepRejected, AuditState
 from grail.contract.held import Pooled, collect_app_code
 from grail.contract.reflection.traced_code import CodeReplacements
 
-Sample = tuple[Deed, State | None]
+Sample = tuple[StepInput, AuditState | None]
 """A call and the state before it. A deploy has no state."""
 
 
@@ -103,8 +103,8 @@ class _Finder:
     def _play_base(self, base: type[Pooled], seed: int) -> Search:
         if (base, seed) not in self._base_searches:
             search = Search(base, seed)
-            while breach := next(filter(None, search.play()), None):
-                search.skip_invariant(breach.promise.name)
+            while violation := next(filter(None, search.play()), None):
+                search.skip_invariant(violation.invariant.name)
             self._base_searches[base, seed] = search
         return self._base_searches[base, seed]
 
@@ -113,34 +113,37 @@ def _has_effect(search: Search, rule: Rule, codes: CodeReplacements) -> bool:
     chain = search.chain
     if _has_different_effects(chain, create_mutant_chain(chain, codes), _collect_samples(search)):
         return True
-    breach = search.search_without_rule(rule)  # only an invariant notices a rule of a view method
-    return isinstance(breach, Breach) and not search.told(chain, breach.deeds)
+    violation = search.search_without_rule(
+        rule
+    )  # only an invariant notices a rule of a view method
+    return isinstance(violation, Violation) and not search.find_violation(chain, violation.steps)
 
 
 def _collect_samples(search: Search, limit: int | None = None) -> list[Sample]:
     """Return the calls of a search, and some deploys. `limit` is for each action and each rule."""
     groups = (*search.refused.values(), *search.refused_late.values(), *search.accepted.values())
-    samples: list[Sample] = [
-        (call, moment.state) for group in groups for moment, call in group[:limit]
+    samples: list[Sample] = [(call, node.state) for group in groups for node, call in group[:limit]]
+    deploy_generator = StepGenerator(search.chain, Random(0))  # noqa: S311 -- reproducible
+    samples += [
+        (deploy_generator.choose_deployment(any_owners=True), None)
+        for _ in range(DEPLOYMENT_SAMPLES)
     ]
-    deployers = Players(search.chain, Random(0))  # noqa: S311 -- reproducible
-    samples += [(deployers.deployment(any_owners=True), None) for _ in range(DEPLOYMENT_SAMPLES)]
     return samples
 
 
-def _has_different_effects(one: Chain, other: Chain, samples: Iterable[Sample]) -> bool:
+def _has_different_effects(one: AuditChain, other: AuditChain, samples: Iterable[Sample]) -> bool:
     return any(_run_sample(one, sample) != _run_sample(other, sample) for sample in samples)
 
 
-def _run_sample(chain: Chain, sample: Sample) -> object:
+def _run_sample(chain: AuditChain, sample: Sample) -> object:
     """Return the effects of a call, or None if the app rejects it."""
     try:
-        result = chain.act(*sample)
-    except Refusal:
+        result = chain.execute(*sample)
+    except StepRejected:
         return None
     return _snapshot_state(result.state), result.gets, result.paid, list(result.events)
 
 
-def _snapshot_state(state: State) -> object:
+def _snapshot_state(state: AuditState) -> object:
     others = {field: _snapshot_state(other.state) for field, other in state.others.items()}
     return state.pool, state.coins, list(state.maps), state.waiting, others

@@ -13,14 +13,20 @@ from functools import partial
 from itertools import accumulate
 
 from grail.contract.audit.other_apps import APP, ChainOfApps
-from grail.contract.audit.simulation import Deed, Moment, OtherDeployment, State, list_escrows
+from grail.contract.audit.simulation import (
+    StepInput,
+    SearchNode,
+    OtherDeployment,
+    AuditState,
+    list_escrows,
+)
 from grail.contract.audit.theft_code import TheftPlan
 from grail.contract.audit.thief import (
     MAX_HOLDINGS,
     MIN_HOLDINGS,
     PUSH,
     STATES,
-    Move,
+    ExecutedStep,
     PriceTheft,
     PriceThief,
     TokenMarket,
@@ -39,13 +45,13 @@ class SandwichThief(PriceThief):
 
     chain: ChainOfApps
 
-    def _select_targets(self, moments: Iterable[Moment]) -> Iterator[list[Deed]]:
+    def _select_targets(self, nodes: Iterable[SearchNode]) -> Iterator[list[StepInput]]:
         """Yield short call sequences after which the app can pay a deep pool's fees."""
 
-        def rank(moment: Moment) -> tuple[float, int]:
-            own = moment.state.pool.holds
+        def rank(node: SearchNode) -> tuple[float, int]:
+            own = node.state.pool.holds
             best = 0.0
-            for _, held in self._walk_pools(moment.state):
+            for _, held in self._walk_pools(node.state):
                 if (
                     len(
                         deep := [
@@ -61,30 +67,33 @@ class SandwichThief(PriceThief):
                         *(own[index] / held[index] for index in deep if own[index] <= MAX_HOLDINGS),
                         0,
                     )
-            return -min(best, 1), moment.steps
+            return -min(best, 1), node.depth
 
-        seen: list[Deed] = []
-        for moment in sorted(
-            {id(candidate): candidate for candidate in moments}.values(), key=rank
-        ):
-            if len(seen) == 2 * STATES or not rank(moment)[0]:
+        seen: list[StepInput] = []
+        for node in sorted({id(candidate): candidate for candidate in nodes}.values(), key=rank):
+            if len(seen) == 2 * STATES or not rank(node)[0]:
                 return
-            steps = moment.story()
+            steps = node.list_steps()
             is_plain = not any(map(list_escrows, steps)) and not _is_app_initial_owner(steps[0])
             if is_plain and steps[0] not in seen:
                 seen.append(steps[0])
                 yield steps
 
-    def _walk_pools(self, state: State, prefix: str = "") -> Iterator[tuple[str, Sequence[int]]]:
+    def _walk_pools(
+        self, state: AuditState, prefix: str = ""
+    ) -> Iterator[tuple[str, Sequence[int]]]:
         """Yield the path of each other app, and what it holds of the app's tokens."""
         for field, (chain, other) in state.others.items():
             held: dict[int, int] = dict(zip(chain.tokens, other.pool.holds[1:], strict=False))
             yield prefix + field, self.chain.order_amounts(held)
             yield from self._walk_pools(other, f"{prefix}{field}.")
 
-    def _attack(self, setup: Sequence[Move], state: State) -> PriceTheft | None:
+    def _attack(self, setup: Sequence[ExecutedStep], state: AuditState) -> PriceTheft | None:
         for path, held in self._walk_pools(state):
-            actions = [f"{path}.{name}" for name in self.players.at(path, state).direct]
+            actions = [
+                f"{path}.{name}"
+                for name in self.generator.get_field_generator(path, state).direct_actions
+            ]
             swaps = [move for move in self._sample_moves(state, actions, tries=12) if move.trade]
             for direction in sorted({move.trade for move in swaps if move.trade}):
                 if moves := self._attack_through_pool(state, swaps, held, direction):
@@ -93,8 +102,12 @@ class SandwichThief(PriceThief):
         return None
 
     def _attack_through_pool(
-        self, state: State, swaps: Sequence[Move], held: Sequence[int], direction: Direction
-    ) -> tuple[list[Move], TokenMarket] | None:
+        self,
+        state: AuditState,
+        swaps: Sequence[ExecutedStep],
+        held: Sequence[int],
+        direction: Direction,
+    ) -> tuple[list[ExecutedStep], TokenMarket] | None:
         """Return moves that rob the app and begin with a trade in this direction, or None."""
         money, goods = direction
         buy, sell = (
@@ -107,7 +120,7 @@ class SandwichThief(PriceThief):
             money, goods, compute_rate(goods, money, sell), 1 / compute_rate(money, goods, buy)
         )
 
-        def gain(moves: Sequence[Move]) -> float:
+        def gain(moves: Sequence[ExecutedStep]) -> float:
             return sum(map(market.profit, moves))
 
         honest: float | None = None
@@ -123,42 +136,42 @@ class SandwichThief(PriceThief):
         return None
 
     def _generate_sandwiches(
-        self, state: State, swaps: Sequence[Move], market: TokenMarket, size: int
-    ) -> Iterator[list[Move]]:
+        self, state: AuditState, swaps: Sequence[ExecutedStep], market: TokenMarket, size: int
+    ) -> Iterator[list[ExecutedStep]]:
         """Yield calls of the app between two trades. With a `size` of 0, there are no trades."""
         direction = market.money, market.goods
 
-        def add_front_run(moves: list[Move]) -> list[Move]:
+        def add_front_run(moves: list[ExecutedStep]) -> list[ExecutedStep]:
             push = size and self._find_swap(_get_final_state(state, moves), swaps, direction, size)
             return [*moves, push] if push else moves
 
-        def add_back_run(moves: list[Move]) -> list[Move]:
-            bought = sum(m.gets[market.goods] for m in moves if m.done.other)
+        def add_back_run(moves: list[ExecutedStep]) -> list[ExecutedStep]:
+            bought = sum(m.gets[market.goods] for m in moves if m.result.other)
             sale = bought and self._find_swap(
                 _get_final_state(state, moves), swaps, direction[::-1], bought
             )
             return [*moves, sale] if sale else moves
 
-        def add_redemption(moves: list[Move]) -> list[Move]:
+        def add_redemption(moves: list[ExecutedStep]) -> list[ExecutedStep]:
             """Add the call that redeems all her shares for the most."""
             now = _get_final_state(state, moves)
             shares = sum(move.gets[0] for move in moves)
             steps = (
-                replace(move.deed, given={**move.deed.given, name: shares})
-                for move in self._sample_moves(now, self.players.actions)
-                for name in self._list_amount_names(move.deed)
+                replace(move.step, args={**move.step.args, name: shares})
+                for move in self._sample_moves(now, self.generator.actions)
+                for name in self._list_amount_names(move.step)
                 if move.gets[0] < 0
             )
             redemptions = filter(None, (self._try_step(step, now) for step in steps))
             best = max(redemptions, key=market.profit, default=None)
             return [*moves, best] if best else moves
 
-        def proceeds(first: list[Move], move: Move) -> float:
+        def proceeds(first: list[ExecutedStep], move: ExecutedStep) -> float:
             return market.profit(add_back_run([*first, move])[-1])
 
         for first in self._generate_preludes(state, add_front_run([])):
             now = _get_final_state(state, first)
-            for move in self._sample_moves(now, self.players.actions, tries=20):
+            for move in self._sample_moves(now, self.generator.actions, tries=20):
                 if move.gets[0] > 0:  # shares that are sold at a moved price
                     yield add_redemption(
                         add_back_run([*first, self._size_deposit(now, move, market)])
@@ -171,17 +184,19 @@ class SandwichThief(PriceThief):
                     )
                     yield add_back_run([*first, self._optimize_move(now, start, market.profit)])
             for move in self._find_free_calls(now):
-                if move.done.state.pool.holds != now.pool.holds:  # the app itself has traded
+                if move.result.state.pool.holds != now.pool.holds:  # the app itself has traded
                     yield add_back_run(
                         [*first, self._optimize_move(now, move, partial(proceeds, first))]
                     )
-        for move in self._sample_moves(state, self.players.actions):
+        for move in self._sample_moves(state, self.generator.actions):
             if move.gets[0] > 0:  # shares that are redeemed at a moved price
                 yield add_back_run(
                     add_redemption(add_front_run([self._size_deposit(state, move, market)]))
                 )
 
-    def _size_deposit(self, state: State, sample: Move, market: TokenMarket) -> Move:
+    def _size_deposit(
+        self, state: AuditState, sample: ExecutedStep, market: TokenMarket
+    ) -> ExecutedStep:
         """Return a call like this one that pays in what the app's two tokens are worth."""
         held = state.pool.holds
         worth = held[market.money] + held[market.goods] * market.price
@@ -189,34 +204,36 @@ class SandwichThief(PriceThief):
             state, sample, lambda move: _score_nearness(-market.profit(move), worth)
         )
 
-    def _generate_preludes(self, state: State, push: list[Move]) -> Iterator[list[Move]]:
+    def _generate_preludes(
+        self, state: AuditState, push: list[ExecutedStep]
+    ) -> Iterator[list[ExecutedStep]]:
         """Yield the push alone; with the next height; and with a call that may store the price."""
         starts = [push, [*push, self._wait(_get_final_state(state, push))]][: 1 + self.reads_height]
         yield from starts
         for start in starts:
             now = _get_final_state(state, start)
             for move in self._find_free_calls(now):
-                if move.done.state.pool.holds == now.pool.holds:
+                if move.result.state.pool.holds == now.pool.holds:
                     yield [*start, move]
 
-    def _find_free_calls(self, state: State) -> Iterator[Move]:
+    def _find_free_calls(self, state: AuditState) -> Iterator[ExecutedStep]:
         """Yield an allowed call of each action in which the thief neither pays nor gets."""
-        for action in self.players.actions:
+        for action in self.generator.actions:
             steps = (self._choose_call(action, state) for _ in range(6))
             moves = (self._try_step(step, state) for step in steps if not list_escrows(step))
             if free_call := next((move for move in moves if move and not any(move.gets)), None):
                 yield free_call
 
     def _find_swap(
-        self, state: State, swaps: Sequence[Move], direction: Direction, units: int
-    ) -> Move | None:
+        self, state: AuditState, swaps: Sequence[ExecutedStep], direction: Direction, units: int
+    ) -> ExecutedStep | None:
         """Return a trade that pays these units, or about as many."""
-        samples = [move.deed for move in swaps if move.trade == direction]
+        samples = [move.step for move in swaps if move.trade == direction]
         for step in samples:
             amounts = self._list_amount_names(step)
             for name in amounts:  # the others may be limits
-                arguments = {**step.given, **dict.fromkeys(amounts, 1), name: units}
-                move = self._try_step(replace(step, given=arguments), state)
+                arguments = {**step.args, **dict.fromkeys(amounts, 1), name: units}
+                move = self._try_step(replace(step, args=arguments), state)
                 if move and move.trade == direction and move.gets[direction[0]] == -units:
                     return move
 
@@ -230,14 +247,14 @@ def _score_nearness(amount: float, target: float) -> float:
     return -abs(math.log(max(1, amount) / max(1, target)))
 
 
-def _get_final_state(state: State, moves: Sequence[Move]) -> State:
-    return moves[-1].done.state if moves else state
+def _get_final_state(state: AuditState, moves: Sequence[ExecutedStep]) -> AuditState:
+    return moves[-1].result.state if moves else state
 
 
-def _is_app_initial_owner(step: Deed) -> bool:
+def _is_app_initial_owner(step: StepInput) -> bool:
     """Return whether a deployment names the app as an owner, which no program can repeat."""
-    arguments = step.given.values()
-    others = (argument.deed for argument in arguments if isinstance(argument, OtherDeployment))
+    arguments = step.args.values()
+    others = (argument.step for argument in arguments if isinstance(argument, OtherDeployment))
     return any(argument is APP for argument in arguments) or any(map(_is_app_initial_owner, others))
 
 

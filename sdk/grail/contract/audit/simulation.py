@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, Self
 
 from grail.contract import source
 from grail.contract.abi.scalars import get_scalar
-from grail.contract.audit.messages import SIGNER, Message, SimulatedSigned
+from grail.contract.audit.messages import SIGNER, MessageArgument, SimulatedSigned
 from grail.contract.bytes32.traced import Bytes32, constant_number
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.declarations.list_parameters import Items, ListType
@@ -78,7 +78,7 @@ UNTRUSTED_KEY = 99
 """The key of an oracle or a signer that the simulated app does not trust."""
 
 
-class Named(int):
+class NamedId(int):
     """An integer that stands for an owner, a token or a key, and prints as its name."""
 
     name: str
@@ -95,23 +95,23 @@ class Named(int):
     __str__ = __repr__
 
 
-class NamedForm(Named):
-    """The stored number of a member, a record or an `X | None`. Invariants see `shown`."""
+class NamedValue(NamedId):
+    """The stored number of a member, a record or an `X | None`. Invariants see `decoded`."""
 
-    shown: object
+    decoded: object
 
 
-class AppOwner(Named):
+class AppOwner(NamedId):
     """An app as an owner."""
 
 
 APP = AppOwner(150, "the app")
 """The audited app as an owner."""
 
-OWN_TOKEN = Named(200, "shares")
+OWN_TOKEN = NamedId(200, "shares")
 
 
-class PlainText(Named):
+class NamedText(NamedId):
     """The number of a text. It equals the text too, so that invariants can compare with a `str`."""
 
     text: str
@@ -132,7 +132,7 @@ class PlainText(Named):
         return hash(self.text)
 
 
-class NamedBytes(Named):
+class NamedBytes(NamedId):
     """The number of a `Bytes32`. It equals its bytes too, and its name is their Python."""
 
     def __bytes__(self) -> bytes:
@@ -169,9 +169,9 @@ def decode_named_bytes(number: int) -> NamedBytes:
     return NamedBytes(number, f'bytes.fromhex("{number:064x}")') if value is None else value
 
 
-OWNERS = tuple(Named(101 + i, name) for i, name in enumerate(PEOPLE))
+OWNERS = tuple(NamedId(101 + i, name) for i, name in enumerate(PEOPLE))
 
-KEYS = tuple(Named(401 + i, f"{name}'s key") for i, name in enumerate(PEOPLE))
+KEYS = tuple(NamedId(401 + i, f"{name}'s key") for i, name in enumerate(PEOPLE))
 """The key with which each of `OWNERS` signs messages."""
 
 
@@ -188,7 +188,7 @@ class NumberedNote(Note):
 
 
 @dataclass(frozen=True, slots=True)
-class FirstEntries:
+class InitialEntries:
     """The entries that the deployer gives to a map. `text` shows them in a report."""
 
     content: Content
@@ -196,7 +196,7 @@ class FirstEntries:
 
 
 @dataclass(frozen=True, slots=True)
-class Quote:
+class PriceArgument:
     """A price that a caller provides: its value, its age in blocks, and the key that signed it."""
 
     value: int
@@ -217,83 +217,83 @@ class CoinRef:
 
 
 @dataclass(frozen=True, slots=True)
-class OtherCoin:
+class OtherCoinRef:
     """Identifies a coin of the app in a field."""
 
     field: str
     ref: CoinRef
 
 
-class OtherDeployment(Named):
+class OtherDeployment(NamedId):
     """The value of a field that names an app: that app's token, its chain and its deployment."""
 
-    chain: Chain
-    deed: Deed
+    chain: AuditChain
+    step: StepInput
 
 
 class OtherState(NamedTuple):
     """The app in a field."""
 
-    chain: Chain
-    state: State
+    chain: AuditChain
+    state: AuditState
 
 
 @dataclass(frozen=True, slots=True)
-class Left:
+class EscrowArgument:
     """An escrow that a user leaves for an action, such as an order.
 
     `holds` has amounts in the order of `Coin.holds`. `numbers` are the fields of the escrow.
     `placed_by` has placed it in the name of its `owner`, if that was not the owner himself.
     """
 
-    owner: Named
+    owner: NamedId
     holds: tuple[int, ...]
     numbers: tuple[int, ...]
-    placed_by: Named | None = None
+    placed_by: NamedId | None = None
 
 
 Value = (
     int
-    | Quote
-    | Message
+    | PriceArgument
+    | MessageArgument
     | Secret
     | Note
-    | FirstEntries
+    | InitialEntries
     | CoinRef
-    | OtherCoin
-    | Left
+    | OtherCoinRef
+    | EscrowArgument
     | tuple[Any, ...]
     | list[Any]
 )
 """An argument. A list parameter has a list; several coins or escrows are a tuple."""
 
 
-# Nobody changes a `Deed`, a `State` or a `Done`. A frozen class would be four times slower to make.
+# Nobody changes a `StepInput`, a `AuditState` or a `StepResult`. A frozen class would be four times slower to make.
 
 
 @dataclass(slots=True)
-class Deed:
+class StepInput:
     """One step: somebody calls an action. If `action` is empty, time passes and prices change.
 
     The app sees a height that is `late` blocks older than the newest height. While time passes,
-    other apps may pay the app `gifts`, in the order of `Coin.holds`.
+    other apps may pay the app `incoming`, in the order of `Coin.holds`.
     """
 
-    by: Named | None
+    sender: NamedId | None
     action: str = ""
-    given: Mapping[str, Value] = field(default_factory=dict)
+    args: Mapping[str, Value] = field(default_factory=dict)
     blocks: int = 0
     prices: Mapping[str, int] = field(default_factory=dict)
     late: int = 0
-    gifts: Numbers = ()
+    incoming: Numbers = ()
 
 
 @dataclass(slots=True, eq=False)
-class State:
+class AuditState:
     """The app at one point in time. `pool` is its main coin. States are compared by identity.
 
-    `got` has what each person has got from the app so far, minus what that person has paid. The
-    numbers are in the order of `Coin.holds`. If the pool has owners, `traded` has the part of `got`
+    `net_flows` has what each person has got from the app so far, minus what that person has paid. The
+    numbers are in the order of `Coin.holds`. If the pool has owners, `traded` has the part of `net_flows`
     from trades, which are calls whose sender both pays and gets. `messages` has the signed messages
     that have had an effect, once for each time.
     """
@@ -301,25 +301,25 @@ class State:
     height: int
     pool: Coin
     coins: tuple[Coin, ...] = ()
-    got: Mapping[int, Numbers] = field(default_factory=dict)
+    net_flows: Mapping[int, Numbers] = field(default_factory=dict)
     prices: Mapping[str, int] = field(default_factory=dict)
     maps: Sequence[Content] = ()
     traded: Mapping[int, Numbers] = field(default_factory=dict)
-    messages: tuple[Message, ...] = ()
+    messages: tuple[MessageArgument, ...] = ()
     others: Mapping[str, OtherState] = field(default_factory=dict)
     waiting: PendingPayments = field(default_factory=dict)
     in_a_row: Mapping[int, Numbers] | None = field(default=None, init=False)
     """By the last sender, what he has got since a block has passed or somebody else has called."""
-    seen: tuple[Chain, State] | None = field(default=None, init=False, repr=False)
-    """The last result of `Chain.now`."""
+    seen: tuple[AuditChain, AuditState] | None = field(default=None, init=False, repr=False)
+    """The last result of `AuditChain.get_visible_state`."""
     view: Any = field(default=None, init=False, repr=False)
     """The last result of `views.get_state_view`."""
 
-    def at(self, height: int, prices: Mapping[str, int] | None = None) -> State:
+    def at(self, height: int, prices: Mapping[str, int] | None = None) -> AuditState:
         """Return the same state at another height, and perhaps with other prices."""
         prices = self.prices if prices is None else prices
         rest = self.maps, self.traded, self.messages, self.others, self.waiting
-        return State(height, self.pool, self.coins, self.got, prices, *rest)
+        return AuditState(height, self.pool, self.coins, self.net_flows, prices, *rest)
 
     def other(self, name: str) -> OtherState:
         """Return the app in a field, at this state's height."""
@@ -328,42 +328,42 @@ class State:
 
 
 @dataclass(slots=True)
-class Moment:
+class SearchNode:
     """A state, and the steps that led to it."""
 
-    state: State
-    deed: Deed
-    before: Moment | None
+    state: AuditState
+    step: StepInput
+    before: SearchNode | None
     mark: tuple[object, ...] = ()
-    """A summary of the moment: which actions were called, which deadlines have passed, and the
-    app's boolean fields. The search stores one moment for each summary."""
-    steps: int = 0
+    """A summary of the node: which actions were called, which deadlines have passed, and the
+    app's boolean fields. The search stores one node for each summary."""
+    depth: int = 0
 
-    def story(self) -> list[Deed]:
+    def list_steps(self) -> list[StepInput]:
         """Return all steps, beginning with the deployment."""
-        return [*(self.before.story() if self.before else ()), self.deed]
+        return [*(self.before.list_steps() if self.before else ()), self.step]
 
-    def list_states(self) -> list[State]:
+    def list_states(self) -> list[AuditState]:
         """Return the state after each step."""
         return [*(self.before.list_states() if self.before else ()), self.state]
 
 
-def iter_coin_refs(step: Deed) -> Iterator[CoinRef]:
+def iter_coin_refs(step: StepInput) -> Iterator[CoinRef]:
     """Yield the references to the coins that a step takes, in order."""
-    for value in step.given.values():
+    for value in step.args.values():
         if isinstance(value, CoinRef):
             yield value
         elif isinstance(value, tuple):
             yield from (item for item in value if isinstance(item, CoinRef))
 
 
-def list_escrows(step: Deed) -> list[Left]:
+def list_escrows(step: StepInput) -> list[EscrowArgument]:
     """Return the escrows that a step takes, in order."""
-    values = (v if isinstance(v, tuple) else (v,) for v in step.given.values())
-    return [item for value in values for item in value if isinstance(item, Left)]
+    values = (v if isinstance(v, tuple) else (v,) for v in step.args.values())
+    return [item for value in values for item in value if isinstance(item, EscrowArgument)]
 
 
-class Refusal(Exception):
+class StepRejected(Exception):
     """The app refuses a call. `sides` are the two numbers of the comparison that failed, if any."""
 
     def __init__(
@@ -378,16 +378,16 @@ class Refusal(Exception):
         return str(location.unsatisfied(self.message, self.file, self.line, {}).args[0])
 
     @property
-    def off(self) -> int | None:
+    def difference(self) -> int | None:
         """The left side of the failed comparison minus its right side."""
         return self.sides[0] - self.sides[1] if len(self.sides) == 2 else None
 
     @property
-    def gap(self) -> float:
+    def distance(self) -> float:
         """How far the failed comparison is from holding: from 0 to 1, which also means unknown."""
-        off = self.off
-        size = 0 if off is None else abs(self.sides[0]) + abs(self.sides[1])
-        return abs(off or 0) / size if size else 1.0
+        difference = self.difference
+        size = 0 if difference is None else abs(self.sides[0]) + abs(self.sides[1])
+        return abs(difference or 0) / size if size else 1.0
 
     @property
     def is_overflow(self) -> bool:
@@ -396,32 +396,32 @@ class Refusal(Exception):
 
 
 @dataclass(slots=True)
-class Done:
+class StepResult:
     """The result of a step: the new state, and what each person got.
 
     `paid` has the payment to the owner of each escrow, in the order of the escrows. All amounts are
-    in the order of `Coin.holds`. `has_found` says whether the call found a key in a map. `taken`
+    in the order of `Coin.holds`. `found_in_map` says whether the call found a key in a map. `taken`
     and `left` are the guarded coins that the call took, and those that it left. `messages` are the
     signed messages that it read.
 
     Only a `ChainOfApps` sets the rest. `sent` has each payment's owner, token and units. If the
-    deed called another app, `other` is its result there, and `beside` has what the sender got.
+    step called another app, `other` is its result there, and `other_flows` has what the sender got.
     """
 
-    state: State
+    state: AuditState
     gets: Mapping[int, Numbers]
     paid: tuple[Numbers, ...] = ()
     events: Sequence[tuple[EventShape, Numbers]] = ()
-    has_found: bool = False
+    found_in_map: bool = False
     taken: Sequence[Coin] = ()
     left: Sequence[Coin] = ()
-    messages: Sequence[Message] = ()
+    messages: Sequence[MessageArgument] = ()
     sent: Sequence[tuple[int, int, int]] = ()
-    other: Done | None = None
-    beside: Numbers = ()
+    other: StepResult | None = None
+    other_flows: Numbers = ()
 
 
-class _Quoted(PlainPrice):
+class _SimulatedPrice(PlainPrice):
     """A simulated price: it carries its signer's key instead of a signature."""
 
     def check_signature(self, key: int, _: int) -> None:
@@ -430,33 +430,33 @@ class _Quoted(PlainPrice):
 
 
 Reader = Callable[[Any, Any, int], Any]
-"""Makes an argument of `PlainApp.run` from a deed's value, the state and the app's height."""
+"""Makes an argument of `PlainApp.run` from a step's value, the state and the app's height."""
 
 
-class Chain:
+class AuditChain:
     """A simulated chain with one app, on which steps are executed."""
 
     first_block = 1_000
-    others: Mapping[str, Sequence[Chain]] = {}
+    others: Mapping[str, Sequence[AuditChain]] = {}
     """For each field that names an app, the chains on which that app may be deployed."""
-    shares: Named | None = None
+    shares: NamedId | None = None
     """For the app in a field, its own token."""
-    players: Any = None
+    generator: Any = None
     """For the app in a field, its `Players`. They are slow to make."""
 
     def __init__(
         self,
         app: type[Pooled],
-        whole: Chain | None = None,
-        tokens: Sequence[Named] | None = None,
-        own_token: Named = OWN_TOKEN,
+        original: AuditChain | None = None,
+        tokens: Sequence[NamedId] | None = None,
+        own_token: NamedId = OWN_TOKEN,
     ) -> None:
-        """If the app is a copy that lacks a rule, `whole` is the chain of the original."""
+        """If the app is a copy that lacks a rule, `original` is the chain of the original."""
         trace_if_needed(app)
         self.app = app
-        self.plain = PlainApp(app, prices=_Quoted, messages=SimulatedSigned)
-        if whole is not None:  # it would be slow to trace each copy
-            self.plain.divisions = whole.plain.divisions
+        self.plain = PlainApp(app, prices=_SimulatedPrice, messages=SimulatedSigned)
+        if original is not None:  # it would be slow to trace each copy
+            self.plain.divisions = original.plain.divisions
         self.layout = self.plain.layout
         self.token = own_token
         self.owner = APP
@@ -468,7 +468,7 @@ class Chain:
         own = [name for name, type_ in self.types[0].items() if type_ is Token]
         count = len(own)
         own += [name for name in OTHER_TOKENS if self.layout.any_token]
-        self.tokens = tuple(Named(201 + i, name) for i, name in enumerate(own))
+        self.tokens = tuple(NamedId(201 + i, name) for i, name in enumerate(own))
         if tokens is not None:  # the app in another app's field
             self.tokens = tuple(tokens)
         self.plain.more_tokens = tuple(map(int, self.tokens[count:]))
@@ -477,13 +477,13 @@ class Chain:
         keys = [name for name, type_ in self.types[0].items() if type_ is OracleKey]
         if not keys and any(OracleKey in each.values() for each in self.types):
             keys = ["an oracle", "another oracle"]  # each coin names its own
-        self.keys = tuple(Named(301 + i, name) for i, name in enumerate(keys))
+        self.keys = tuple(NamedId(301 + i, name) for i, name in enumerate(keys))
         ids = {Owner: OWNERS, Token: self.tokens, OracleKey: self.keys, PublicKey: KEYS}
         self.id_types: Mapping[int, type] = {each: type_ for type_ in ids for each in ids[type_]}
         self.places = self.plain.build_token_slots([*map(int, self.tokens[:count])])
-        self.nothing = (0,) * len(self.units)
-        self.asked = 0
-        """How often invariants have run the app's own code: a question, or an action."""
+        self.zero_amounts = (0,) * len(self.units)
+        self.view_calls = 0
+        """How often invariants have run the app's own code: a view method, or an action."""
         self.views: dict[int, Any] = {}
         """The subclass of `View` for each kind of coin."""
         self.named = {each: each for each in self.id_types}
@@ -508,12 +508,12 @@ class Chain:
 
     @cached_property
     def used_names(self) -> set[str]:
-        """The names that the app's actions, questions and hooks use, at any depth."""
+        """The names that the app's actions, view methods and hooks use, at any depth."""
         methods = {*self.plain.methods, *source.APP_HOOKS}
         called = self.layout.code.find_called_functions(*methods)
         return methods.union(*(summarize_bytecode(each.__code__).names for each in called))
 
-    def parameters(self, method: Callable[..., object]) -> Mapping[str, type]:
+    def get_parameters(self, method: Callable[..., object]) -> Mapping[str, type]:
         """Return the parameters of an action or of `start`, with their types."""
         return self.plain.methods[DEPLOY if method.__name__ == "start" else method.__name__].types
 
@@ -522,36 +522,36 @@ class Chain:
         name, _, rest = action.partition(".")
         return self.others[name][0].types_of(rest) if rest else self.plain.methods[name].types
 
-    def build_context(self, _: State) -> CallContext | None:
+    def build_context(self, _: AuditState) -> CallContext | None:
         """Return what the app finds beside its own coins."""
         return None
 
-    def get_number_type(self, step: Deed, name: str) -> type[Number]:
-        """Return the type of a deed's argument if it is `U128` or `I64`, else `Number`."""
+    def get_number_type(self, step: StepInput, name: str) -> type[Number]:
+        """Return the type of a step's argument if it is `U128` or `I64`, else `Number`."""
         type_ = self.types_of(step.action).get(name) or self.types[0].get(name)
         return type_ if type_ is Wide or type_ is Signed else Number
 
-    def values(self, coin: Coin) -> list[int]:
+    def decode_fields(self, coin: Coin) -> list[int]:
         """Return a coin's fields as the app's methods see them: an `I64` may be negative."""
         fields = [*coin.fields]
         for index in self._signed[coin.kind]:
             fields[index] -= BIAS
         return fields
 
-    def coin(self, state: State, ref: CoinRef) -> Coin:
-        """Return the coin that a reference names. Raises `Refusal` if there is none."""
+    def get_coin(self, state: AuditState, ref: CoinRef) -> Coin:
+        """Return the coin that a reference names. Raises `StepRejected` if there is none."""
         kind = ref.kind
         index = self._serials[ref.kind]
         for coin in state.coins:
             if coin.kind == kind and coin.fields[index] == ref.serial:
                 return coin
-        raise Refusal(f"there is no {self.layout.classes[ref.kind].__name__} {ref.serial}")
+        raise StepRejected(f"there is no {self.layout.classes[ref.kind].__name__} {ref.serial}")
 
-    def serial(self, coin: Coin) -> int:
+    def get_serial(self, coin: Coin) -> int:
         """Return a coin's serial number."""
         return coin.fields[self._serials[coin.kind]]
 
-    def owners(self, coin: Coin) -> list[Named]:
+    def list_owners(self, coin: Coin) -> list[NamedId]:
         """Return the users who are in a coin's fields of type `Owner`."""
         if self.layout.forms:
             numbers = [*_find_owners(self.types[coin.kind].values(), coin.fields)]
@@ -561,7 +561,7 @@ class Chain:
         numbers = [*map(coin.fields.__getitem__, places)]
         return [*filter(numbers.__contains__, OWNERS)]
 
-    def now(self, state: State) -> State:
+    def get_visible_state(self, state: AuditState) -> AuditState:
         """Return the state that users see in this block, after the app's `before()` has run."""
         if not self._has_before:
             return state
@@ -578,15 +578,15 @@ class Chain:
             state.seen = self, seen
         return state.seen[1]
 
-    def place(self, token: object) -> int:
+    def get_token_index(self, token: object) -> int:
         """Return a token's index in `Coin.holds`. Raises `InvalidInput` for an unknown token."""
         try:
             return self._place_of[token]
         except (KeyError, TypeError):
             raise InvalidInput(f"{token!r:.60} is not a token of {self.app.__name__}") from None
 
-    def shown(self, type_: FieldClass, number: int) -> Any:
-        """Return a field's value. An owner, a token or a key is returned as `Named`."""
+    def decode_value(self, type_: FieldClass, number: int) -> Any:
+        """Return a field's value. An owner, a token or a key is returned as `NamedId`."""
         if type_ is Number:
             return number
         if type_ is Condition:
@@ -598,31 +598,35 @@ class Chain:
         if issubclass(type_, Choice):
             return type_.member_at(number)
         if issubclass(type_, Packed):
-            parts = [*map(self.shown, type_.PARTS.values(), type_.ABI.numbers(number))]
+            parts = [*map(self.decode_value, type_.PARTS.values(), type_.ABI.numbers(number))]
             return type_.record(parts) if type_.RECORD else parts[1] if parts[0] else None
         if issubclass(type_, Text):
-            return PlainText(get_scalar(type_.__name__).to_python(number))
+            return NamedText(get_scalar(type_.__name__).to_python(number))
         return self.named.get(number, number) if issubclass(type_, Id) else number
 
-    def stored(self, type_: Any, value: Any) -> int:
-        """The reverse of `shown`."""
-        if isinstance(value, NamedForm) or not issubclass(type_, Choice | Packed):
+    def encode_value(self, type_: Any, value: Any) -> int:
+        """The reverse of `decode_value`."""
+        if isinstance(value, NamedValue) or not issubclass(type_, Choice | Packed):
             return int(value) + BIAS * (type_ is Signed)
         if issubclass(type_, Choice):
             return int(type_.number_of(value))
         parts = type_.parts_of(value)
-        return int(type_.ABI.joined(map(self.stored, type_.PARTS.values(), parts))) if parts else 0
+        return (
+            int(type_.ABI.joined(map(self.encode_value, type_.PARTS.values(), parts)))
+            if parts
+            else 0
+        )
 
     # ---- one step
 
-    def act(self, step: Deed, state: State | None) -> Done:
-        """Execute a step. Raises `Refusal` if the app forbids it or the sender lacks shares."""
-        if step.by is None:
+    def execute(self, step: StepInput, state: AuditState | None) -> StepResult:
+        """Execute a step. Raises `StepRejected` if the app forbids it or the sender lacks shares."""
+        if step.sender is None:
             assert state is not None
-            return Done(state.at(state.height + step.blocks, step.prices), {})
+            return StepResult(state.at(state.height + step.blocks, step.prices), {})
         state = state or self.build_initial_state(step)
         height = state.height - step.late
-        arguments = self.arguments(step, state)
+        arguments = self.encode_arguments(step, state)
         context = self.build_context(state)
         try:
             tx = self.plain.run(
@@ -631,23 +635,23 @@ class Chain:
                 arguments,
                 state.maps,
                 height=height,
-                sender=step.by,
+                sender=step.sender,
                 around=context,
             )
         except refusal.Refusal as exc:
             sides = exc.compared[::2] if exc.compared else exc.values.values()
-            raise Refusal(exc.message, *exc.place, [*map(int, sides)]) from None
+            raise StepRejected(exc.message, *exc.place, [*map(int, sides)]) from None
         except InvalidInput as exc:  # a misuse
-            raise Refusal(str(exc)) from exc
+            raise StepRejected(str(exc)) from exc
         except (AttributeError, TypeError) as exc:
             if "None" not in str(exc):
                 raise
-            raise Refusal(str(exc)) from exc  # the rule that is left out was a test for None
-        return self._settle_call(step, step.by, state, tx)
+            raise StepRejected(str(exc)) from exc  # the rule that is left out was a test for None
+        return self._settle_call(step, step.sender, state, tx)
 
-    def build_initial_state(self, step: Deed) -> State:
+    def build_initial_state(self, step: StepInput) -> AuditState:
         """Return the state in which a deployment runs `start`."""
-        arguments: Mapping[str, Any] = step.given
+        arguments: Mapping[str, Any] = step.args
         fields = {
             name: int(arguments[name]) + BIAS * (type_ is Signed)
             for name, type_ in self.types[0].items()
@@ -657,16 +661,16 @@ class Chain:
             arguments[app_map.name].content if app_map.of.is_given else {}
             for app_map in self.plain.maps
         ]
-        return State(
+        return AuditState(
             self.first_block, self.plain.build_initial_utxo(fields, self.first_block), maps=maps
         )
 
-    def arguments(self, step: Deed, state: State) -> list[Any]:
-        """Return a step's arguments in the form of `PlainApp.run`. Raises `Refusal`."""
-        values = step.given
+    def encode_arguments(self, step: StepInput, state: AuditState) -> list[Any]:
+        """Return a step's arguments in the form of `PlainApp.run`. Raises `StepRejected`."""
+        values = step.args
         height = state.height - step.late
         if state.coins and len(coins := [*iter_coin_refs(step)]) > 1 and len({*coins}) < len(coins):
-            raise Refusal("one coin is given twice")
+            raise StepRejected("one coin is given twice")
         return [read(values[name], state, height) for name, read in self._readers[step.action]]
 
     def _make_list_reader(self, list_type: ListType) -> Reader:
@@ -674,9 +678,9 @@ class Chain:
             self._make_reader(bool if type_ is Condition else type_) for type_ in list_type.parts
         ]
 
-        def read(items: Sequence[Any], state: State, height: int) -> Items:
+        def read(items: Sequence[Any], state: AuditState, height: int) -> Items:
             if len(items) not in list_type.lengths:  # an invariant may ask about any list
-                raise Refusal(f"a list must have {list_type.length_text}")
+                raise StepRejected(f"a list must have {list_type.length_text}")
             rows = (zip(parts, list_type.split_item(item), strict=True) for item in items)
             return Items(tuple(tuple(part(n, state, height) for part, n in row) for row in rows))
 
@@ -687,7 +691,7 @@ class Chain:
             self._make_reader(bool if type_ is Condition else type_) for type_ in message_type.parts
         ]
 
-        def read(message: Message, state: State, height: int) -> dict[str, int]:
+        def read(message: MessageArgument, state: AuditState, height: int) -> dict[str, int]:
             fields = zip(message_type.shape.names, parts, message.values, strict=True)
             return {name: part(n, state, height) for name, part, n in fields} | {
                 SIGNER: message.key
@@ -708,14 +712,14 @@ class Chain:
             if find_app_field_for_coin(self.app, kinds[0]):
                 return lambda coin, state, _: _get_other_coin(state, coin)
             if hint in kinds:
-                return lambda ref, state, _: self.coin(state, ref)
-            return lambda items, state, _: [self.coin(state, ref) for ref in items]
+                return lambda ref, state, _: self.get_coin(state, ref)
+            return lambda items, state, _: [self.get_coin(state, ref) for ref in items]
         if issubclass(hint, Price):
             return _encode_price
         if issubclass(hint, Secret | Note):
             return lambda parts, *_: parts
         if issubclass(hint, Choice | Packed):
-            return lambda value, *_: self.stored(hint, value)
+            return lambda value, *_: self.encode_value(hint, value)
         if hint is Bytes32:
             return lambda value, *_: constant_number(
                 bytes(value) if isinstance(value, NamedBytes) else value
@@ -726,10 +730,12 @@ class Chain:
             return _make_number_reader(getattr(hint, "RANGE", Number.RANGE))
         return lambda value, *_: int(value)
 
-    def _settle_call(self, step: Deed, sender: Named, state: State, tx: PlainCall) -> Done:
+    def _settle_call(
+        self, step: StepInput, sender: NamedId, state: AuditState, tx: PlainCall
+    ) -> StepResult:
         """Return a run's result. The sender gets or pays whatever balances inputs and outputs."""
         if tx.moved is not None and not any(each.callee.new for each in tx.called):
-            raise Refusal("the call moves a token that the audit's users do not have")
+            raise StepRejected("the call moves a token that the audit's users do not have")
         sender_flows = tuple(tx.gets())
         if tx.moved is not None:  # a child's shares, which nobody uses later
             sender_flows = (*sender_flows[: len(self.units) - 1], sender_flows[-1])
@@ -737,7 +743,7 @@ class Chain:
         paid: tuple[Numbers, ...] = ()
         for to, place, amount in tx.paid:
             if not to:
-                raise Refusal("the action would pay NOBODY, who has no address")
+                raise StepRejected("the action would pay NOBODY, who has no address")
             self._add_flows(
                 gets, to, [amount * (index == place) for index in range(len(sender_flows))]
             )
@@ -745,13 +751,15 @@ class Chain:
             paid = tuple(each.holds for each in tx.payouts)
             for escrow, payout in zip(list_escrows(step), paid, strict=True):
                 self._add_flows(gets, escrow.owner, [*map(int.__sub__, payout, escrow.holds)])
-        got = {**state.got}
+        net_flows = {**state.net_flows}
         traded = state.traded
         coins = state.coins
         for who, numbers in gets.items():
-            got[who] = tuple(map(add, got.get(who, self.nothing), numbers))
-        if got[sender][0] < 0 and not isinstance(sender, AppOwner):  # an app holds what it pays
-            raise Refusal(f"{sender} has too few shares")
+            net_flows[who] = tuple(map(add, net_flows.get(who, self.zero_amounts), numbers))
+        if net_flows[sender][0] < 0 and not isinstance(
+            sender, AppOwner
+        ):  # an app holds what it pays
+            raise StepRejected(f"{sender} has too few shares")
         if self._owners[0] and min(gets[sender]) < 0 < max(gets[sender]):
             self._add_flows(traded := {**traded}, sender, gets[sender])
         main_utxo, *outputs = tx.after
@@ -763,17 +771,17 @@ class Chain:
         for place, token in enumerate(self.tokens if coins else (), 1):
             grows = sender_flows[place] < 0 or paid
             if grows and sum(coin.holds[place] for coin in (main_utxo, *coins)) > MAX_AMOUNT:
-                raise Refusal(f"no token has so many units: {token} would exceed 2^64 - 1")
+                raise StepRejected(f"no token has so many units: {token} would exceed 2^64 - 1")
         maps = state.maps
-        has_found = False
+        found_in_map = False
         if maps:
             maps = _apply_map_writes(maps, tx)
-            has_found = any(any(get_map_reads(each).values()) for each in tx.maps)
+            found_in_map = any(any(get_map_reads(each).values()) for each in tx.maps)
         used: Any = [
-            step.given[name] for name, each in tx.arguments.items() if is_used_message(each)
+            step.args[name] for name, each in tx.arguments.items() if is_used_message(each)
         ]
-        after = State(
-            state.height, main_utxo, coins, got, state.prices, maps, traded, state.messages
+        after = AuditState(
+            state.height, main_utxo, coins, net_flows, state.prices, maps, traded, state.messages
         )
         after.others, after.waiting = state.others, state.waiting
         earlier = state.in_a_row and state.in_a_row.get(sender)
@@ -786,16 +794,16 @@ class Chain:
         ):
             after.messages = (*state.messages, *used)
             after.seen = None
-        return Done(after, gets, paid, tx.events, has_found, taken, outputs, used)
+        return StepResult(after, gets, paid, tx.events, found_in_map, taken, outputs, used)
 
-    def _snapshot_storage(self, state: State) -> object:
+    def _snapshot_storage(self, state: AuditState) -> object:
         """Return what the app stores, without what each call changes."""
-        now = self.now(state)
+        now = self.get_visible_state(state)
         fields = zip(self.names[0], now.pool.fields, strict=True)
         return [n for name, n in fields if name != "last_block"], sorted(now.coins), [*now.maps]
 
     def _add_flows(self, sums: dict[int, Numbers], owner: int, amounts: Sequence[int]) -> None:
-        sums[owner] = tuple(map(add, sums.get(owner, self.nothing), amounts))
+        sums[owner] = tuple(map(add, sums.get(owner, self.zero_amounts), amounts))
 
 
 def _apply_map_writes(maps: Sequence[Content], tx: PlainCall) -> Sequence[Content]:
@@ -807,16 +815,16 @@ def _apply_map_writes(maps: Sequence[Content], tx: PlainCall) -> Sequence[Conten
     ]
 
 
-def _get_other_coin(state: State, coin: OtherCoin) -> Coin:
+def _get_other_coin(state: AuditState, coin: OtherCoinRef) -> Coin:
     chain, other = state.others[coin.field]
-    return chain.coin(other, coin.ref)
+    return chain.get_coin(other, coin.ref)
 
 
-def _encode_escrow(escrow: Left) -> Coin:
+def _encode_escrow(escrow: EscrowArgument) -> Coin:
     return Coin(ESCROW, escrow.numbers, escrow.holds)
 
 
-def _encode_price(quote: Quote, _: object, height: int) -> dict[str, int]:
+def _encode_price(quote: PriceArgument, _: object, height: int) -> dict[str, int]:
     value = quote.value
     signed_height = max(0, height - quote.age)
     return {"value": value, "one": value, "other": value, "at": signed_height, "key": quote.key}
@@ -828,7 +836,7 @@ def _make_number_reader(allowed: range) -> Reader:
 
     def read(value: int, _state: object, _height: int) -> int:
         if not minimum <= value < end:  # an invariant may ask about any number
-            raise Refusal("an argument is out of the range of its type")
+            raise StepRejected("an argument is out of the range of its type")
         return int(value) - minimum
 
     return read

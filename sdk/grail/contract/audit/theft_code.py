@@ -9,23 +9,23 @@ from itertools import accumulate
 from typing import cast
 
 from grail.contract.abi.scalars import BOOL
-from grail.contract.audit.messages import Message
-from grail.contract.audit.random_steps import TEXTS, Players
+from grail.contract.audit.messages import MessageArgument
+from grail.contract.audit.random_steps import TEXTS, StepGenerator
 from grail.contract.audit.simulation import (
     KEYS,
     OWNERS,
-    Chain,
+    AuditChain,
     CoinRef,
-    Deed,
-    FirstEntries,
-    Named,
+    StepInput,
+    InitialEntries,
+    NamedId,
     NamedBytes,
-    OtherCoin,
+    OtherCoinRef,
     OtherDeployment,
-    Quote,
+    PriceArgument,
     Value,
 )
-from grail.contract.audit.thief import FLAGS, ZOE, Move, PriceTheft
+from grail.contract.audit.thief import FLAGS, ZOE, ExecutedStep, PriceTheft
 from grail.contract.held import several_of
 from grail.contract.price import Price
 from grail.contract.secret import Secret
@@ -110,23 +110,23 @@ def _format_variable(path: str) -> str:
     return f"the_{path.replace('.', '_')}" if path else "app"
 
 
-def _walk_deployments(step: Deed, prefix: str = "") -> Iterator[tuple[str, OtherDeployment]]:
+def _walk_deployments(step: StepInput, prefix: str = "") -> Iterator[tuple[str, OtherDeployment]]:
     """Yield the apps in a deployment's fields, each after those in its own fields."""
-    for field, value in step.given.items():
+    for field, value in step.args.items():
         if isinstance(value, OtherDeployment):
-            yield from _walk_deployments(value.deed, f"{prefix}{field}.")
+            yield from _walk_deployments(value.step, f"{prefix}{field}.")
             yield _format_variable(prefix + field), value
 
 
 class TheftScript:
     """Writes the Python code of a plan. The code needs only the classes of the apps."""
 
-    def __init__(self, players: Players, plan: TheftPlan) -> None:
-        self.players = players
-        self.chain = players.chain
+    def __init__(self, generator: StepGenerator, plan: TheftPlan) -> None:
+        self.generator = generator
+        self.chain = generator.chain
         self.plan = plan
         self.names = [*map(_format_ticker, self.chain.units)]
-        self._others = dict(_walk_deployments(plan.theft.story[0].deed))
+        self._others = dict(_walk_deployments(plan.theft.setup[0].step))
         """The deployments of the apps in fields, by the names of their variables."""
         self._shares = {int(each): f"{name}.token" for name, each in self._others.items()}
         chains = [self.chain, *(each.chain for each in self._others.values())]
@@ -142,14 +142,14 @@ class TheftScript:
     def _format_network_setup(self) -> Iterator[str]:
         plan = self.plan
         names = self.names
-        participants = [move.deed.by for move in plan.theft.story]
+        participants = [move.step.sender for move in plan.theft.setup]
         participants += [
-            v for m in plan.theft.story for v in m.deed.given.values() if type(v) is Named
+            v for m in plan.theft.setup for v in m.step.args.values() if type(v) is NamedId
         ]
-        has_map = any(isinstance(v, FirstEntries) for v in plan.theft.story[0].deed.given.values())
-        values = [v for m in (*plan.theft.story, *plan.theft.moves) for v in m.deed.given.values()]
+        has_map = any(isinstance(v, InitialEntries) for v in plan.theft.setup[0].step.args.values())
+        values = [v for m in (*plan.theft.setup, *plan.theft.moves) for v in m.step.args.values()]
         has_list = any(
-            type(v) in (list, Message) or (type(v) is Named and v in KEYS) for v in values
+            type(v) in (list, MessageArgument) or (type(v) is NamedId and v in KEYS) for v in values
         )
         has_all = has_map or has_list or self._others
         people = [*(person for person in OWNERS if has_all or person in participants), ZOE]
@@ -161,7 +161,7 @@ class TheftScript:
             yield f"alice.issue(10**19, {name!r})"
         yield "net.mine()"
         for who, index in ((who, index) for who in people for index in range(1, len(names))):
-            need = sum(max(0, -m.gets[index]) for m in plan.theft.story if m.deed.by == who)
+            need = sum(max(0, -m.gets[index]) for m in plan.theft.setup if m.step.sender == who)
             if need and index == len(names) - 1:
                 yield f"net.faucet({who}, {need:_})"
             elif need and who != OWNERS[0] and names[index] in self._tokens.values():
@@ -169,10 +169,10 @@ class TheftScript:
         yield from self._format_funding()
         yield (
             f"net.mine({self.chain.first_block} - net.height)"
-            if self.players.ends
+            if self.generator.deadline_names
             else "net.mine()"
         )
-        types = [type_ for action in self.players.actions.values() for type_ in action.values()]
+        types = [type_ for action in self.generator.actions.values() for type_ in action.values()]
         for key in self.chain.keys:
             yield f"{key}_signer = grail.{'Oracle' if Price in types else 'OracleGroup'}()"
 
@@ -190,8 +190,8 @@ class TheftScript:
         reserves = f"{names[plan.goods]!r}, {goods_reserve:_}, {names[plan.money]!r}, {cash:_}"
         yield f"alice.create_pool({reserves}, name='POOL')"
 
-    def _format_deploy(self, chain: Chain, first: Deed) -> str:
-        values = {name: self._format_argument(chain, first, name) for name in first.given}
+    def _format_deploy(self, chain: AuditChain, first: StepInput) -> str:
+        values = {name: self._format_argument(chain, first, name) for name in first.args}
         for name, several in several_of(chain.app).items():
             if all(item in values for item in several.names):
                 values[name] = f"[{', '.join(values.pop(item) for item in several.names)}]"
@@ -199,9 +199,9 @@ class TheftScript:
         return f"alice.deploy({chain.app.__name__}({arguments}))"
 
     def _format_honest_steps(self) -> Iterator[str]:
-        first, *others = (move.deed for move in self.plan.theft.story)
+        first, *others = (move.step for move in self.plan.theft.setup)
         for name, deployment in self._others.items():
-            yield f"{name} = {self._format_deploy(deployment.chain, deployment.deed)}"
+            yield f"{name} = {self._format_deploy(deployment.chain, deployment.step)}"
             yield "net.mine()"
         yield f"app = {self._format_deploy(self.chain, first)}"
         for step in others:
@@ -216,7 +216,7 @@ class TheftScript:
         if plan.reserves is None:
             yield "print(zoe.balance())"
             for move in plan.theft.moves:
-                yield self._format_use(move.deed) if move.deed.action else _NO_WAIT
+                yield self._format_use(move.step) if move.step.action else _NO_WAIT
             yield "print(zoe.balance())"
             return
         yield "pool = net.app('POOL')"
@@ -224,28 +224,28 @@ class TheftScript:
             yield from self._format_transaction(move, swap)
         yield f"print(zoe.balance().units(net.token({money!r})))  # {plan.capital + plan.profit:_}"
 
-    def _format_transaction(self, move: Move, swap: int) -> Iterator[str]:
-        if not move.deed.action:
+    def _format_transaction(self, move: ExecutedStep, swap: int) -> Iterator[str]:
+        if not move.step.action:
             yield _NO_WAIT
             return
         yield "with zoe.together() as t:"
-        yield f"    t.use({self._format_call(move.deed)})"
+        yield f"    t.use({self._format_call(move.step)})"
         if swap:
             yield f"    t.use(pool.swap({abs(swap):_}, a_to_b={swap > 0}))"
 
-    def _format_use(self, step: Deed) -> str:
-        return f"{step.by}.use({self._format_call(step)}{', slippage=10_000' * bool(self._others)})"
+    def _format_use(self, step: StepInput) -> str:
+        return f"{step.sender}.use({self._format_call(step)}{', slippage=10_000' * bool(self._others)})"
 
-    def _format_call(self, step: Deed) -> str:
+    def _format_call(self, step: StepInput) -> str:
         arguments = ", ".join(
-            f"{name}={self._format_argument(self.chain, step, name)}" for name in step.given
+            f"{name}={self._format_argument(self.chain, step, name)}" for name in step.args
         )
         path, _, action = step.action.rpartition(".")
         return f"{_format_variable(path)}.{action}({arguments})"
 
-    def _format_argument(self, chain: Chain, step: Deed, name: str) -> str:
+    def _format_argument(self, chain: AuditChain, step: StepInput, name: str) -> str:
         type_ = chain.types_of(step.action).get(name) or chain.types[0].get(name)
-        value = step.given[name]
+        value = step.args[name]
         return str(bool(value)) if type_ in FLAGS else self._format_value(value)
 
     def _format_value(self, value: Value) -> str:
@@ -255,34 +255,34 @@ class TheftScript:
                 return value.name
             case OtherDeployment():
                 return self._shares[value].removesuffix(".token")
-            case Named() if value in self._shares:
+            case NamedId() if value in self._shares:
                 return self._shares[value]
-            case Named() if value in self._tokens:
+            case NamedId() if value in self._tokens:
                 return repr(self._tokens[value])
-            case Named() if value in KEYS:
+            case NamedId() if value in KEYS:
                 return f"{OWNERS[KEYS.index(value)]}.public_key({chain.app.__name__})"
-            case Message(shape=shape, values=values, key=key):
+            case MessageArgument(shape=shape, values=values, key=key):
                 fields = ", ".join(
                     f"{name}={bool(n) if type_ is BOOL else self._format_value(n)}"
                     for (name, type_), n in zip(shape.types.items(), values, strict=True)
                 )
-                signer = dict(zip(KEYS, OWNERS, strict=True)).get(cast(Named, key), ZOE)
+                signer = dict(zip(KEYS, OWNERS, strict=True)).get(cast(NamedId, key), ZOE)
                 return f"{signer}.sign(app, {shape.name!r}, {fields})"
-            case Named() if value in chain.keys:
+            case NamedId() if value in chain.keys:
                 return f"{value}_signer"
-            case Named() if value in (*OWNERS, ZOE, *TEXTS):
+            case NamedId() if value in (*OWNERS, ZOE, *TEXTS):
                 return value.name
-            case Named() if value.name.startswith("owner "):
+            case NamedId() if value.name.startswith("owner "):
                 return f"net.wallet({value.name.replace(' ', '')!r})"
-            case Quote(value=price, key=key):
+            case PriceArgument(value=price, key=key):
                 return f"{self._format_value(key)}.sign(app, {price:_})"
-            case CoinRef(serial=serial) | OtherCoin(ref=CoinRef(serial=serial)):
+            case CoinRef(serial=serial) | OtherCoinRef(ref=CoinRef(serial=serial)):
                 return str(serial)
             case list():
                 return f"[{', '.join(map(self._format_value, value))}]"
             case tuple():
                 return f"({', '.join(map(self._format_value, value))})"
-            case FirstEntries(text=text):
+            case InitialEntries(text=text):
                 return text
             case Secret():
                 return f"grail.Secret(**{dict(value)})"

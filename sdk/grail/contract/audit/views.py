@@ -15,14 +15,14 @@ from types import FunctionType
 from typing import Any, Self, cast
 
 from grail.contract.audit.simulation import (
-    Chain,
+    AuditChain,
     Coin,
     CoinRef,
-    Left,
-    Named,
+    EscrowArgument,
+    NamedId,
     NamedBytes,
-    PlainText,
-    State,
+    NamedText,
+    AuditState,
 )
 from grail.contract.bytes32.long_texts import choose_text_class
 from grail.contract.forms.enums import Choice
@@ -58,7 +58,7 @@ class View:
     Its fields are integers. An invariant can call the app's read-only methods on this view.
     """
 
-    def __new__(cls, chain: Chain, coin: Coin, *_: object, **__: object) -> Self:
+    def __new__(cls, chain: AuditChain, coin: Coin, *_: object, **__: object) -> Self:
         """Each class of coins has a subclass, which gets each attribute at its first use."""
         if (subclass := chain.views.get(coin.kind)) is None:
             subclass = chain.views[coin.kind] = type("View", (View,), {})
@@ -67,11 +67,11 @@ class View:
 
     def __init__(
         self,
-        chain: Chain,
+        chain: AuditChain,
         coin: Coin,
         height: int = 0,
         maps: Sequence[Content] = (),
-        state: State | None = None,
+        state: AuditState | None = None,
     ) -> None:
         """A view of the pool needs the `state` to show the apps in its fields."""
         self._state = state
@@ -89,16 +89,16 @@ class View:
     @property
     def ref(self) -> CoinRef:
         """A reference to this coin, as an argument for actions that take the coin."""
-        return CoinRef(self._coin.kind, self._chain.serial(self._coin))
+        return CoinRef(self._coin.kind, self._chain.get_serial(self._coin))
 
     @property
     def all_owners(self) -> list[Owner]:
         """The values of the coin's fields of type `Owner`."""
-        return cast(list[Owner], self._chain.owners(self._coin))
+        return cast(list[Owner], self._chain.list_owners(self._coin))
 
     def holds(self, token: Token | Sats) -> int:
         """Return how many units of a token, or how many sats, the coin holds."""
-        return self._coin.holds[self._chain.place(token)]
+        return self._coin.holds[self._chain.get_token_index(token)]
 
     def __eq__(self, other: object) -> bool:
         """The app is also an owner."""
@@ -122,11 +122,11 @@ class View:
 # ruff: noqa: SLF001 -- a view's public names belong to the app
 
 
-def _make_descriptor(chain: Chain, kind: int, name: str) -> Any:
+def _make_descriptor(chain: AuditChain, kind: int, name: str) -> Any:
     """Return the descriptor for an attribute of a coin's class. Raises `AttributeError`."""
     coin_class = chain.layout.classes[kind]
     types = chain.types[kind]
-    decode = chain.shown
+    decode = chain.decode_value
     if not kind and name in chain.others and name not in get_own_tokens(coin_class):
         return property(lambda view: _get_other_app_view(view._state, name))
     if not kind and not has_member(chain.layout.app, name):
@@ -167,7 +167,7 @@ def _make_descriptor(chain: Chain, kind: int, name: str) -> Any:
 
 
 def _wrap_method(
-    chain: Chain, kind: int, name: str, function: Any, *, is_property: bool = False
+    chain: AuditChain, kind: int, name: str, function: Any, *, is_property: bool = False
 ) -> Callable[..., Any]:
     """Return a view's method for a function or a `staticmethod` of the app."""
     is_of_app = name in chain.used_names
@@ -201,7 +201,7 @@ def _wrap_method(
             current_plain_call.reset(outer)
 
     def method(view: View, /, *args: Any, **kwargs: Any) -> Any:
-        chain.asked += 1
+        chain.view_calls += 1
         if is_of_app:
             has_none = not args and not kwargs
             if has_none and name in view._answers:
@@ -219,7 +219,7 @@ def _wrap_method(
     return method
 
 
-def _convert_argument(chain: Chain, value: Any, hint: object) -> Any:
+def _convert_argument(chain: AuditChain, value: Any, hint: object) -> Any:
     """Convert an invariant's argument. Raises `TypeError` if no app has such a value."""
     value = to_builtin_value(value)
     kind = type(value)
@@ -239,12 +239,12 @@ def _convert_argument(chain: Chain, value: Any, hint: object) -> Any:
         if inspect.getattr_static(type(coin), "height") is vars(PlainHeld)["height"]:
             vars(coin).setdefault("height", numbers.Unsigned(value._height))
         return coin
-    if kind is str or kind is PlainText:
+    if kind is str or kind is NamedText:
         text = getattr(value, "text", value)
         return chain.plain.types[declared or choose_text_class(text)].assigned(text)
     if isinstance(value, bytes | NamedBytes):
         return PlainBytes.assigned(bytes(value))
-    if kind is Named or kind is int:
+    if kind is NamedId or kind is int:
         return chain.plain.types[declared or chain.id_types[value]].read(int(value))
     if kind is list or kind is tuple:
         return kind(_convert_argument(chain, item, None) for item in value)
@@ -253,7 +253,7 @@ def _convert_argument(chain: Chain, value: Any, hint: object) -> Any:
     raise TypeError(kind)
 
 
-def _convert_result(chain: Chain, value: Any) -> Any:
+def _convert_result(chain: AuditChain, value: Any) -> Any:
     """Convert a method's result. Raises `TypeError` for a coin, a map and the like."""
     if is_enum_member(value):
         return member_in(get_original_class(type(value)), value)
@@ -262,9 +262,9 @@ def _convert_result(chain: Chain, value: Any) -> Any:
     if isinstance(value, numbers.Truth):
         return bool(value)
     if isinstance(value, PlainId):
-        return chain.shown(cast(Any, get_compiler_class(value)), value.number)
+        return chain.decode_value(cast(Any, get_compiler_class(value)), value.number)
     if isinstance(value, str):
-        return value if type(value) is str else PlainText(str(value))
+        return value if type(value) is str else NamedText(str(value))
     if type(value) in (list, tuple, PlainCells):
         items = [_convert_result(chain, item) for item in value]
         return tuple(items) if type(value) is tuple else items
@@ -280,7 +280,7 @@ def to_builtin_value(value: object) -> Any:
     return bool(value) if isinstance(value, Condition) else value
 
 
-def get_state_view(chain: Chain, state: State) -> View:
+def get_state_view(chain: AuditChain, state: AuditState) -> View:
     """Return the view of a state's pool. The steps before and after the state share it."""
     if state.view is None or state.view._chain is not chain:
         state.view = View(chain, state.pool, state.height, state.maps, state)
@@ -288,15 +288,15 @@ def get_state_view(chain: Chain, state: State) -> View:
     return view
 
 
-def _get_other_app_view(state: State, field: str) -> View:
+def _get_other_app_view(state: AuditState, field: str) -> View:
     chain, other = state.other(field)
-    return get_state_view(chain, chain.now(other))
+    return get_state_view(chain, chain.get_visible_state(other))
 
 
 class LeftView:
     """An escrow that an action took, such as an order, and the payment that its owner got."""
 
-    def __init__(self, chain: Chain, left: Left, paid: tuple[int, ...]) -> None:
+    def __init__(self, chain: AuditChain, left: EscrowArgument, paid: tuple[int, ...]) -> None:
         self._chain = chain
         self._left = left
         self._paid = paid
@@ -304,11 +304,11 @@ class LeftView:
 
     def holds(self, token: Token | Sats) -> int:
         """Return the units of a token, or the sats, that the owner left in the escrow."""
-        return self._left.holds[self._chain.place(token)]
+        return self._left.holds[self._chain.get_token_index(token)]
 
     def gets(self, token: Token | Sats) -> int:
         """Return the units that the owner got for the escrow, including a refund of unused ones."""
-        return self._paid[self._chain.place(token)]
+        return self._paid[self._chain.get_token_index(token)]
 
     def __getattr__(self, name: str) -> int:
         kind = self._chain.plain.escrow

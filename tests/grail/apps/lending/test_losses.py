@@ -16,7 +16,15 @@ import grail
 from grail import U64, Call, MedianPrice
 from grail.apps.lending.bank import DAY, Bank
 from grail.apps.lending.rules import Lending
-from grail.contract.audit.simulation import OWNERS, Chain, CoinRef, Deed, Done, Quote, Refusal
+from grail.contract.audit.simulation import (
+    OWNERS,
+    AuditChain,
+    CoinRef,
+    StepInput,
+    StepResult,
+    PriceArgument,
+    StepRejected,
+)
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
 from grail_enclave.rules.final_rules import HEIGHT_WINDOW
@@ -193,22 +201,24 @@ class Capped(Bank):
         tx.require(self.debt <= 500_000_000_000, "more than the collateral's market would bring")
 
 
-def did(chain: Chain, done: Done | None, action: str, **given: object) -> Done:
-    return chain.act(Deed(OWNERS[0], action, given), done.state if done else None)
+def did(chain: AuditChain, done: StepResult | None, action: str, **given: object) -> StepResult:
+    return chain.execute(StepInput(OWNERS[0], action, given), done.state if done else None)
 
 
-def opened(app: type[Bank] = Bank, price: int = PRICE) -> tuple[Chain, Done, Quote]:
+def opened(
+    app: type[Bank] = Bank, price: int = PRICE
+) -> tuple[AuditChain, StepResult, PriceArgument]:
     """A bank in plain numbers, what its deployment came to, and a price."""
-    chain = Chain(app)
+    chain = AuditChain(app)
     (asset, collateral), [key] = chain.tokens, chain.keys
     given = {"asset": asset, "collateral": collateral, "oracle": key, "least": 1_000}
-    return chain, did(chain, None, "deploy", **given, price=price), Quote(price, 0, key)
+    return chain, did(chain, None, "deploy", **given, price=price), PriceArgument(price, 0, key)
 
 
 def test_a_loan_that_nobody_would_liquidate_is_refused() -> None:
     chain, bank, price = opened()
     bank = did(chain, bank, "supply", amount=10**9, price=price)
-    with pytest.raises(Refusal, match="nobody would liquidate so small a loan"):
+    with pytest.raises(StepRejected, match="nobody would liquidate so small a loan"):
         did(chain, bank, "borrow", amount=1, collateral=999, price=price)
     did(chain, bank, "borrow", amount=1, collateral=1_000, price=price)
 
@@ -217,7 +227,7 @@ def test_a_first_price_in_another_unit_is_refused() -> None:
     chain, bank, price = opened()
     bank = did(chain, bank, "supply", amount=10**10, price=price)
     wrong = replace(price, value=PRICE * 2_000)
-    with pytest.raises(Refusal, match="far from the last price, or the deployer's"):
+    with pytest.raises(StepRejected, match="far from the last price, or the deployer's"):
         did(chain, bank, "borrow", amount=9 * 10**9, collateral=100_000, price=wrong)
 
 
@@ -225,13 +235,13 @@ def test_a_price_is_two_blocks_old_at_most_and_any_use_in_the_newest_block_rules
     """Prices that halve in four blocks took 36 % of a loan from the suppliers."""
     chain, bank, price = opened()
     bank = did(chain, bank, "supply", amount=10**10, price=price)
-    bank = chain.act(Deed(None, blocks=10), bank.state)
+    bank = chain.execute(StepInput(None, blocks=10), bank.state)
     given = {"amount": 10**9, "collateral": 10**8, "price": replace(price, age=1)}
-    old = Deed(OWNERS[0], "borrow", given, late=HEIGHT_WINDOW)
-    chain.act(old, bank.state)
+    old = StepInput(OWNERS[0], "borrow", given, late=HEIGHT_WINDOW)
+    chain.execute(old, bank.state)
     bank = did(chain, bank, "supply", amount=1_000, price=price)
-    with pytest.raises(Refusal, match="below zero"):
-        chain.act(old, bank.state)
+    with pytest.raises(StepRejected, match="below zero"):
+        chain.execute(old, bank.state)
 
 
 def test_after_a_fall_nobody_supplies_for_a_day_however_often_prices_are_shown() -> None:
@@ -243,9 +253,9 @@ def test_after_a_fall_nobody_supplies_for_a_day_however_often_prices_are_shown()
     low = replace(price, value=PRICE * 6 // 10)
     for _ in range(DAY // 6):
         bank = did(chain, bank, "show", price=low)
-        with pytest.raises(Refusal, match="supply a day later"):
+        with pytest.raises(StepRejected, match="supply a day later"):
             did(chain, bank, "supply", amount=1_000, price=low)
-        bank = chain.act(Deed(None, blocks=6), bank.state)
+        bank = chain.execute(StepInput(None, blocks=6), bank.state)
     did(chain, bank, "supply", amount=1_000, price=low)
 
 
@@ -258,23 +268,23 @@ def test_nobody_buys_a_loss_unless_nobody_liquidated_for_a_day() -> None:
         bank = did(chain, bank, "borrow", amount=75 * 10**8, collateral=10**8 + 2, price=price)
         since = None
         for _ in range(r.randrange(1, 60)):
-            bank = chain.act(Deed(None, blocks=r.choice((0, 1, 5, 30, 200))), bank.state)
+            bank = chain.execute(StepInput(None, blocks=r.choice((0, 1, 5, 30, 200))), bank.state)
             price = replace(price, value=max(price.value * r.randrange(70, 120) // 100, 10**9))
-            with suppress(Refusal):
+            with suppress(StepRejected):
                 did(chain, bank, "supply", amount=1_000, price=price)
                 bought += 1
                 if price.value * 95 <= PRICE * 75:  # it is lost
                     assert since is not None
                     assert bank.state.height - since >= DAY
             if r.random() < 0.7:
-                with suppress(Refusal):
+                with suppress(StepRejected):
                     bank = did(chain, bank, "show", price=price)
                     since = (since or bank.state.height) if price.value * 80 < PRICE * 75 else None
     assert bought > 30
 
 
 def test_a_price_of_few_digits_is_one_on_which_oracles_do_not_agree() -> None:
-    with pytest.raises(Refusal, match="too coarse"):
+    with pytest.raises(StepRejected, match="too coarse"):
         opened(price=9_999)
     group = grail.OracleGroup()
     one, other, _ = group.oracles
@@ -286,7 +296,7 @@ def test_a_bank_can_lend_no_more_than_its_collateral_would_bring() -> None:
     chain, bank, price = opened(Capped)
     bank = did(chain, bank, "supply", amount=10**12, price=price)
     bank = did(chain, bank, "borrow", amount=4 * 10**11, collateral=10**10, price=price)
-    with pytest.raises(Refusal, match="more than the collateral's market would bring"):
+    with pytest.raises(StepRejected, match="more than the collateral's market would bring"):
         did(chain, bank, "borrow", amount=2 * 10**11, collateral=10**10, price=price)
 
 
@@ -300,7 +310,7 @@ def test_who_writes_off_his_own_loan_has_lost_it() -> None:
     bank = did(chain, bank, "liquidate_part", loan=loan, amount=1_000, price=low)
     for action, given in (("repay", {}), ("repay_part", {"amount": 5}), ("add_collateral", {})):
         more = {"amount": 10**8} if action == "add_collateral" else given
-        with pytest.raises(Refusal, match="this loan is lost"):
+        with pytest.raises(StepRejected, match="this loan is lost"):
             did(chain, bank, action, loan=loan, **more)
     # what it brings when prices are back is the suppliers'
     bank = did(chain, bank, "liquidate_part", loan=loan, amount=10**9, price=price)

@@ -14,9 +14,9 @@ from holding_apps import Collection, Fund, Market, Router, Treasury
 import grail
 from grail import U64, Escrow, Guarded, Owner, PooledApp, Token, action
 from grail.contract import branches
-from grail.contract.audit.other_apps import chain_of
-from grail.contract.audit.random_steps import Players
-from grail.contract.audit.simulation import OWNERS, Deed, Refusal
+from grail.contract.audit.other_apps import create_chain
+from grail.contract.audit.random_steps import StepGenerator
+from grail.contract.audit.simulation import OWNERS, StepInput, StepRejected
 from grail.contract.other_apps.rules import ONE_ACTION_HINT
 from grail.contract.own_tokens import identity
 from grail.contract.pooled_compiler import describe
@@ -245,25 +245,25 @@ def test_no_prover_takes_an_own_token_changes_an_identity_or_diverts_a_passing_t
 
 @pytest.mark.parametrize("app", [Treasury, Router])
 def test_the_audit_plays_every_action_and_the_costs_list_it(app):
-    chain = chain_of(app)
-    players, accepted = Players(chain, Random(1)), set()
+    chain = create_chain(app)
+    players, accepted = StepGenerator(chain, Random(1)), set()
     for _ in range(6):
-        state = chain.act(players.deployment(), None).state
+        state = chain.execute(players.choose_deployment(), None).state
         for _ in range(100):
-            with suppress(Refusal):
-                state = chain.act(deed := players.choose_step(state), state).state
+            with suppress(StepRejected):
+                state = chain.execute(deed := players.choose_step(state), state).state
                 accepted |= {deed.action} & {*players.actions}
     assert set(grail.costs(app, timed=False, progress=False).actions) == {"deploy", *accepted}
 
 
 def test_in_the_audit_a_callee_knows_its_caller_as_the_owner_self():
-    chain, (alice, bob, *_) = chain_of(Market), OWNERS
-    state = chain.act(Players(chain, Random(1)).deployment(), None).state
-    state = chain.act(Deed(alice, "art.mint", {"to": alice}), state).state
-    with pytest.raises(Refusal):
-        chain.act(Deed(bob, "buy", {"item": 1}), state)
-    state = chain.act(Deed(alice, "offer", {"item": 1}), state).state
-    state = chain.act(Deed(bob, "buy", {"item": 1}), state).state
+    chain, (alice, bob, *_) = create_chain(Market), OWNERS
+    state = chain.execute(StepGenerator(chain, Random(1)).choose_deployment(), None).state
+    state = chain.execute(StepInput(alice, "art.mint", {"to": alice}), state).state
+    with pytest.raises(StepRejected):
+        chain.execute(StepInput(bob, "buy", {"item": 1}), state)
+    state = chain.execute(StepInput(alice, "offer", {"item": 1}), state).state
+    state = chain.execute(StepInput(bob, "buy", {"item": 1}), state).state
     assert state.others["art"][1].maps[0][1,] == (bob,)
 
 

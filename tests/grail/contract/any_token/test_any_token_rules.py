@@ -13,7 +13,7 @@ from grail.contract import pooled_compiler
 from grail.contract.any_token import rejections
 from grail.contract.any_token.traced import AnyToken
 from grail.contract.audit.circuits import Circuits
-from grail.contract.audit.simulation import OWNERS, Chain, CoinRef, Deed, Refusal
+from grail.contract.audit.simulation import OWNERS, AuditChain, CoinRef, StepInput, StepRejected
 from grail.contract.declarations.chosen_tokens import Units
 from grail.contract.values import Number
 from grail.errors import InvalidInput, Unsatisfied
@@ -57,17 +57,17 @@ def test_a_prover_finds_no_second_result_whichever_tokens_are_equal():
 
 
 def test_circuits_and_plain_python_agree_for_every_pattern_of_equal_tokens():
-    chain = Chain(Baskets)
+    chain = AuditChain(Baskets)
     circuits, tokens, seen = Circuits(chain), chain.tokens, Counter()
-    deployed = chain.act(Deed(ALICE, "deploy", {"fee": tokens[0]}), None).state
+    deployed = chain.execute(StepInput(ALICE, "deploy", {"fee": tokens[0]}), None).state
 
     def agreed(state, action, **given):
-        deed = Deed(ALICE, action, given)
+        deed = StepInput(ALICE, action, given)
         try:
-            done = chain.act(deed, state)
-        except Refusal as exc:
+            done = chain.execute(deed, state)
+        except StepRejected as exc:
             done = refusal = exc
-        if isinstance(done, Refusal):
+        if isinstance(done, StepRejected):
             with pytest.raises(Unsatisfied) as error:
                 circuits._run_circuit(deed, state)
             assert refusal.message in str(error.value)
@@ -78,7 +78,7 @@ def test_circuits_and_plain_python_agree_for_every_pattern_of_equal_tokens():
             deed
         )
         held = [coin.holds for coin in (done.state.pool, *done.state.coins)]
-        assert not any(map(sum, zip(*held, *done.state.got.values(), strict=True)))
+        assert not any(map(sum, zip(*held, *done.state.net_flows.values(), strict=True)))
         seen[action] += 1
         return done.state
 
@@ -141,14 +141,14 @@ def test_G7_no_action_names_a_coins_token_while_it_takes_escrows():
 
 def test_a_dict_finds_a_token_that_is_equal_to_its_key():
     source = f"{BOX}        tx.require(b in {{a: n}}, 'another token'); return to\n"
-    chain = Chain(app_of(source))
-    state, (gold, salt, _) = chain.build_initial_state(Deed(ALICE)), chain.tokens
+    chain = AuditChain(app_of(source))
+    state, (gold, salt, _) = chain.build_initial_state(StepInput(ALICE)), chain.tokens
     Circuits(chain)._run_circuit(
-        Deed(ALICE, "go", {"a": gold, "b": gold, "n": 1, "to": BOB}), state
+        StepInput(ALICE, "go", {"a": gold, "b": gold, "n": 1, "to": BOB}), state
     )
     with pytest.raises(Unsatisfied, match="another token"):
         Circuits(chain)._run_circuit(
-            Deed(ALICE, "go", {"a": gold, "b": salt, "n": 1, "to": BOB}), state
+            StepInput(ALICE, "go", {"a": gold, "b": salt, "n": 1, "to": BOB}), state
         )
 
 

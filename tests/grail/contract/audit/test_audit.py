@@ -29,7 +29,7 @@ from grail.apps.lending.rules import Lending
 from grail.apps.pool.rules import Pool
 from grail.contract.audit import report, search
 from grail.contract.audit.search import Search
-from grail.contract.audit.simulation import OWNERS, CoinRef, Deed, Refusal
+from grail.contract.audit.simulation import OWNERS, CoinRef, StepInput, StepRejected
 from grail.contract.held import actions_of, questions_of
 from grail.contract.values import ceil_div
 from grail.errors import InvalidInput
@@ -181,7 +181,7 @@ def test_a_breach_that_needs_no_missing_rule_is_the_apps_own(
             """Nobody takes much more than the limit."""
             return step.gets(step.sender, self.coin) <= self.limit + 20
 
-    monkeypatch.setattr(search, "EDGES", 0)
+    monkeypatch.setattr(search, "BOUNDARY_RATE", 0)
     monkeypatch.setattr(search, "GAMES", 2)
     assert Loose.audit(progress=False).broken == "Nobody takes much more than the limit"
     assert not any(Search(Loose, seed=1).play())
@@ -345,13 +345,15 @@ def test_what_every_app_promises_needs_no_invariant(faulty, broken: str) -> None
 
 def test_a_story_leaves_out_coins_that_it_does_not_need() -> None:
     looking = Search(steal_from_a_coin(), seed=1)
-    rents = [Deed(who, "rent", {"amount": 5}) for who in OWNERS[1:3]]
-    theft = Deed(OWNERS[3], "clear", {"locker": CoinRef(1, 2)})
-    found = looking.told(looking.chain, [looking.players.deployment(), *rents, theft])
+    rents = [StepInput(who, "rent", {"amount": 5}) for who in OWNERS[1:3]]
+    theft = StepInput(OWNERS[3], "clear", {"locker": CoinRef(1, 2)})
+    found = looking.find_violation(
+        looking.chain, [looking.generator.choose_deployment(), *rents, theft]
+    )
     assert found
-    _, rent, theft = looking.shrink_breach(looking.chain, list(found.deeds), found).deeds
-    assert rent.by == OWNERS[2]
-    assert theft.given == {"locker": CoinRef(1, 1)}
+    _, rent, theft = looking.shrink_violation(looking.chain, list(found.steps), found).steps
+    assert rent.sender == OWNERS[2]
+    assert theft.args == {"locker": CoinRef(1, 1)}
 
 
 @pytest.mark.parametrize(("part", "safe"), [(1, True), (2, False)])
@@ -553,7 +555,7 @@ def test_numbers_of_the_source_are_tried() -> None:
             tx.require((code == 137) | (tx.height < 5), "another code")
             tx.pay_out(self.coin, 7)
 
-    assert {137, 5, 7} <= set(Search(Door, seed=1).players.constants)
+    assert {137, 5, 7} <= set(Search(Door, seed=1).generator.constants)
 
 
 def test_an_audit_refuses_what_would_lose_its_meaning() -> None:
@@ -587,9 +589,9 @@ def test_nobody_pays_in_more_units_than_a_token_can_have() -> None:
             tx.open(self.Box(), {self.coin: amount})
 
     search = Search(Two, seed=1)
-    first = Deed(OWNERS[0], "deploy", {"coin": search.chain.tokens[0]})
-    state = search.chain.act(first, None).state
-    most = Deed(OWNERS[0], "put", {"amount": (1 << 64) - 1})
-    state = search.chain.act(most, state).state
-    with pytest.raises(Refusal, match="no token has so many units"):
-        search.chain.act(replace(most, given={"amount": 1}), state)
+    first = StepInput(OWNERS[0], "deploy", {"coin": search.chain.tokens[0]})
+    state = search.chain.execute(first, None).state
+    most = StepInput(OWNERS[0], "put", {"amount": (1 << 64) - 1})
+    state = search.chain.execute(most, state).state
+    with pytest.raises(StepRejected, match="no token has so many units"):
+        search.chain.execute(replace(most, args={"amount": 1}), state)

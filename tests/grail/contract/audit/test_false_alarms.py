@@ -11,7 +11,7 @@ import pytest
 from grail import I64, SATS, U64, Guarded, Owner, PooledApp, Token, action, invariant, where
 from grail.contract.audit import report, search
 from grail.contract.audit.search import Search
-from grail.contract.audit.simulation import OWNERS, Chain, Deed
+from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput
 from grail.contract.audit.views import View
 from grail.contract.plain import numbers
 
@@ -70,9 +70,9 @@ class Jar(PooledApp):
 
 @pytest.fixture(scope="module")
 def jar():
-    chain = Chain(Jar)
-    state = chain.act(Deed(ALICE, "deploy", {"keeper": ALICE}), None).state
-    state = chain.act(Deed(BOB, "put", {"sats": 5}), state).state
+    chain = AuditChain(Jar)
+    state = chain.execute(StepInput(ALICE, "deploy", {"keeper": ALICE}), None).state
+    state = chain.execute(StepInput(BOB, "put", {"sats": 5}), state).state
     return View(chain, state.pool), View(chain, state.coins[0])
 
 
@@ -121,9 +121,9 @@ class Curve(PooledApp):
 
 def test_a_profit_that_other_traders_pay_for_is_no_theft():
     looking = Search(Curve, 1)
-    deploy = looking.players.deployment()
-    deploy.given = {**deploy.given, "stock": 9}
-    trades = Deed(BOB, "buy"), Deed(ALICE, "buy"), Deed(BOB, "sell")
+    deploy = looking.generator.choose_deployment()
+    deploy.args = {**deploy.args, "stock": 9}
+    trades = StepInput(BOB, "buy"), StepInput(ALICE, "buy"), StepInput(BOB, "sell")
     assert looking._replay_steps(looking.chain, [deploy, *trades]) is None
     assert not any(islice(looking.play(), 8))
 

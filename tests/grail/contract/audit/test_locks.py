@@ -64,8 +64,8 @@ def test_an_overflow_that_locks_only_the_way_out_is_found():
             super().leave(tx, amount)
 
     found = breach_of(Exit)
-    assert found.promise.name == "no_overflow_locks_it"
-    assert "leave is refused" in found.promise.detail
+    assert found.invariant.name == "no_overflow_locks_it"
+    assert "leave is refused" in found.invariant.detail
 
 
 @pytest.mark.nightly
@@ -126,9 +126,9 @@ def test_promises_see_negative_and_wide_numbers():
         def stays_near(self, step):
             return self.ticks[0] > -1_000 or self.price < 2**64
 
-    given = breach_of(Ticks).deeds[-1].given
+    given = breach_of(Ticks).steps[-1].args
     assert given["price"] >= 2**64
-    assert any(deed.given.get("by", 0) < 0 for deed in breach_of(Ticks).deeds)
+    assert any(deed.args.get("by", 0) < 0 for deed in breach_of(Ticks).steps)
 
 
 class Vault(PooledApp):

@@ -9,8 +9,8 @@ import pytest
 import grail
 from grail import SATS, U64, Guarded, Owner, PooledApp, action
 from grail.contract.audit.rules import find_rules
-from grail.contract.audit.search import Breach, Moment, Search
-from grail.contract.audit.simulation import OWNERS, CoinRef, Deed, PlainText
+from grail.contract.audit.search import Violation, SearchNode, Search
+from grail.contract.audit.simulation import OWNERS, CoinRef, StepInput, NamedText
 from grail.contract.call import DEPLOY
 
 
@@ -56,9 +56,9 @@ def gauge():
 def test_a_promise_that_runs_the_apps_code_notices_a_removed_rule(gauge, text, promise):
     [rule] = [each for each in find_rules(Gauge) if each.text.startswith(text)]
     breach = gauge.search_without_rule(rule)
-    assert isinstance(breach, Breach)
-    assert breach.promise.name == promise
-    assert gauge.told(gauge.chain, breach.deeds) is None
+    assert isinstance(breach, Violation)
+    assert breach.invariant.name == promise
+    assert gauge.find_violation(gauge.chain, breach.steps) is None
 
 
 class Office(PooledApp):
@@ -91,18 +91,18 @@ class Office(PooledApp):
 def test_the_story_of_a_rare_action_is_varied_until_it_takes_another_branch(monkeypatch):
     monkeypatch.setattr("grail.contract.audit.search.FOLLOW_UP_GAMES", 0)
     search, alice = Search(Office, 1), OWNERS[0]
-    search.promises = [each for each in search.promises if each.name == "pays_the_payee"]
-    deed = Deed(alice, DEPLOY)
-    moment = Moment(search.chain.act(deed, None).state, deed, None)
-    deed = Deed(alice, "order", {"kind": PlainText("gold"), "sats": 5_000, "to": alice})
+    search.invariants = [each for each in search.invariants if each.name == "pays_the_payee"]
+    deed = StepInput(alice, DEPLOY)
+    moment = SearchNode(search.chain.execute(deed, None).state, deed, None)
+    deed = StepInput(alice, "order", {"kind": NamedText("gold"), "sats": 5_000, "to": alice})
     search.accepted["order"] += [(moment, deed)] * 100
-    moment = Moment(search.chain.act(deed, moment.state).state, deed, moment)
-    order = CoinRef(1, search.chain.serial(moment.state.coins[0]))
-    search.accepted["carry_out"].append((moment, Deed(alice, "carry_out", {"order": order})))
+    moment = SearchNode(search.chain.execute(deed, moment.state).state, deed, moment)
+    order = CoinRef(1, search.chain.get_serial(moment.state.coins[0]))
+    search.accepted["carry_out"].append((moment, StepInput(alice, "carry_out", {"order": order})))
     [rule] = [each for each in find_rules(Office) if each.text == "to=order.to"]
     breach = search.search_without_rule(rule)
-    assert isinstance(breach, Breach)
-    assert {deed.action for deed in breach.deeds} == {DEPLOY, "order", "fund", "carry_out"}
+    assert isinstance(breach, Violation)
+    assert {deed.action for deed in breach.steps} == {DEPLOY, "order", "fund", "carry_out"}
 
 
 class Ballot(PooledApp):
@@ -131,4 +131,4 @@ def test_a_question_of_one_action_is_tried_after_all_actions():
     assert [next(games) for _ in range(3)] == [None] * 3
     search._continue_games = lambda *_: None  # further games would find it by luck
     [rule] = [each for each in find_rules(Ballot) if "% 2" in each.text]
-    assert search.search_without_rule(rule).promise.name == "even_votes_win"
+    assert search.search_without_rule(rule).invariant.name == "even_votes_win"

@@ -6,7 +6,7 @@ import pytest
 from two_meanings import app_of
 
 from grail.contract.audit import report, search
-from grail.contract.audit.simulation import OWNERS, Chain, CoinRef, Deed, Refusal
+from grail.contract.audit.simulation import OWNERS, AuditChain, CoinRef, StepInput, StepRejected
 
 TIMELOCK = """
     ready: Map[Hash, U64] = Map(capacity=7)
@@ -141,10 +141,10 @@ def test_a_raise_that_no_promise_needs_is_reported_as_an_assert_is():
 
 def test_one_coin_cannot_be_given_twice():
     more = "    @action\n    def copy(self, tx, a: Feed, b: Feed):\n        a.last = b.last\n"
-    chain, state = Chain(app_of(FEEDS + more)), None
+    chain, state = AuditChain(app_of(FEEDS + more)), None
     for name in ("deploy", "create", "create"):
-        state = chain.act(Deed(OWNERS[0], name, {"oracle": 1}), state).state
+        state = chain.execute(StepInput(OWNERS[0], name, {"oracle": 1}), state).state
     one, two = CoinRef(1, 1), CoinRef(1, 2)
-    assert len(chain.act(Deed(OWNERS[0], "copy", {"a": one, "b": two}), state).taken) == 2
-    with pytest.raises(Refusal):
-        chain.act(Deed(OWNERS[0], "copy", {"a": one, "b": one}), state)
+    assert len(chain.execute(StepInput(OWNERS[0], "copy", {"a": one, "b": two}), state).taken) == 2
+    with pytest.raises(StepRejected):
+        chain.execute(StepInput(OWNERS[0], "copy", {"a": one, "b": one}), state)

@@ -11,7 +11,7 @@ from grail import U64, action, where
 from grail.contract.audit.invariant import View
 from grail.contract.audit.other_apps import create_mutant_chain
 from grail.contract.audit.rules import find_rules
-from grail.contract.audit.simulation import OWNERS, Chain, Deed
+from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput
 
 
 class Counter(grail.PooledApp):
@@ -33,21 +33,21 @@ class Counter(grail.PooledApp):
 
 
 def deployed(chain, divisor):
-    return chain, chain.act(Deed(OWNERS[0], "deploy", {"divisor": divisor}), None).state
+    return chain, chain.execute(StepInput(OWNERS[0], "deploy", {"divisor": divisor}), None).state
 
 
 @pytest.mark.parametrize("rule", find_rules(Counter), ids=lambda rule: rule.text)
 def test_a_removed_rule_still_assigns_its_names(rule):
     for codes in rule.without:
-        chain, state = deployed(create_mutant_chain(Chain(Counter), codes), 1)
-        assert chain.act(Deed(OWNERS[0], "add", {"n": 1}), state).state.pool != state.pool
+        chain, state = deployed(create_mutant_chain(AuditChain(Counter), codes), 1)
+        assert chain.execute(StepInput(OWNERS[0], "add", {"n": 1}), state).state.pool != state.pool
 
 
 def test_a_division_by_zero_in_before_leaves_the_stored_state():
-    chain, state = deployed(Chain(Counter), 0)
-    assert chain.now(state) is state
+    chain, state = deployed(AuditChain(Counter), 0)
+    assert chain.get_visible_state(state) is state
 
 
 def test_an_invariant_gets_a_plain_number_from_a_static_question():
-    chain, state = deployed(Chain(Counter), 1)
+    chain, state = deployed(AuditChain(Counter), 1)
     assert math.isclose(View(chain, state.pool).half(8), 4)

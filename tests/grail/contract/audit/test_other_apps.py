@@ -134,7 +134,7 @@ def test_the_thief_tries_calls_in_which_she_neither_pays_nor_gets():
     assert not any(islice(search.play(), 3))
     zoe = SandwichThief(search.chain, seed=1)
     states = (moment.state for moment, _ in search.accepted["buy"])
-    assert {move.deed.action for each in states for move in zoe._find_free_calls(each)} == {"buy"}
+    assert {move.step.action for each in states for move in zoe._find_free_calls(each)} == {"buy"}
 
 
 @pytest.mark.nightly

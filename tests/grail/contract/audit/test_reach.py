@@ -8,10 +8,10 @@ from random import Random
 
 import grail
 from grail import NOBODY, SATS, U64, Owner, PooledApp, action
-from grail.contract.audit.random_steps import Players
+from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.rules import find_rules
-from grail.contract.audit.search import Breach, Search
-from grail.contract.audit.simulation import OWNERS, Chain, Deed
+from grail.contract.audit.search import Violation, Search
+from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput
 from grail.contract.call import DEPLOY
 
 KINDS = ("rent", "wage")
@@ -46,14 +46,14 @@ TAX = {"kind": "tax", "page": 0}
 def played(app, fields, *deeds):
     """The breach to which a deployment with these fields and these deeds lead, or None."""
     search = Search(app, 1)
-    return search.told(search.chain, [Deed(OWNERS[0], DEPLOY, fields), *deeds])
+    return search.find_violation(search.chain, [StepInput(OWNERS[0], DEPLOY, fields), *deeds])
 
 
 def test_users_try_the_apps_own_texts_and_each_index():
-    chain = Chain(Books)
-    players = Players(chain, Random(1))
-    state = chain.act(players.deployment(), None).state
-    given = [players.use("book", state).given for _ in range(100)]
+    chain = AuditChain(Books)
+    players = StepGenerator(chain, Random(1))
+    state = chain.execute(players.choose_deployment(), None).state
+    given = [players.choose_call("book", state).args for _ in range(100)]
     assert {each["kind"] for each in given} >= {"rent", "wage", "tax", "gold", "silver"}
     assert {each["page"] for each in given} > set(range(9))
 
@@ -84,10 +84,14 @@ class Till(PooledApp):
 
 def test_a_payee_is_no_thief_until_he_takes_something_himself():
     alice, bob, *_ = OWNERS
-    paid = {"keeper": alice}, Deed(alice, "put", {"sats": 900}), Deed(alice, "give", {"to": bob})
-    assert played(Till, *paid, Deed(bob, "put", {"sats": 100})) is None
-    theft = played(Till, *paid, Deed(bob, "put", {"sats": 100}), Deed(bob, "take"))
-    assert theft.promise.name == "owners_keep_the_pool"
+    paid = (
+        {"keeper": alice},
+        StepInput(alice, "put", {"sats": 900}),
+        StepInput(alice, "give", {"to": bob}),
+    )
+    assert played(Till, *paid, StepInput(bob, "put", {"sats": 100})) is None
+    theft = played(Till, *paid, StepInput(bob, "put", {"sats": 100}), StepInput(bob, "take"))
+    assert theft.invariant.name == "owners_keep_the_pool"
 
 
 class Raffle(PooledApp):
@@ -118,5 +122,5 @@ def test_a_rule_against_an_outdated_height_is_needed():
     assert not any(search.play())
     [rule] = [each for each in find_rules(Raffle) if "it is drawn" in each.text]
     breach = search.search_without_rule(rule)
-    assert isinstance(breach, Breach)
-    assert breach.deeds[-1].late
+    assert isinstance(breach, Violation)
+    assert breach.steps[-1].late

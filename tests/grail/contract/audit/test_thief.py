@@ -15,7 +15,7 @@ from grail.apps.lending.bank import Bank
 from grail.apps.lending.rules import Lending
 from grail.apps.pool.rules import Pool
 from grail.contract.audit import report, search, thief
-from grail.contract.audit.simulation import OWNERS, Chain, Deed
+from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput
 
 
 @pytest.fixture(autouse=True)
@@ -97,7 +97,7 @@ def test_the_printed_theft_moves_the_money_on_a_network(app, transactions, capsy
     ],
 )
 def test_each_way_to_use_a_moved_price_is_tried(app, calls):
-    assert [move.deed.action for move in theft_of(app).theft.moves][:3] == calls
+    assert [move.step.action for move in theft_of(app).theft.moves][:3] == calls
 
 
 @pytest.mark.parametrize("app", [apps.SignedPawnshop, apps.Shop, Pool])
@@ -107,11 +107,13 @@ def test_a_signed_price_and_plain_arbitrage_are_no_theft(app):
 
 @pytest.mark.parametrize("seed", [2, 3])
 def test_a_bargain_that_a_user_has_left_is_no_theft(seed):
-    chain = Chain(apps.Book)
+    chain = AuditChain(apps.Book)
     usd, gold = chain.tokens
-    story = [Deed(OWNERS[0], "deploy", {"usd": usd, "gold": gold, "cash": 10**6, "ounces": 10**6})]
+    story = [
+        StepInput(OWNERS[0], "deploy", {"usd": usd, "gold": gold, "cash": 10**6, "ounces": 10**6})
+    ]
     prices = (10**5, 10**5, 10**5, 1_000)
-    story += [Deed(OWNERS[0], "offer", {"ounces": 10**5, "wants": each}) for each in prices]
+    story += [StepInput(OWNERS[0], "offer", {"ounces": 10**5, "wants": each}) for each in prices]
     assert thief.PriceThief(chain, seed)._attack_after(story) is None
 
 

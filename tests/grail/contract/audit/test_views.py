@@ -5,7 +5,7 @@ from enum import Enum, IntEnum
 import pytest
 
 from grail import U64, Map, PooledApp, action
-from grail.contract.audit.simulation import OWNERS, Chain, Deed
+from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput
 from grail.contract.audit.views import get_state_view
 
 
@@ -42,9 +42,9 @@ class Club(PooledApp):
 
 @pytest.fixture(scope="module")
 def views():
-    chain = Chain(Club)
-    state = chain.act(Deed(OWNERS[0], "deploy"), None).state
-    state = chain.act(Deed(OWNERS[0], "join"), state).state
+    chain = AuditChain(Club)
+    state = chain.execute(StepInput(OWNERS[0], "deploy"), None).state
+    state = chain.execute(StepInput(OWNERS[0], "join"), state).state
     return get_state_view(chain, state), get_state_view(chain, state.at(state.height + 3))
 
 

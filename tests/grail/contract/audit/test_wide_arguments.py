@@ -6,9 +6,9 @@ import sys
 SCRIPT = """
 from random import Random
 
-from grail.contract.audit.other_apps import chain_of
-from grail.contract.audit.random_steps import Players
-from grail.contract.audit.simulation import Refusal
+from grail.contract.audit.other_apps import create_chain
+from grail.contract.audit.random_steps import StepGenerator
+from grail.contract.audit.simulation import StepRejected
 from grail import I64, U64, PooledApp, action
 
 
@@ -20,13 +20,13 @@ class Debts(PooledApp):
         self.debt += by
 
 
-chain = chain_of(Debts)
-players = Players(chain, Random(1))
-state, debts = chain.act(players.deployment(), None).state, set()
+chain = create_chain(Debts)
+players = StepGenerator(chain, Random(1))
+state, debts = chain.execute(players.choose_deployment(), None).state, set()
 for _ in range(50):
     try:
-        state = chain.act(players.use("adjust", state), state).state
-    except Refusal:
+        state = chain.execute(players.choose_call("adjust", state), state).state
+    except StepRejected:
         continue
     debts.add(state.pool.fields)
 assert len(debts) > 5

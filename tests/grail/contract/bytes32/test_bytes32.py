@@ -13,8 +13,8 @@ from two_meanings import Compiled, app_of
 import grail
 from grail import U64, Bytes32, Guarded, Length, Map, PooledApp, Set, action, where
 from grail.contract.audit.circuits import Circuits
-from grail.contract.audit.random_steps import Players
-from grail.contract.audit.simulation import Chain, Refusal
+from grail.contract.audit.random_steps import StepGenerator
+from grail.contract.audit.simulation import AuditChain, StepRejected
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
 from grail.web.hints import rewrite_hint_for_api
@@ -105,18 +105,18 @@ def test_all_bits_count_with_real_proofs_and_a_simulation_replays():
 
 
 def test_the_audit_and_the_circuits_agree_on_random_steps():
-    chain = Chain(Shelf)
-    players, steps = Players(chain, Random(1)), []
-    deed = players.deployment()
-    steps.append((deed, chain.act(deed, None)))
+    chain = AuditChain(Shelf)
+    players, steps = StepGenerator(chain, Random(1)), []
+    deed = players.choose_deployment()
+    steps.append((deed, chain.execute(deed, None)))
     for name in ("put", "put", *["swap"] * 12):
-        deed = players.use(name, steps[-1][1].state)
+        deed = players.choose_call(name, steps[-1][1].state)
         try:
-            steps.append((deed, chain.act(deed, steps[-1][1].state)))
-        except Refusal:
+            steps.append((deed, chain.execute(deed, steps[-1][1].state)))
+        except StepRejected:
             continue
     assert steps[-1][0].action == "swap"
-    assert Circuits(chain).doubt(steps) == ""
+    assert Circuits(chain).find_mismatch(steps) == ""
 
 
 @pytest.mark.parametrize("wrong", [A[:31], A + b"\0", A.hex()[1:], "z" + A.hex()[1:], 7, None])

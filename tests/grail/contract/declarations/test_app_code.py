@@ -11,9 +11,9 @@ import pytest
 
 import grail
 from grail import SATS, U64, PooledApp, Token, action
-from grail.contract.audit.other_apps import chain_of, create_mutant_chain
+from grail.contract.audit.other_apps import create_chain, create_mutant_chain
 from grail.contract.audit.rules import find_rules
-from grail.contract.audit.simulation import OWNERS, Deed, Refusal
+from grail.contract.audit.simulation import OWNERS, StepInput, StepRejected
 from grail.contract.held import collect_app_code
 from grail.contract.language.edition import Edition
 from grail.contract.measure.traces import PathTracer
@@ -166,7 +166,7 @@ def test_a_statement_means_the_same_in_every_place(feature, written):
         results[place] = (
             simulated(module, feature),
             describe(module.App).compiled.vk.hex(),
-            type(chain_of(module.App)),
+            type(create_chain(module.App)),
         )
     assert results == dict.fromkeys(PLACES, results["inline"])
 
@@ -175,11 +175,11 @@ def test_a_statement_means_the_same_in_every_place(feature, written):
 def test_the_audit_and_coverage_see_a_rule_in_every_place(place, written):
     app = written(RULE, place).App
     [rule] = [each for each in find_rules(app) if "too much" in each.text]
-    whole, deed = chain_of(app), Deed(OWNERS[0], "go", {"v": 5})
-    state = whole.act(Deed(OWNERS[0], "deploy", {}), None).state
-    create_mutant_chain(whole, *rule.without).act(deed, state)
-    with pytest.raises(Refusal):
-        whole.act(deed, state)
+    whole, deed = create_chain(app), StepInput(OWNERS[0], "go", {"v": 5})
+    state = whole.execute(StepInput(OWNERS[0], "deploy", {}), None).state
+    create_mutant_chain(whole, *rule.without).execute(deed, state)
+    with pytest.raises(StepRejected):
+        whole.execute(deed, state)
     [trace] = PathTracer(app, describe(app)).trace_paths("go").values()
     assert (rule.name, trace.required) == ("go", {(rule.file, rule.line, "too much")})
 
@@ -279,10 +279,10 @@ def test_a_loop_without_its_rule_still_has_a_budget(monkeypatch):
                 left.pop()
 
     monkeypatch.setenv("GRAIL_LOOP_SECONDS", "0.01")
-    chain = create_mutant_chain(chain_of(Counter), *find_rules(Counter)[0].without)
-    state = chain.act(Deed(OWNERS[0], "deploy", {}), None).state
-    with pytest.raises(Refusal) as raised:
-        chain.act(Deed(OWNERS[0], "go", {}), state)
+    chain = create_mutant_chain(create_chain(Counter), *find_rules(Counter)[0].without)
+    state = chain.execute(StepInput(OWNERS[0], "deploy", {}), None).state
+    with pytest.raises(StepRejected) as raised:
+        chain.execute(StepInput(OWNERS[0], "go", {}), state)
     assert isinstance(raised.value.__context__, TooLarge)
 
 

@@ -10,8 +10,15 @@ from functools import cached_property
 from typing import Any
 
 from grail.contract.audit.circuits import Circuits
-from grail.contract.audit.invariant import Step, call_invariant, promises
-from grail.contract.audit.simulation import Chain, Deed, Done, Moment, Refusal, State
+from grail.contract.audit.invariant import Step, call_invariant, list_invariants
+from grail.contract.audit.simulation import (
+    AuditChain,
+    StepInput,
+    StepResult,
+    SearchNode,
+    StepRejected,
+    AuditState,
+)
 from grail.contract.audit.vacuity import deploys, results
 from grail.contract.audit.vacuity.definitions import locate_function
 from grail.contract.audit.vacuity.names import ActionName, UsedNames, find_reachable_values
@@ -23,7 +30,7 @@ from grail.zk import location
 SAMPLES = 60
 """Maximum number of calls of each action on which the invariants are observed."""
 
-Calls = Mapping[str, Sequence[tuple[Moment, Deed]]]
+Calls = Mapping[str, Sequence[tuple[SearchNode, StepInput]]]
 """The calls that have succeeded, by action."""
 
 
@@ -40,8 +47,16 @@ def issue_warnings(doubts: Iterable[Doubt]) -> tuple[str, ...]:
 class _RecordingStep(Step):
     """A step that records the names that an invariant uses."""
 
-    def __init__(self, chain: Chain, call: Deed, before: State, done: Done) -> None:
-        super().__init__(chain, call, chain.now(before), chain.now(done.state), done)
+    def __init__(
+        self, chain: AuditChain, call: StepInput, before: AuditState, result: StepResult
+    ) -> None:
+        super().__init__(
+            chain,
+            call,
+            chain.get_visible_state(before),
+            chain.get_visible_state(result.state),
+            result,
+        )
         self.record_into(UsedNames())
 
     def record_into(self, used: UsedNames, hash_as: str | None = None) -> None:
@@ -62,12 +77,14 @@ class _RecordingStep(Step):
 class VacuityChecker:
     """Collects the warnings about one app's invariants."""
 
-    def __init__(self, chain: Chain) -> None:
+    def __init__(self, chain: AuditChain) -> None:
         app = chain.app
         self._app = app
         self._chain = chain
         self._invariants = {
-            each.name: each for each in promises(app) if is_invariant(getattr(app, each.name, None))
+            each.name: each
+            for each in list_invariants(app)
+            if is_invariant(getattr(app, each.name, None))
         }
         self._used = {name: UsedNames() for name in self._invariants}
         self._doubts: list[Doubt] = []
@@ -82,28 +99,28 @@ class VacuityChecker:
         steps = []
         first_calls = {}
         for accepted in filter(None, calls.values()):
-            for moment, call in accepted[:: math.ceil(len(accepted) / SAMPLES)]:
-                done = chain.act(call, moment.state)
-                steps.append(_RecordingStep(chain, call, moment.state, done))
-                self._emitted.update(shape.name for shape, _ in done.events)
-                supply = deploys.read_supply(chain, moment.state)
-                self._actions_mint |= deploys.read_supply(chain, done.state) > supply
-                deploy = moment.story()[0]
+            for node, call in accepted[:: math.ceil(len(accepted) / SAMPLES)]:
+                result = chain.execute(call, node.state)
+                steps.append(_RecordingStep(chain, call, node.state, result))
+                self._emitted.update(shape.name for shape, _ in result.events)
+                supply = deploys.read_supply(chain, node.state)
+                self._actions_mint |= deploys.read_supply(chain, result.state) > supply
+                deploy = node.list_steps()[0]
                 first_calls[id(deploy)] = deploy
         for name in self._invariants:
             self._observe_invariant(name, steps)
         self.observe_deploys(first_calls.values())
 
-    def observe_deploys(self, calls: Iterable[Deed]) -> None:
+    def observe_deploys(self, calls: Iterable[StepInput]) -> None:
         """Try these deploys as if they were steps. Call `observe_calls` first."""
         for deploy in calls:
             try:
-                done = self._chain.act(deploy, None)
-            except Refusal:
+                result = self._chain.execute(deploy, None)
+            except StepRejected:
                 continue
             for name, invariant in self._invariants.items():
                 if deploys.is_broken_by_start(
-                    self._chain, invariant, deploy, done, actions_mint=self._actions_mint
+                    self._chain, invariant, deploy, result, actions_mint=self._actions_mint
                 ):
                     self._add_warning(
                         name,
