@@ -28,7 +28,8 @@ from wide_forms import WIDE_HEAD, WideWriter
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.invariant import list_invariants
 from grail.contract.audit.random_steps import StepGenerator
-from grail.contract.audit.simulation import Coin, StepRejected, AuditState
+from grail.contract.audit.steps import AuditState, StepRejected
+from grail.contract.plain.coins import Coin
 from grail.contract.plain.refusal import AMOUNT_OVERFLOW
 from grail.contract.values import Condition, Number
 from grail.errors import InvalidInput, Unsatisfied

@@ -186,19 +186,12 @@ def run_simulation(app: type) -> None:
 
 def run_short_audit(app: type) -> None:
     """Run all steps of an audit, with few calls in each."""
-    from grail.contract.audit import report, search
+    from grail.contract.audit import mutants, report, search
 
-    budgets = (
-        "GAMES",
-        "CLIMBS",
-        "REPEATS",
-        "ROUND_TRIPS",
-        "REPLAYED",
-        "FOLLOW_UP_GAMES",
-        "VARIATIONS",
-    )
+    budgets = ("GAMES", "CLIMBS", "REPEATS", "ROUND_TRIPS")
     with (
         patch.multiple(search, DEPLOYMENT_SAMPLES=20, **dict.fromkeys(budgets, 2)),
+        patch.multiple(mutants, REPLAYED=2, FOLLOW_UP_GAMES=2, VARIATIONS=2),
         patch.multiple(report, SEEDS=1),
     ):
         app.audit(progress=False)

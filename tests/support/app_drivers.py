@@ -13,14 +13,9 @@ import pytest
 
 import grail
 from grail.contract.audit.invariant import Step, View, list_invariants
-from grail.contract.audit.simulation import (
-    OWNERS,
-    AuditChain,
-    CoinRef,
-    StepInput,
-    PriceArgument,
-    StepRejected,
-)
+from grail.contract.audit.named_values import OWNERS
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import CoinRef, PriceArgument, StepInput, StepRejected
 from grail.contract.held import coins_of, fields_of
 from grail.contract.parameters import parameters
 from grail.contract.price import Price

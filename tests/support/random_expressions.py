@@ -5,7 +5,8 @@ from random import Random
 
 from proved_apps import induction, module_of
 
-from grail.contract.audit.simulation import OWNERS, StepInput
+from grail.contract.audit.named_values import OWNERS
+from grail.contract.audit.steps import StepInput
 from grail.contract.audit.views import to_builtin_value
 from grail.contract.values import has_wide
 from grail.verification import counterexamples, samples

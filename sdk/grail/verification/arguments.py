@@ -7,13 +7,9 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Protocol
 
 from grail.contract.audit.messages import MessageArgument
-from grail.contract.audit.simulation import (
-    AuditChain,
-    CoinRef,
-    NamedValue,
-    NumberedNote,
-    PriceArgument,
-)
+from grail.contract.audit.named_values import NamedValue, NumberedNote
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import CoinRef, PriceArgument
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
 from grail.contract.forms.enums import Choice

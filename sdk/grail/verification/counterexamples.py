@@ -11,15 +11,14 @@ from typing import Any, cast
 
 from grail.contract import source
 from grail.contract.audit import invariant
-from grail.contract.audit.simulation import (
-    KEYS,
-    OWNERS,
-    AuditChain,
-    StepInput,
-    StepResult,
-    InitialEntries,
-    StepRejected,
+from grail.contract.audit.named_values import KEYS, OWNERS
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import (
     AuditState,
+    InitialEntries,
+    StepInput,
+    StepRejected,
+    StepResult,
 )
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.signed.keys import PublicKey

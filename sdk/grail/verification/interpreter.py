@@ -18,7 +18,7 @@ from grail.contract.audit.vacuity.names import ActionName
 from grail.verification import functions, loops, objects, operators, paths, reach, stored
 from grail.verification.coins import SymbolicListField
 from grail.verification.containers import SymbolicDict, as_container, build_dict, build_set
-from grail.verification.model import make_unreadable_error, get_current_run
+from grail.verification.model import get_current_run, make_unreadable_error
 from grail.verification.numbers import Cond, Num
 from grail.verification.operators import plain_bool
 from grail.verification.paths import Refused, Unreadable, mark_owned

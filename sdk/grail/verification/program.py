@@ -8,7 +8,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from grail.contract import values
-from grail.contract.audit.simulation import KEYS, OWNERS, AuditChain, StepInput
+from grail.contract.audit.named_values import KEYS, OWNERS
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import StepInput
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed
@@ -38,7 +40,8 @@ class Story:
         """Run the program in `net`, which is a new simulation, and return the app."""
         if net.height > AuditChain.first_block:
             raise InvalidInput(
-                f"got a network at height {net.height:,}, expected at most {AuditChain.first_block:,}",
+                f"got a network at height {net.height:,}, "
+                f"expected at most {AuditChain.first_block:,}",
                 hint="give a new grail.simulate()",
             )
         names: dict[str, Any] = {**self.classes, "net": net}

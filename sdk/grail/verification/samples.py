@@ -8,8 +8,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import product
 
-from grail.contract.audit import simulation as plain
+from grail.contract.audit.steps import AuditState, StepInput
 from grail.contract.call import DEPLOY
+from grail.contract.plain.coins import Coin
 from grail.verification import stored
 from grail.verification.arguments import build_parameters
 from grail.verification.calls import make_sender_variable
@@ -80,13 +81,13 @@ class TermEvaluator:
         self.known |= {term: int(number) for term, number in pairs if term.op == "variable"}
 
 
-def _flatten_coin(model: Model, coin: plain.Coin) -> Row:
+def _flatten_coin(model: Model, coin: Coin) -> Row:
     fields = dict(zip(model.chain.names[coin.kind], coin.fields, strict=True))
     types = model.types[coin.kind]
     return *stored.flatten(types.values(), map(fields.__getitem__, types)), *coin.holds
 
 
-def _flatten_tables(model: Model, state: plain.AuditState) -> dict[str | int, dict[Row, Row]]:
+def _flatten_tables(model: Model, state: AuditState) -> dict[str | int, dict[Row, Row]]:
     tables: dict[str | int, dict[Row, Row]] = {name: {} for name in model.empty}
     for (name, declaration), content in zip(model.maps.items(), state.maps, strict=True):
         for key, row in content.items():
@@ -100,7 +101,7 @@ def _flatten_tables(model: Model, state: plain.AuditState) -> dict[str | int, di
 
 
 def build_evaluator(
-    proof: Induction, was: plain.AuditState, step: plain.StepInput, *later: plain.AuditState
+    proof: Induction, was: AuditState, step: StepInput, *later: AuditState
 ) -> TermEvaluator:
     """Return an evaluator for a concrete step. Loops also cover the keys of `later` states."""
     model = proof.model
@@ -127,7 +128,7 @@ def build_evaluator(
 
 
 def _matches_state(
-    model: Model, values: TermEvaluator, state: SymbolicState, real: plain.AuditState
+    model: Model, values: TermEvaluator, state: SymbolicState, real: AuditState
 ) -> bool:
     if tuple(map(values, state.pool.cells)) != _flatten_coin(model, real.pool):
         return False
@@ -145,7 +146,7 @@ def _matches_state(
 
 
 def _find_matching_path(
-    proof: Induction, values: TermEvaluator, step_paths: Iterable[StepPath], real: plain.AuditState
+    proof: Induction, values: TermEvaluator, step_paths: Iterable[StepPath], real: AuditState
 ) -> StepPath:
     allowed = [step_path for step_path in step_paths if all(map(values, step_path.path.facts))]
     for step_path in allowed:
@@ -155,7 +156,7 @@ def _find_matching_path(
 
 
 def evaluate_invariants(
-    proof: Induction, state: plain.AuditState, step: plain.StepInput, after: plain.AuditState
+    proof: Induction, state: AuditState, step: StepInput, after: AuditState
 ) -> Iterator[tuple[str, bool]]:
     """Yield what the model says of each invariant for a real step. Raises `ModelMismatch`."""
     chain = proof.model.chain
@@ -165,7 +166,7 @@ def evaluate_invariants(
     if was is not state:
         _find_matching_path(
             proof,
-            build_evaluator(proof, state, plain.StepInput(None), was),
+            build_evaluator(proof, state, StepInput(None), was),
             proof.step_paths(WAITING, True),
             was,
         )

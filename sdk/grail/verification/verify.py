@@ -12,7 +12,8 @@ from itertools import islice
 from grail.contract import syntax
 from grail.contract.audit.invariant import Invariant, list_invariants
 from grail.contract.audit.search import Search
-from grail.contract.audit.simulation import AuditChain, StepInput, SearchNode, StepRejected
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import SearchNode, StepInput, StepRejected
 from grail.contract.audit.vacuity.checker import VacuityChecker, issue_warnings
 from grail.contract.audit.vacuity.definitions import find_ignored_invariants
 from grail.contract.call import DEPLOY, check_asserts
@@ -126,7 +127,7 @@ def list_invariant_names(app: type[Pooled]) -> list[str]:
 
 def sample_calls(search: Search) -> AcceptedCalls:
     """Run one round of the audit's random calls, and return those that succeed."""
-    search.invariants = []
+    search.checker.invariants = []
     with suppress(InvalidInput):  # nobody could deploy it
         for _ in search.play():
             pass

@@ -8,7 +8,9 @@ from hypothesis import strategies as st
 from sample_size import sample_size
 
 from grail import U64, Call, PooledApp, Token, action
-from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput, StepResult, StepRejected
+from grail.contract.audit.named_values import OWNERS
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import StepInput, StepRejected, StepResult
 
 UNITS = st.integers(1, 10**12)
 

@@ -9,7 +9,9 @@ from wide_apps import E18, RAY, Indexes
 
 import grail
 from grail.contract import branches
-from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput, StepRejected
+from grail.contract.audit.named_values import OWNERS
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import StepInput, StepRejected
 from grail.contract.layout import Layout
 from grail.errors import InvalidInput, Unsatisfied
 

@@ -11,12 +11,11 @@ from typing import Any
 
 from grail.contract import branches
 from grail.contract.audit.other_apps import ChainOfApps
-from grail.contract.audit.simulation import (
-    AuditChain,
-    Coin,
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import (
+    AuditState,
     StepInput,
     StepResult,
-    AuditState,
     iter_coin_refs,
     list_escrows,
 )
@@ -29,6 +28,7 @@ from grail.contract.held import CARRIER, actions_of, get_stored_types
 from grail.contract.maps.journal import EventShape
 from grail.contract.maps.tree import Tree
 from grail.contract.own_tokens import identity
+from grail.contract.plain.coins import Coin
 from grail.contract.plain.stored import apply_map_writes
 from grail.contract.pooled_compiler import compile_dependencies
 from grail.contract.traced_app import describe_view_paths
@@ -135,7 +135,7 @@ class Circuits:
             }
         taken = [state.pool._replace(fields=tuple(main_fields.values()))]
         taken += [self._chain.get_coin(state, ref) for ref in iter_coin_refs(step)]
-        taken = [*map(self._split_bytes32_fields, taken)]
+        taken = list(map(self._split_bytes32_fields, taken))
         side = OUT if step.action == DEPLOY else IN  # a deployment reads its fields from its output
         for index, (kind, fields, (*units, sats)) in enumerate(taken):
             coin = side, kind, sum(each.kind == kind for each in taken[:index])
@@ -148,7 +148,7 @@ class Circuits:
             facts[Fact(Name.SATS, coin)] = CARRIER + sats
         rows = [len(list_escrows(step))]
         for escrow in list_escrows(step):
-            units = [*escrow.holds[1 : len(self._layout.refs)]]
+            units = list(escrow.holds[1 : len(self._layout.refs)])
             sats = escrow.holds[-1]
             rows += [
                 1,
@@ -175,7 +175,7 @@ class Circuits:
 
         coins = [Coin(c.kind, tuple(map(value, c.fields)), read_holdings(c)) for c in path.coins]
         if self._normalize_coins(coins) != self._normalize_coins(
-            [*map(self._split_bytes32_fields, (result.state.pool, *result.left))]
+            list(map(self._split_bytes32_fields, (result.state.pool, *result.left)))
         ):
             return False
         maps = [dict(each) for each in before.maps]
@@ -183,17 +183,17 @@ class Circuits:
             index = [each.shape for each in chain.plain.maps].index(write.shape)
             maps[index] = apply_map_writes(maps[index], {write.key: write.new})
         payouts = tuple(map(read_holdings, path.payouts))[: len(result.paid)]
-        if maps != [*result.state.maps] or payouts != result.paid:
+        if maps != list(result.state.maps) or payouts != result.paid:
             return False
         # Everybody but the sender gets only payments and payouts. The sender gets the rest.
         flows = [(value(each.to), read_holdings(each)) for each in path.payments]
         for escrow, payout in zip(list_escrows(step), payouts, strict=True):
             flows.append((escrow.owner, tuple(map(int.__sub__, payout, escrow.holds))))
-        return all(
-            result.gets.get(owner) == tuple(map(sum, zip(*owner_flows, strict=True)))
-            for owner in {*result.gets, *dict(flows)} - {int(step.sender or 0)}
-            for owner_flows in [[numbers for to, numbers in flows if to == owner]]
-        )
+        for owner in {*result.gets, *dict(flows)} - {int(step.sender or 0)}:
+            owner_flows = [numbers for to, numbers in flows if to == owner]
+            if result.gets.get(owner) != tuple(map(sum, zip(*owner_flows, strict=True))):
+                return False
+        return True
 
     def _split_bytes32_fields(self, coin: Coin) -> Coin:
         """Return a coin with each `Bytes32` in two fields, as a circuit has it."""

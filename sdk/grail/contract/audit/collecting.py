@@ -11,13 +11,8 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from grail.contract.audit.other_apps import ChainOfApps, omit_waiting_payments
-from grail.contract.audit.simulation import (
-    AuditChain,
-    StepInput,
-    SearchNode,
-    AuditState,
-    list_escrows,
-)
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import AuditState, SearchNode, StepInput, list_escrows
 from grail.contract.audit.thief import MAX_HOLDINGS, MIN_HOLDINGS, STATES, ExecutedStep, PriceThief
 
 INVARIANT_NAME = "waiting_payments_are_not_stolen"
@@ -132,7 +127,7 @@ def _get_gain(pair: tuple[int, object]) -> int:
 
 def _compute_gain(moves: Sequence[ExecutedStep], token_index: int) -> int:
     """Return what moves gain of one token; 0 if they lose more of another than rounding does."""
-    columns = [*zip(*(move.gets for move in moves), strict=True)]
+    columns = list(zip(*(move.gets for move in moves), strict=True))
     is_loss = any(1_000 * sum(column) < min(0, *column) for column in columns[1:])
     return 0 if is_loss else sum(columns[token_index])
 

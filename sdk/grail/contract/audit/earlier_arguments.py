@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from grail.contract.audit.random_steps import StepGenerator
-from grail.contract.audit.simulation import AuditChain, StepInput, AuditState
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import AuditState, StepInput
 
 
 def match_parameters(chain: AuditChain, action: str, earlier: str) -> dict[str, str]:
@@ -38,7 +39,7 @@ def make_reverse_trade(
     generator: StepGenerator, trade: StepInput, amount: int, state: AuditState
 ) -> StepInput:
     """Return a call by a trade's sender, with the received amount as an argument."""
-    call = generator.choose_call(generator.random.choice([*generator.actions]), state)
+    call = generator.choose_call(generator.random.choice(list(generator.actions)), state)
     types = generator.chain.types_of(call.action)
     names = [n for n, value in call.args.items() if type(value) is int and types[n] is not bool]
     arguments = {generator.random.choice(names): amount} if names else {}

@@ -10,13 +10,13 @@ from collections import defaultdict
 from dataclasses import replace
 
 from grail.contract.audit.random_steps import StepGenerator
-from grail.contract.audit.simulation import (
-    CoinRef,
-    StepInput,
-    SearchNode,
-    PriceArgument,
-    StepRejected,
+from grail.contract.audit.steps import (
     AuditState,
+    CoinRef,
+    PriceArgument,
+    SearchNode,
+    StepInput,
+    StepRejected,
     iter_coin_refs,
 )
 
@@ -45,7 +45,7 @@ class HillClimber:
 
     def choose_start(self, action: str) -> tuple[SearchNode, StepInput] | None:
         """Return a call that was kept. Each rule is as likely, however seldom it has refused."""
-        if not (rules := [*self._near[action].values()]):
+        if not (rules := list(self._near[action].values())):
             return None
         return self.random.choice(self.random.choice(rules))[1:]
 

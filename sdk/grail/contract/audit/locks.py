@@ -17,7 +17,8 @@ from typing import Any
 from grail.contract.audit.invariant import NO_LOCK, Invariant, Step
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.random_steps import WAITS, StepGenerator
-from grail.contract.audit.simulation import AuditChain, StepInput, StepRejected, AuditState
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import AuditState, StepInput, StepRejected
 
 CALLS = 24
 """Number of random calls of each action that are tried in one state."""
@@ -61,7 +62,7 @@ def make_no_lock_invariant(
         ):
             return True  # only a huge argument overflows, and another rule refuses the others
         later = _list_later_states(state)
-        others = [*_generate_next_states(generator, state)] or _find_states_after_wait(
+        others = list(_generate_next_states(generator, state)) or _find_states_after_wait(
             generator, state
         )
         if others and refused.action not in exits:
@@ -88,10 +89,10 @@ def _list_later_states(state: AuditState) -> list[AuditState]:
 
 def _find_states_after_wait(generator: StepGenerator, state: AuditState) -> list[AuditState]:
     """Return the next states at the first later height at which some action works."""
-    return next(
-        filter(None, ([*_generate_next_states(generator, s)] for s in _list_later_states(state))),
-        [],
-    )
+    for later in _list_later_states(state):
+        if next_states := list(_generate_next_states(generator, later)):
+            return next_states
+    return []
 
 
 def _find_overflow(chain: AuditChain, step: StepInput, state: AuditState) -> StepRejected | None:

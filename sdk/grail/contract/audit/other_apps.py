@@ -12,17 +12,14 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, cast
 
-from grail.contract.audit.simulation import APP as APP  # noqa: PLC0414 -- exports it
-from grail.contract.audit.simulation import (
-    OTHER_TOKENS,
-    OWN_TOKEN,
-    AuditChain,
-    StepInput,
-    StepResult,
-    NamedId,
+from grail.contract.audit.named_values import APP, OTHER_TOKENS, OWN_TOKEN, NamedId
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import (
+    AuditState,
     OtherDeployment,
     OtherState,
-    AuditState,
+    StepInput,
+    StepResult,
 )
 from grail.contract.audit.unknown_apps import WorstCaseApps
 from grail.contract.held import Pooled, collect_app_code, fields_of, get_app_fields
@@ -108,19 +105,17 @@ class ChainOfApps(AuditChain):
         orders = [free, free[::-1]] if len(free) > 1 else [free]
         chains: list[AuditChain] = []
         for remaining in map(iter, orders):
-            tokens = [
-                (
-                    None
-                    if name in get_app_fields(app)
-                    else shared_tokens.get(name) or next(remaining, None)
-                )
-                or NamedId(next(numbers), f"{field}.{name}")
-                for name in names
-            ]
+            tokens = []
+            for name in names:
+                token = None
+                if name not in get_app_fields(app):  # the token of a further app is never shared
+                    token = shared_tokens.get(name) or next(remaining, None)
+                tokens.append(token or NamedId(next(numbers), f"{field}.{name}"))
             if Layout(app).any_token:  # users bring it the tokens that this app can have
                 more = [*remaining, *(NamedId(next(numbers), f"{field}.{n}") for n in OTHER_TOKENS)]
                 tokens += more[: len(OTHER_TOKENS)]
-            chains.append(chain := ChainOfApps(app, None, tokens, own_tokens[field], numbers))
+            chain = ChainOfApps(app, None, tokens, own_tokens[field], numbers)
+            chains.append(chain)
             chain.named[self.owner] = self.owner
         return chains
 
@@ -170,9 +165,8 @@ class ChainOfApps(AuditChain):
         if result.sent and self.owner is APP:
             after = self._deliver_payments(after, result.sent)
         assert isinstance(chain, ChainOfApps)
-        gets = zip(
-            chain._all_tokens, result.other_flows or result.gets[step.sender or 0], strict=True
-        )  # noqa: SLF001
+        flows = result.other_flows or result.gets[step.sender or 0]
+        gets = zip(chain._all_tokens, flows, strict=True)  # noqa: SLF001
         return StepResult(
             after, {}, sent=result.sent, other=result, other_flows=self.order_amounts(dict(gets))
         )
@@ -186,9 +180,8 @@ class ChainOfApps(AuditChain):
         for field, _, inner in (call for call in tx.called if call.field):
             chain, other = state.other(field)
             assert isinstance(chain, ChainOfApps)
-            called = chain._settle_call(
-                StepInput(self.owner, inner.inputs[1]), self.owner, other, inner
-            )  # noqa: SLF001
+            inner_step = StepInput(self.owner, inner.inputs[1])
+            called = chain._settle_call(inner_step, self.owner, other, inner)  # noqa: SLF001
             result.state.others = {**result.state.others, field: OtherState(chain, called.state)}
             result.sent = [*result.sent, *called.sent]
             for to, token, units in called.sent:

@@ -6,7 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import NamedTuple
 
-from grail.contract.audit.simulation import AuditChain, StepInput, SearchNode, AuditState
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import AuditState, SearchNode, StepInput
 from grail.contract.held import is_invariant, several_of
 from grail.contract.values import Number, Token, Wide
 
@@ -93,7 +94,7 @@ def _propose_backing(
         if (
             app_map.record
             or len(app_map.keys) > 1
-            or [*app_map.of.values] not in ([Number], [Wide])
+            or list(app_map.of.values) not in ([Number], [Wide])
         ):
             continue
         sums = [

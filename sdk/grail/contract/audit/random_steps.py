@@ -18,29 +18,30 @@ from typing import Any, cast
 
 from grail.contract import source
 from grail.contract.audit.messages import MessageArgument
-from grail.contract.audit.other_apps import APP
-from grail.contract.audit.simulation import (
+from grail.contract.audit.named_values import (
+    APP,
     HASH_CHAINS,
     KEYS,
     OTHER_TOKENS,
     OWNERS,
     UNTRUSTED_KEY,
-    AuditChain,
-    Coin,
-    CoinRef,
-    StepInput,
-    InitialEntries,
-    EscrowArgument,
     NamedId,
+    NamedText,
     NamedValue,
     NumberedNote,
+    decode_named_bytes,
+)
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import (
+    AuditState,
+    CoinRef,
+    EscrowArgument,
+    InitialEntries,
     OtherCoinRef,
     OtherDeployment,
-    NamedText,
     PriceArgument,
-    AuditState,
+    StepInput,
     Value,
-    decode_named_bytes,
 )
 from grail.contract.audit.views import build_map_view
 from grail.contract.bytes32.traced import Bytes32
@@ -66,6 +67,7 @@ from grail.contract.maps import hashes
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import Hash, Note
 from grail.contract.maps.journal import Numbers
+from grail.contract.plain.coins import Coin
 from grail.contract.price import Price
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.secret import Secret
@@ -112,7 +114,7 @@ OTHER_APP_RATE = 0.25
 
 
 class StepGenerator:
-    """Chooses the steps of an audit, each as a `StepInput`. The same seed chooses the same steps."""
+    """Chooses the steps of an audit. The same seed chooses the same steps."""
 
     def __init__(self, chain: AuditChain, random: Random) -> None:
         self.chain = chain
@@ -146,7 +148,7 @@ class StepGenerator:
         self.constants = sorted(set(_find_constants(chain.app)))
         self.deadline_names, self.duration_names = _find_time_names(chain.app)
         self.indexes = _find_index_names(chain)
-        app_texts = [*map(NamedText, sorted(set(_find_strings(chain.app))))]
+        app_texts = list(map(NamedText, sorted(set(_find_strings(chain.app)))))
         self.texts = (*TEXTS, *app_texts, *app_texts)
         self._times = self.deadline_names | self.duration_names
         self._choices: Mapping[object, Sequence[Value]] = {
@@ -219,7 +221,8 @@ class StepGenerator:
 
     def _get_generator(self, chain: AuditChain) -> StepGenerator:
         generator: StepGenerator = chain.generator or StepGenerator(chain, self.random)
-        chain.generator, generator.random = generator, self.random
+        chain.generator = generator
+        generator.random = self.random
         return generator
 
     def get_field_generator(self, path: str, state: AuditState) -> StepGenerator:
@@ -234,7 +237,7 @@ class StepGenerator:
 
     def _choose_other_app_action(self, state: AuditState) -> str:
         """Return an action of another app, such as `pair.sell`, or an empty text."""
-        field = self.random.choice([*state.others])
+        field = self.random.choice(list(state.others))
         chain, other = state.others[field]
         generator = self._get_generator(chain)
         if other.others and self.random.random() < 0.5:
@@ -434,9 +437,8 @@ class StepGenerator:
             and (field := find_app_field_for_coin(self.chain.app, kinds[0]))
         ):
             chain, other = state.others[field]
-            [ref] = self._get_generator(chain)._choose_coins(
-                [chain.layout.number(kinds[0])], other, []
-            )  # noqa: SLF001
+            generator = self._get_generator(chain)
+            [ref] = generator._choose_coins([chain.layout.number(kinds[0])], other, [])  # noqa: SLF001
             return OtherCoinRef(field, ref)
         if isinstance(type_, type) and issubclass(type_, AppId):
             return self.random.choice(self.chain.tokens[-len(OTHER_TOKENS) :])
@@ -505,7 +507,7 @@ class StepGenerator:
             return random.choice(earlier)
         # A serial number or a nonce must be exact, so numbers are often those that the app stores.
         stored = [n for coin in (*taken, *([state.pool] if state else ())) for n in coin.fields]
-        serials = [*map(self.chain.get_serial, taken)]
+        serials = list(map(self.chain.get_serial, taken))
         exact = [0, *serials * 4, *(n for n in (*stored, *in_maps.get(Number, ())) if n < 100)]
         values = tuple(
             random.choice(exact)
@@ -519,7 +521,7 @@ class StepGenerator:
 
     def _choose_bytes32(self, state: AuditState | None, taken: Sequence[Coin]) -> NamedId:
         """Return 32 bytes: often a value that the app has stored, or a preimage of one."""
-        stored_values = [*self._index_map_numbers(state).get(Bytes32, ())]
+        stored_values = list(self._index_map_numbers(state).get(Bytes32, ()))
         for coin in () if state is None else (state.pool, *taken):
             types = self.chain.types[coin.kind].values()
             stored_values += [
@@ -614,7 +616,7 @@ class StepGenerator:
                 *near,
                 *near,
             ]
-        n = abs(random.choice([*filter(None, candidates)]))
+        n = abs(random.choice(list(filter(None, candidates))))
         n = random.choice((n, n, n + 1, n - 1, n // 2, n * 3 // 4, n * 2))
         return min(max(n, 0), MAX_AMOUNT)
 

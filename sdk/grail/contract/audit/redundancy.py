@@ -13,11 +13,14 @@ from contextlib import suppress
 from random import Random
 
 from grail.contract import source
+from grail.contract.audit.mutants import REPLAYED, MutantSearch
 from grail.contract.audit.other_apps import create_mutant_chain
 from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.rules import Rule
-from grail.contract.audit.search import DEPLOYMENT_SAMPLES, REPLAYED, Violation, Search
-from grail.contract.audit.simulation import AuditChain, StepInput, StepRejected, AuditState
+from grail.contract.audit.search import DEPLOYMENT_SAMPLES, Search
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import AuditState, StepInput, StepRejected
+from grail.contract.audit.violations import Violation
 from grail.contract.held import Pooled, collect_app_code
 from grail.contract.reflection.traced_code import CodeReplacements
 
@@ -113,10 +116,12 @@ def _has_effect(search: Search, rule: Rule, codes: CodeReplacements) -> bool:
     chain = search.chain
     if _has_different_effects(chain, create_mutant_chain(chain, codes), _collect_samples(search)):
         return True
-    violation = search.search_without_rule(
+    violation = MutantSearch(search).search_without_rule(
         rule
     )  # only an invariant notices a rule of a view method
-    return isinstance(violation, Violation) and not search.find_violation(chain, violation.steps)
+    return isinstance(violation, Violation) and not search.checker.find_violation(
+        chain, violation.steps
+    )
 
 
 def _collect_samples(search: Search, limit: int | None = None) -> list[Sample]:

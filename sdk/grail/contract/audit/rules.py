@@ -233,7 +233,7 @@ def _mutate_call(call: ast.Call) -> Iterator[RuleMutation]:
 
 def _keep_walrus_assignments(old: ast.AST, new: ast.AST) -> ast.AST:
     """Return `new`, after those assignments by `:=` in `old` that it lacks."""
-    new_nodes = [*ast.walk(new)]
+    new_nodes = list(ast.walk(new))
     inside = ast.walk(old.test if isinstance(old, ast.If | ast.IfExp) else old)
     lost: list[ast.expr] = [
         n for n in inside if isinstance(n, ast.NamedExpr) and n not in new_nodes
@@ -314,11 +314,11 @@ def _compile_with_closure(original: CodeType, tree: ast.FunctionDef) -> CodeType
     free = [ast.Expr(ast.Name(name, ast.Load())) for name in original.co_freevars]
     changed = copy(tree)
     changed.body = [*tree.body, ast.Return(), *free]
-    parameters = ast.arguments([], [*map(ast.arg, original.co_freevars)], None, [], [], None, [])
+    parameters = ast.arguments([], list(map(ast.arg, original.co_freevars)), None, [], [], None, [])
     owner = original.co_qualname.split(".")[-2:-1]  # its name is part of each `self.__private`
     name = "___" + "".join(filter(str.isidentifier, owner))  # must not hide the class itself
     inside = ast.ClassDef(name, [], [], [changed], [])
     module = ast.Module([ast.FunctionDef("_", parameters, [inside], [])], [])
     code = compile(ast.fix_missing_locations(module), original.co_filename, "exec")
     # after the module, the function and the class around it
-    return [*source.iter_code_objects(code)][3]
+    return list(source.iter_code_objects(code))[3]

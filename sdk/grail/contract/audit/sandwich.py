@@ -12,12 +12,13 @@ from dataclasses import replace
 from functools import partial
 from itertools import accumulate
 
-from grail.contract.audit.other_apps import APP, ChainOfApps
-from grail.contract.audit.simulation import (
-    StepInput,
-    SearchNode,
-    OtherDeployment,
+from grail.contract.audit.named_values import APP
+from grail.contract.audit.other_apps import ChainOfApps
+from grail.contract.audit.steps import (
     AuditState,
+    OtherDeployment,
+    SearchNode,
+    StepInput,
     list_escrows,
 )
 from grail.contract.audit.theft_code import TheftPlan
@@ -52,21 +53,12 @@ class SandwichThief(PriceThief):
             own = node.state.pool.holds
             best = 0.0
             for _, held in self._walk_pools(node.state):
-                if (
-                    len(
-                        deep := [
-                            index
-                            for index, n in enumerate(held)
-                            if MIN_HOLDINGS <= n <= MAX_HOLDINGS
-                        ]
-                    )
-                    > 1
-                ):
-                    best = max(
-                        best,
-                        *(own[index] / held[index] for index in deep if own[index] <= MAX_HOLDINGS),
-                        0,
-                    )
+                deep = [index for index, n in enumerate(held) if MIN_HOLDINGS <= n <= MAX_HOLDINGS]
+                if len(deep) > 1:
+                    ratios = [
+                        own[index] / held[index] for index in deep if own[index] <= MAX_HOLDINGS
+                    ]
+                    best = max([best, *ratios])
             return -min(best, 1), node.depth
 
         seen: list[StepInput] = []

@@ -10,19 +10,16 @@ from typing import cast
 
 from grail.contract.abi.scalars import BOOL
 from grail.contract.audit.messages import MessageArgument
+from grail.contract.audit.named_values import KEYS, OWNERS, NamedBytes, NamedId
 from grail.contract.audit.random_steps import TEXTS, StepGenerator
-from grail.contract.audit.simulation import (
-    KEYS,
-    OWNERS,
-    AuditChain,
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import (
     CoinRef,
-    StepInput,
     InitialEntries,
-    NamedId,
-    NamedBytes,
     OtherCoinRef,
     OtherDeployment,
     PriceArgument,
+    StepInput,
     Value,
 )
 from grail.contract.audit.thief import FLAGS, ZOE, ExecutedStep, PriceTheft
@@ -125,7 +122,7 @@ class TheftScript:
         self.generator = generator
         self.chain = generator.chain
         self.plan = plan
-        self.names = [*map(_format_ticker, self.chain.units)]
+        self.names = list(map(_format_ticker, self.chain.units))
         self._others = dict(_walk_deployments(plan.theft.setup[0].step))
         """The deployments of the apps in fields, by the names of their variables."""
         self._shares = {int(each): f"{name}.token" for name, each in self._others.items()}
@@ -234,7 +231,8 @@ class TheftScript:
             yield f"    t.use(pool.swap({abs(swap):_}, a_to_b={swap > 0}))"
 
     def _format_use(self, step: StepInput) -> str:
-        return f"{step.sender}.use({self._format_call(step)}{', slippage=10_000' * bool(self._others)})"
+        slippage = ", slippage=10_000" if self._others else ""
+        return f"{step.sender}.use({self._format_call(step)}{slippage})"
 
     def _format_call(self, step: StepInput) -> str:
         arguments = ", ".join(

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from grail.contract.audit.random_steps import StepGenerator
-from grail.contract.audit.simulation import CoinRef, StepInput, AuditState, iter_coin_refs
+from grail.contract.audit.steps import AuditState, CoinRef, StepInput, iter_coin_refs
 
 
 def vary_steps(

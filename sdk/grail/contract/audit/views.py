@@ -14,16 +14,9 @@ from functools import cached_property
 from types import FunctionType
 from typing import Any, Self, cast
 
-from grail.contract.audit.simulation import (
-    AuditChain,
-    Coin,
-    CoinRef,
-    EscrowArgument,
-    NamedId,
-    NamedBytes,
-    NamedText,
-    AuditState,
-)
+from grail.contract.audit.named_values import NamedBytes, NamedId, NamedText
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import AuditState, CoinRef, EscrowArgument
 from grail.contract.bytes32.long_texts import choose_text_class
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed
@@ -33,7 +26,7 @@ from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
 from grail.contract.other_apps.reads import has_member
 from grail.contract.plain import numbers
-from grail.contract.plain.coins import PlainHeld
+from grail.contract.plain.coins import Coin, PlainHeld
 from grail.contract.plain.field_types import get_compiler_class
 from grail.contract.plain.ids import PlainBytes, PlainId
 from grail.contract.plain.lists import PlainCells
@@ -144,7 +137,7 @@ def _make_descriptor(chain: AuditChain, kind: int, name: str) -> Any:
             return property(lambda view: named(n := view._coin.fields[index], n))
         return property(lambda view: decode(type_, view._coin.fields[index]))
     if app_map := maps_of(coin_class).get(name):
-        index = [*maps_of(coin_class)].index(name)
+        index = list(maps_of(coin_class)).index(name)
         return property(lambda view: build_map_view(app_map, view._maps[index], decode))
     member = inspect.getattr_static(coin_class, name, None)
     if isinstance(member, FunctionType | staticmethod):
@@ -159,7 +152,7 @@ def _make_descriptor(chain: AuditChain, kind: int, name: str) -> Any:
         index = chain.names[kind].index(items[0]) if items else 0
         places = slice(index, index + len(items))
         if not items or types[items[0]] in (Number, Wide):
-            return property(lambda view: [*view._coin.fields[places]])
+            return property(lambda view: list(view._coin.fields[places]))
         type_ = types[items[0]]
         return property(lambda view: [decode(type_, n) for n in view._coin.fields[places]])
     getattr(coin_class, name)
@@ -392,5 +385,6 @@ def build_map_view(
     if app_map.shape.is_set:
         return PlainSet(key(raw_key) for raw_key, (is_in,) in content.items() if is_in)
     view = PlainMap({key(raw_key): value(numbers) for raw_key, numbers in content.items()})
-    view.zero, view.without_zero = value(app_map.shape.zeros), app_map.without_zero
+    view.zero = value(app_map.shape.zeros)
+    view.without_zero = app_map.without_zero
     return view

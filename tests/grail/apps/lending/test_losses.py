@@ -16,15 +16,9 @@ import grail
 from grail import U64, Call, MedianPrice
 from grail.apps.lending.bank import DAY, Bank
 from grail.apps.lending.rules import Lending
-from grail.contract.audit.simulation import (
-    OWNERS,
-    AuditChain,
-    CoinRef,
-    StepInput,
-    StepResult,
-    PriceArgument,
-    StepRejected,
-)
+from grail.contract.audit.named_values import OWNERS
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import CoinRef, PriceArgument, StepInput, StepRejected, StepResult
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
 from grail_enclave.rules.final_rules import HEIGHT_WINDOW

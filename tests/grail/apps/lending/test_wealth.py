@@ -8,16 +8,9 @@ from typing import Any
 import pytest
 
 from grail.apps.lending.bank import ONE, Bank
-from grail.contract.audit.simulation import (
-    OWNERS,
-    AuditChain,
-    CoinRef,
-    StepInput,
-    NamedId,
-    PriceArgument,
-    StepRejected,
-    AuditState,
-)
+from grail.contract.audit.named_values import OWNERS, NamedId
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import AuditState, CoinRef, PriceArgument, StepInput, StepRejected
 
 PEOPLE = OWNERS[:3]
 UNIT = 10**8

@@ -126,7 +126,7 @@ class LastOnesStay(Pool):
 )
 def test_a_pool_with_a_fault_breaks_its_promise(faulty: type[Pool], promise: str) -> None:
     search = Search(faulty, seed=1)
-    search.invariants = [each for each in search.invariants if each.name == promise]
+    search.checker.invariants = [each for each in search.checker.invariants if each.name == promise]
     assert any(search.play())
 
 

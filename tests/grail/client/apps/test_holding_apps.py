@@ -14,9 +14,10 @@ from holding_apps import Collection, Fund, Market, Router, Treasury
 import grail
 from grail import U64, Escrow, Guarded, Owner, PooledApp, Token, action
 from grail.contract import branches
+from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.other_apps import create_chain
 from grail.contract.audit.random_steps import StepGenerator
-from grail.contract.audit.simulation import OWNERS, StepInput, StepRejected
+from grail.contract.audit.steps import StepInput, StepRejected
 from grail.contract.other_apps.rules import ONE_ACTION_HINT
 from grail.contract.own_tokens import identity
 from grail.contract.pooled_compiler import describe

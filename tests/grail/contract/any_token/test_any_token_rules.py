@@ -13,7 +13,9 @@ from grail.contract import pooled_compiler
 from grail.contract.any_token import rejections
 from grail.contract.any_token.traced import AnyToken
 from grail.contract.audit.circuits import Circuits
-from grail.contract.audit.simulation import OWNERS, AuditChain, CoinRef, StepInput, StepRejected
+from grail.contract.audit.named_values import OWNERS
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import CoinRef, StepInput, StepRejected
 from grail.contract.declarations.chosen_tokens import Units
 from grail.contract.values import Number
 from grail.errors import InvalidInput, Unsatisfied

@@ -28,8 +28,9 @@ from grail.apps.lending.bank import Bank
 from grail.apps.lending.rules import Lending
 from grail.apps.pool.rules import Pool
 from grail.contract.audit import report, search
+from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.search import Search
-from grail.contract.audit.simulation import OWNERS, CoinRef, StepInput, StepRejected
+from grail.contract.audit.steps import CoinRef, StepInput, StepRejected
 from grail.contract.held import actions_of, questions_of
 from grail.contract.values import ceil_div
 from grail.errors import InvalidInput
@@ -347,11 +348,11 @@ def test_a_story_leaves_out_coins_that_it_does_not_need() -> None:
     looking = Search(steal_from_a_coin(), seed=1)
     rents = [StepInput(who, "rent", {"amount": 5}) for who in OWNERS[1:3]]
     theft = StepInput(OWNERS[3], "clear", {"locker": CoinRef(1, 2)})
-    found = looking.find_violation(
+    found = looking.checker.find_violation(
         looking.chain, [looking.generator.choose_deployment(), *rents, theft]
     )
     assert found
-    _, rent, theft = looking.shrink_violation(looking.chain, list(found.steps), found).steps
+    _, rent, theft = looking.checker.shrink_violation(looking.chain, list(found.steps), found).steps
     assert rent.sender == OWNERS[2]
     assert theft.args == {"locker": CoinRef(1, 1)}
 

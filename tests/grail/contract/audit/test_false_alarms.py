@@ -10,8 +10,10 @@ import pytest
 
 from grail import I64, SATS, U64, Guarded, Owner, PooledApp, Token, action, invariant, where
 from grail.contract.audit import report, search
+from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.search import Search
-from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import StepInput
 from grail.contract.audit.views import View
 from grail.contract.plain import numbers
 

@@ -8,9 +8,12 @@ import pytest
 
 import grail
 from grail import SATS, U64, Guarded, Owner, PooledApp, action
+from grail.contract.audit.mutants import MutantSearch
+from grail.contract.audit.named_values import OWNERS, NamedText
 from grail.contract.audit.rules import find_rules
-from grail.contract.audit.search import Violation, SearchNode, Search
-from grail.contract.audit.simulation import OWNERS, CoinRef, StepInput, NamedText
+from grail.contract.audit.search import Search
+from grail.contract.audit.steps import CoinRef, SearchNode, StepInput
+from grail.contract.audit.violations import Violation
 from grail.contract.call import DEPLOY
 
 
@@ -55,10 +58,10 @@ def gauge():
 )
 def test_a_promise_that_runs_the_apps_code_notices_a_removed_rule(gauge, text, promise):
     [rule] = [each for each in find_rules(Gauge) if each.text.startswith(text)]
-    breach = gauge.search_without_rule(rule)
+    breach = MutantSearch(gauge).search_without_rule(rule)
     assert isinstance(breach, Violation)
     assert breach.invariant.name == promise
-    assert gauge.find_violation(gauge.chain, breach.steps) is None
+    assert gauge.checker.find_violation(gauge.chain, breach.steps) is None
 
 
 class Office(PooledApp):
@@ -89,9 +92,11 @@ class Office(PooledApp):
 
 
 def test_the_story_of_a_rare_action_is_varied_until_it_takes_another_branch(monkeypatch):
-    monkeypatch.setattr("grail.contract.audit.search.FOLLOW_UP_GAMES", 0)
+    monkeypatch.setattr("grail.contract.audit.mutants.FOLLOW_UP_GAMES", 0)
     search, alice = Search(Office, 1), OWNERS[0]
-    search.invariants = [each for each in search.invariants if each.name == "pays_the_payee"]
+    search.checker.invariants = [
+        each for each in search.checker.invariants if each.name == "pays_the_payee"
+    ]
     deed = StepInput(alice, DEPLOY)
     moment = SearchNode(search.chain.execute(deed, None).state, deed, None)
     deed = StepInput(alice, "order", {"kind": NamedText("gold"), "sats": 5_000, "to": alice})
@@ -100,7 +105,7 @@ def test_the_story_of_a_rare_action_is_varied_until_it_takes_another_branch(monk
     order = CoinRef(1, search.chain.get_serial(moment.state.coins[0]))
     search.accepted["carry_out"].append((moment, StepInput(alice, "carry_out", {"order": order})))
     [rule] = [each for each in find_rules(Office) if each.text == "to=order.to"]
-    breach = search.search_without_rule(rule)
+    breach = MutantSearch(search).search_without_rule(rule)
     assert isinstance(breach, Violation)
     assert {deed.action for deed in breach.steps} == {DEPLOY, "order", "fund", "carry_out"}
 
@@ -129,6 +134,7 @@ def test_a_question_of_one_action_is_tried_after_all_actions():
     search = Search(Ballot, 1)
     games = search.play()
     assert [next(games) for _ in range(3)] == [None] * 3
-    search._continue_games = lambda *_: None  # further games would find it by luck
+    mutants = MutantSearch(search)
+    mutants._continue_games = lambda *_: None  # further games would find it by luck
     [rule] = [each for each in find_rules(Ballot) if "% 2" in each.text]
-    assert search.search_without_rule(rule).invariant.name == "even_votes_win"
+    assert mutants.search_without_rule(rule).invariant.name == "even_votes_win"

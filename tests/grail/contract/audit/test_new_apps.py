@@ -6,7 +6,9 @@ import pytest
 from two_meanings import app_of
 
 from grail.contract.audit import report, search
-from grail.contract.audit.simulation import OWNERS, AuditChain, CoinRef, StepInput, StepRejected
+from grail.contract.audit.named_values import OWNERS
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import CoinRef, StepInput, StepRejected
 
 TIMELOCK = """
     ready: Map[Hash, U64] = Map(capacity=7)

@@ -8,10 +8,14 @@ from random import Random
 
 import grail
 from grail import NOBODY, SATS, U64, Owner, PooledApp, action
+from grail.contract.audit.mutants import MutantSearch
+from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.rules import find_rules
-from grail.contract.audit.search import Violation, Search
-from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput
+from grail.contract.audit.search import Search
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import StepInput
+from grail.contract.audit.violations import Violation
 from grail.contract.call import DEPLOY
 
 KINDS = ("rent", "wage")
@@ -46,7 +50,9 @@ TAX = {"kind": "tax", "page": 0}
 def played(app, fields, *deeds):
     """The breach to which a deployment with these fields and these deeds lead, or None."""
     search = Search(app, 1)
-    return search.find_violation(search.chain, [StepInput(OWNERS[0], DEPLOY, fields), *deeds])
+    return search.checker.find_violation(
+        search.chain, [StepInput(OWNERS[0], DEPLOY, fields), *deeds]
+    )
 
 
 def test_users_try_the_apps_own_texts_and_each_index():
@@ -121,6 +127,6 @@ def test_a_rule_against_an_outdated_height_is_needed():
     search = Search(Raffle, 1)
     assert not any(search.play())
     [rule] = [each for each in find_rules(Raffle) if "it is drawn" in each.text]
-    breach = search.search_without_rule(rule)
+    breach = MutantSearch(search).search_without_rule(rule)
     assert isinstance(breach, Violation)
     assert breach.steps[-1].late

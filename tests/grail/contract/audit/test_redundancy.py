@@ -7,14 +7,14 @@ import json
 import pytest
 
 from grail import U64, PooledApp, action, invariant
-from grail.contract.audit import report, search
+from grail.contract.audit import mutants, report, search
 
 
 @pytest.fixture(autouse=True)
 def short_search(monkeypatch):
     monkeypatch.setattr(report, "SEEDS", 1)
     monkeypatch.setattr(search, "GAMES", 8)
-    monkeypatch.setattr(search, "FOLLOW_UP_GAMES", 3)
+    monkeypatch.setattr(mutants, "FOLLOW_UP_GAMES", 3)
 
 
 class Fees(PooledApp):

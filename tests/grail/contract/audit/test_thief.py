@@ -14,8 +14,10 @@ from grail.apps.batch.rules import Exchange
 from grail.apps.lending.bank import Bank
 from grail.apps.lending.rules import Lending
 from grail.apps.pool.rules import Pool
-from grail.contract.audit import report, search, thief
-from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput
+from grail.contract.audit import mutants, report, search, thief
+from grail.contract.audit.named_values import OWNERS
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import StepInput
 
 
 @pytest.fixture(autouse=True)
@@ -24,8 +26,8 @@ def short_search(request, monkeypatch):
         monkeypatch.setattr(report, "SEEDS", 1)
         monkeypatch.setattr(search, "GAMES", 8)
         monkeypatch.setattr(search, "DEPLOYMENT_SAMPLES", 1)
-        monkeypatch.setattr(search, "REPLAYED", 5)
-        monkeypatch.setattr(search, "FOLLOW_UP_GAMES", 0)
+        monkeypatch.setattr(mutants, "REPLAYED", 5)
+        monkeypatch.setattr(mutants, "FOLLOW_UP_GAMES", 0)
 
 
 def nightly(*values):

@@ -5,7 +5,9 @@ from enum import Enum, IntEnum
 import pytest
 
 from grail import U64, Map, PooledApp, action
-from grail.contract.audit.simulation import OWNERS, AuditChain, StepInput
+from grail.contract.audit.named_values import OWNERS
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import StepInput
 from grail.contract.audit.views import get_state_view
 
 

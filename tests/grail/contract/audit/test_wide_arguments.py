@@ -8,7 +8,7 @@ from random import Random
 
 from grail.contract.audit.other_apps import create_chain
 from grail.contract.audit.random_steps import StepGenerator
-from grail.contract.audit.simulation import StepRejected
+from grail.contract.audit.steps import StepRejected
 from grail import I64, U64, PooledApp, action
 
 

@@ -14,7 +14,8 @@ import grail
 from grail import U64, Bytes32, Guarded, Length, Map, PooledApp, Set, action, where
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.random_steps import StepGenerator
-from grail.contract.audit.simulation import AuditChain, StepRejected
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import StepRejected
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
 from grail.web.hints import rewrite_hint_for_api

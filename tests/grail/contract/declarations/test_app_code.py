@@ -11,9 +11,10 @@ import pytest
 
 import grail
 from grail import SATS, U64, PooledApp, Token, action
+from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.other_apps import create_chain, create_mutant_chain
 from grail.contract.audit.rules import find_rules
-from grail.contract.audit.simulation import OWNERS, StepInput, StepRejected
+from grail.contract.audit.steps import StepInput, StepRejected
 from grail.contract.held import collect_app_code
 from grail.contract.language.edition import Edition
 from grail.contract.measure.traces import PathTracer

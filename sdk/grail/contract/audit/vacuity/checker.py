@@ -11,14 +11,8 @@ from typing import Any
 
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.invariant import Step, call_invariant, list_invariants
-from grail.contract.audit.simulation import (
-    AuditChain,
-    StepInput,
-    StepResult,
-    SearchNode,
-    StepRejected,
-    AuditState,
-)
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import AuditState, SearchNode, StepInput, StepRejected, StepResult
 from grail.contract.audit.vacuity import deploys, results
 from grail.contract.audit.vacuity.definitions import locate_function
 from grail.contract.audit.vacuity.names import ActionName, UsedNames, find_reachable_values

@@ -8,7 +8,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from grail.contract.audit.invariant import Invariant, Step
-from grail.contract.audit.simulation import AuditChain, StepInput, StepResult, AuditState
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import AuditState, StepInput, StepResult
 
 
 def is_broken_by_start(

@@ -1,0 +1,118 @@
+"""Converts the arguments of an audit's step to those of `PlainApp.run`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from grail.contract.audit.messages import SIGNER, MessageArgument
+from grail.contract.audit.named_values import NamedBytes
+from grail.contract.audit.steps import (
+    AuditState,
+    EscrowArgument,
+    OtherCoinRef,
+    PriceArgument,
+    StepRejected,
+)
+from grail.contract.bytes32.traced import Bytes32, constant_number
+from grail.contract.declarations.list_parameters import Items, ListType
+from grail.contract.escrow import escrows_of
+from grail.contract.forms.enums import Choice
+from grail.contract.forms.packed import Packed
+from grail.contract.held import coins_of, find_app_field_for_coin
+from grail.contract.maps.hashes import Note
+from grail.contract.plain.coins import ESCROW, Coin
+from grail.contract.price import Price
+from grail.contract.secret import Secret
+from grail.contract.signed.parameter import MessageType
+from grail.contract.values import Condition, Number
+
+if TYPE_CHECKING:
+    from grail.contract.audit.simulation import AuditChain
+
+Reader = Callable[[Any, Any, int], Any]
+"""Makes an argument of `PlainApp.run` from a step's value, the state and the app's height."""
+
+
+def make_reader(chain: AuditChain, hint: Any) -> Reader:
+    """Return the reader for a parameter of this type."""
+    if isinstance(hint, MessageType):
+        return _make_message_reader(chain, hint)
+    if isinstance(hint, ListType):
+        return _make_list_reader(chain, hint)
+    if escrow_types := escrows_of(hint):
+        if hint is escrow_types[0]:
+            return lambda escrow, *_: _encode_escrow(escrow)
+        return lambda items, *_: list(map(_encode_escrow, items))
+    if kinds := coins_of(hint):
+        if find_app_field_for_coin(chain.app, kinds[0]):
+            return lambda coin, state, _: _get_other_coin(state, coin)
+        if hint in kinds:
+            return lambda ref, state, _: chain.get_coin(state, ref)
+        return lambda items, state, _: [chain.get_coin(state, ref) for ref in items]
+    if issubclass(hint, Price):
+        return _encode_price
+    if issubclass(hint, Secret | Note):
+        return lambda parts, *_: parts
+    if issubclass(hint, Choice | Packed):
+        return lambda value, *_: chain.encode_value(hint, value)
+    if hint is Bytes32:
+        return lambda value, *_: constant_number(
+            bytes(value) if isinstance(value, NamedBytes) else value
+        )
+    if hint is bool:
+        return _make_number_reader(range(2))
+    if hint is int or issubclass(hint, Number):
+        return _make_number_reader(getattr(hint, "RANGE", Number.RANGE))
+    return lambda value, *_: int(value)
+
+
+def _make_list_reader(chain: AuditChain, list_type: ListType) -> Reader:
+    parts = [make_reader(chain, bool if type_ is Condition else type_) for type_ in list_type.parts]
+
+    def read(items: Sequence[Any], state: AuditState, height: int) -> Items:
+        if len(items) not in list_type.lengths:  # an invariant may ask about any list
+            raise StepRejected(f"a list must have {list_type.length_text}")
+        rows = (zip(parts, list_type.split_item(item), strict=True) for item in items)
+        return Items(tuple(tuple(part(n, state, height) for part, n in row) for row in rows))
+
+    return read
+
+
+def _make_message_reader(chain: AuditChain, message_type: MessageType) -> Reader:
+    parts = [
+        make_reader(chain, bool if type_ is Condition else type_) for type_ in message_type.parts
+    ]
+
+    def read(message: MessageArgument, state: AuditState, height: int) -> dict[str, int]:
+        fields = zip(message_type.shape.names, parts, message.values, strict=True)
+        return {name: part(n, state, height) for name, part, n in fields} | {SIGNER: message.key}
+
+    return read
+
+
+def _get_other_coin(state: AuditState, coin: OtherCoinRef) -> Coin:
+    chain, other = state.others[coin.field]
+    return chain.get_coin(other, coin.ref)
+
+
+def _encode_escrow(escrow: EscrowArgument) -> Coin:
+    return Coin(ESCROW, escrow.numbers, escrow.holds)
+
+
+def _encode_price(quote: PriceArgument, _: object, height: int) -> dict[str, int]:
+    value = quote.value
+    signed_height = max(0, height - quote.age)
+    return {"value": value, "one": value, "other": value, "at": signed_height, "key": quote.key}
+
+
+def _make_number_reader(allowed: range) -> Reader:
+    minimum = allowed.start
+    end = allowed.stop
+
+    def read(value: int, _state: object, _height: int) -> int:
+        if not minimum <= value < end:  # an invariant may ask about any number
+            raise StepRejected("an argument is out of the range of its type")
+        return int(value) - minimum
+
+    return read

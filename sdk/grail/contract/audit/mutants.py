@@ -1,0 +1,226 @@
+"""Mutation testing: searches for a broken invariant in a copy of the app that lacks one rule.
+
+It begins with the steps that this rule rejected in the search with all rules.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from random import Random
+
+from grail.contract.audit.boundaries import find_rejection, generate_boundary_steps
+from grail.contract.audit.named_values import OWNERS
+from grail.contract.audit.other_apps import create_mutant_chain
+from grail.contract.audit.random_steps import StepGenerator
+from grail.contract.audit.rules import Rule
+from grail.contract.audit.search import TURNS, Search
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import PriceArgument, SearchNode, StepInput, StepRejected
+from grail.contract.audit.variations import vary_steps
+from grail.contract.audit.violations import Violation
+from grail.contract.reflection.traced_code import CodeReplacements
+
+REPLAYED = 150
+"""Maximum number of known steps that are tried again after a rule is removed."""
+
+FOLLOW_UP_GAMES = 60
+"""Number of further games after a rule is removed, if the known steps broke no invariant."""
+
+SELDOM, VARIATIONS = 0.04, 600
+"""If no invariant misses a rule of an action with less than the fraction `SELDOM` of all allowed
+calls, the search tries `VARIATIONS` variations of the call sequences in which it worked."""
+
+WORKS, IDLE, REFUSES = "works", "does nothing", "refuses what it should allow"
+"""How an action behaves after a rule is removed, if the action breaks no invariant."""
+
+
+class MutantSearch:
+    """Reuses the steps and states of a finished `Search` on mutants of its app."""
+
+    def __init__(self, search: Search) -> None:
+        self.search = search
+        self.chain = search.chain
+        self.checker = search.checker
+
+    def search_without_rule(self, rule: Rule) -> Violation | str | None:
+        """Search without this rule. Returns a violation, what no longer works, or None."""
+        summary: Violation | str | None = None
+        for codes in rule.without:
+            outcome = self._search_mutant(rule, codes)
+            if isinstance(outcome, Violation):
+                return outcome
+            summary = summary or outcome
+        return summary
+
+    def _search_mutant(self, rule: Rule, codes: CodeReplacements) -> Violation | str | None:
+        chain = create_mutant_chain(self.chain, codes)
+        if rule.name == "start":
+            return self.search.check_deployments(chain) or self._replay_from_deployment(chain)
+        own = [name for name in self.search.accepted if "." not in name]
+        names = [rule.name] if rule.name in self.search.generator.actions else own
+        lines = range(rule.line, rule.last_line + 1)
+        rejected = [
+            call for line in lines for call in self.search.refused.get((rule.file, line), ())
+        ]
+        allowed = [call for name in names for call in self.search.accepted[name]]
+        for node, step in self._sample_calls(rejected):
+            for tried in generate_boundary_steps(chain, node, step):
+                with suppress(StepRejected):
+                    if violation := self.checker.run_and_check(chain, node, tried):
+                        return violation
+        seen: Counter[str] = Counter()
+        for node, step in self._sample_calls(allowed):
+            outcome = self._repeat_step(chain, node, step)
+            if isinstance(outcome, Violation):
+                return outcome
+            seen[outcome] += 1
+            if earlier := self._try_older_prices(chain, node, step):
+                return earlier
+        if seen and not seen[WORKS]:
+            return f"{rule.name} {max(seen, key=lambda behavior: seen[behavior])}"
+        near = [node for node, _ in (*rejected, *allowed)]
+        later = self._continue_games(chain, names, near) or self._retry_rejected_steps(chain, rule)
+        later = later or self._try_other_senders(chain, allowed)
+        if later or seen[REFUSES]:
+            return later or f"{rule.name} {REFUSES}"
+        return self._try_variations(chain, names)
+
+    def _try_variations(self, chain: AuditChain, names: Sequence[str]) -> Violation | None:
+        """If one of these actions has seldom worked, vary the call sequences where it did.
+
+        A variation in which the action still works, or which another rule refuses, is varied again.
+        """
+        few = SELDOM * self.search.count
+        rare = [
+            self.search.accepted[name]
+            for name in names
+            if name and len(self.search.accepted[name]) < few
+        ]
+        rare_calls = [call for calls in rare for call in calls]
+        if not rare_calls:
+            return None
+        generator = StepGenerator(self.chain, Random(len(rare_calls)))  # noqa: S311 -- reproducible
+        calls_by_line = {-1: rare_calls}  # by the line that refuses the last step; -1 if it works
+        for _ in range(VARIATIONS):
+            node, step = generator.random.choice(
+                generator.random.choice(list(calls_by_line.values()))
+            )
+            steps = vary_steps(generator, [*node.list_steps(), step], node.list_states())
+            if not (last_call := self._replay_until_last(steps)):
+                continue
+            refusal = find_rejection(self.chain, *last_call)
+            calls_by_line.setdefault(refusal.line if refusal else -1, []).append(last_call)
+            with suppress(StepRejected):
+                if violation := self.checker.run_and_check(chain, *last_call):
+                    return violation
+        return None
+
+    def _replay_until_last(self, steps: Sequence[StepInput]) -> tuple[SearchNode, StepInput] | None:
+        """Return the last step and the node before it; None if an earlier one fails."""
+        node: SearchNode | None = None
+        try:
+            for step in steps[:-1]:
+                result = self.chain.execute(step, node.state if node else None)
+                node = SearchNode(result.state, step, node)
+        except StepRejected:
+            return None
+        return (node, steps[-1]) if node else None
+
+    def _retry_rejected_steps(self, chain: AuditChain, rule: Rule) -> Violation | None:
+        """Repeat every step that this rule rejected, also with an outdated height."""
+        for place in ((rule.file, line) for line in range(rule.line, rule.last_line + 1)):
+            for node, step in (
+                *self.search.refused.get(place, ()),
+                *self.search.refused_late.get(place, ()),
+            ):
+                with suppress(StepRejected):
+                    if violation := self.checker.run_and_check(chain, node, step):
+                        return violation
+        return None
+
+    def _try_other_senders(
+        self, chain: AuditChain, allowed: list[tuple[SearchNode, StepInput]]
+    ) -> Violation | None:
+        """Repeat allowed steps with each other sender. A rare action may have had only one."""
+        for node, step in allowed[:REPLAYED]:
+            for sender in OWNERS if step.action else ():
+                with suppress(StepRejected):
+                    if violation := self.checker.run_and_check(
+                        chain, node, replace(step, sender=sender)
+                    ):
+                        return violation
+        return None
+
+    def _replay_from_deployment(self, chain: AuditChain) -> Violation | str | None:
+        """Replay known call sequences on a copy of the app whose `start` lacks one rule."""
+        allowed = [call for calls in self.search.accepted.values() for call in calls]
+        refused: StepInput | None = None
+        for node, step in self._sample_calls(allowed):
+            outcome = self.checker.replay_steps(chain, [*node.list_steps(), step])
+            if isinstance(outcome, Violation):
+                return self.checker.shrink_violation(chain, list(outcome.steps), outcome)
+            refused = refused or outcome
+        return f"{refused.action} {REFUSES}" if refused else None
+
+    def _repeat_step(self, chain: AuditChain, node: SearchNode, step: StepInput) -> Violation | str:
+        """Repeat a step that the complete app allowed, now with the rule removed."""
+        try:
+            result = chain.execute(step, node.state)
+        except StepRejected:
+            return REFUSES
+        if violation := self.checker.check_step(chain, node, step, result):
+            return violation
+        state = node.state
+        after = result.state
+        flows = any(any(numbers) for numbers in result.gets.values())
+        changes = (state.pool, state.coins, state.maps) != (after.pool, after.coins, after.maps)
+        changes = changes or after.others is not state.others  # it has called another app
+        return WORKS if flows or changes or not step.action else IDLE
+
+    def _try_older_prices(
+        self, chain: AuditChain, node: SearchNode, step: StepInput
+    ) -> Violation | None:
+        """Repeat an allowed step with prices one block older. `chain` lacks one rule."""
+        arguments = {
+            name: replace(value, age=value.age + 1) if isinstance(value, PriceArgument) else value
+            for name, value in step.args.items()
+        }
+        with suppress(StepRejected):
+            if arguments != step.args:
+                return self.checker.run_and_check(chain, node, replace(step, args=arguments))
+        return None
+
+    def _sample_calls(
+        self, calls: list[tuple[SearchNode, StepInput]]
+    ) -> list[tuple[SearchNode, StepInput]]:
+        return calls if len(calls) <= REPLAYED else self.search.random.sample(calls, REPLAYED)
+
+    def _continue_games(
+        self, chain: AuditChain, names: Sequence[str], near: Sequence[SearchNode]
+    ) -> Violation | None:
+        """Continue known games without the rule, because some bugs appear only later."""
+        used = [name for name in names if name and self.search.accepted[name]]
+        for _ in range(FOLLOW_UP_GAMES if used else 0):
+            node = self.search.random.choice(near)
+            step = self.search.generator.choose_call(self.search.random.choice(used), node.state)
+            for tried in generate_boundary_steps(chain, node, step):
+                with suppress(StepRejected):
+                    if violation := self.checker.run_and_check(chain, node, tried):
+                        return violation
+            for turn in range(TURNS):
+                name = self.search.random.choice(used)
+                state = node.state
+                step = (
+                    self.search.generator.choose_step(state)
+                    if turn % 2
+                    else self.search.generator.choose_call(name, state)
+                )
+                with suppress(StepRejected):
+                    result = chain.execute(step, state)
+                    if violation := self.checker.check_step(chain, node, step, result):
+                        return violation
+                    node = SearchNode(result.state, step, node)
+        return None

@@ -1,0 +1,129 @@
+"""The users, tokens, keys and strings of an audit: integers that print as their names."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator
+from typing import Self
+
+from grail.contract.language.texts import MAX_LONG_TEXT
+from grail.contract.maps.hashes import Note
+from grail.contract.values import text_number
+
+PEOPLE = ("alice", "bob", "carol", "dave")
+"""The users of the app. alice deploys the app."""
+
+OTHER_TOKENS = ("GOLD", "SALT", "IRON")
+"""The tokens that users bring to an app with coins of any token."""
+
+UNTRUSTED_KEY = 99
+"""The key of an oracle or a signer that the simulated app does not trust."""
+
+
+class NamedId(int):
+    """An integer that stands for an owner, a token or a key, and prints as its name."""
+
+    name: str
+
+    def __new__(cls, number: int, name: str) -> Self:
+        """Create an id that compares like its number."""
+        instance = super().__new__(cls, number)
+        instance.name = name
+        return instance
+
+    def __repr__(self) -> str:
+        return self.name
+
+    __str__ = __repr__
+
+
+class NamedValue(NamedId):
+    """The stored number of a member, a record or an `X | None`. Invariants see `decoded`."""
+
+    decoded: object
+
+
+class AppOwner(NamedId):
+    """An app as an owner."""
+
+
+APP = AppOwner(150, "the app")
+"""The audited app as an owner."""
+
+OWN_TOKEN = NamedId(200, "shares")
+
+
+class NamedText(NamedId):
+    """The number of a text. It equals the text too, so that invariants can compare with a `str`."""
+
+    text: str
+
+    def __new__(cls, text: str) -> Self:
+        """Raises `InvalidInput` for a text that is too long."""
+        instance = super().__new__(cls, text_number(text, MAX_LONG_TEXT), repr(text))
+        instance.text = text
+        return instance
+
+    def __eq__(self, other: object) -> bool:
+        return self.text == other if isinstance(other, str) else int(self) == other
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash(self.text)
+
+
+class NamedBytes(NamedId):
+    """The number of a `Bytes32`. It equals its bytes too, and its name is their Python."""
+
+    def __bytes__(self) -> bytes:
+        return self.to_bytes(32)
+
+    def __eq__(self, other: object) -> bool:
+        return (bytes(self) if isinstance(other, bytes) else int(self)) == other
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash(bytes(self))
+
+
+def _hash_chain(byte: int) -> Iterator[NamedBytes]:
+    raw = bytes([byte]) * 32
+    name = f"bytes([{byte}] * 32)"
+    for _ in range(3):
+        yield NamedBytes(int.from_bytes(raw), name)
+        raw = hashlib.sha256(raw).digest()
+        name = f"grail.sha256({name})"
+
+
+HASH_CHAINS = tuple(tuple(_hash_chain(byte)) for byte in (0, 1, 255))
+"""The values of type `Bytes32` that users choose: a preimage, its hash, and the hash of that."""
+
+_NAMED_BYTES = {int(each): each for chain in HASH_CHAINS for each in chain}
+
+
+def decode_named_bytes(number: int) -> NamedBytes:
+    """Return the `Bytes32` for a stored number."""
+    value = _NAMED_BYTES.get(number)
+    return NamedBytes(number, f'bytes.fromhex("{number:064x}")') if value is None else value
+
+
+OWNERS = tuple(NamedId(101 + i, name) for i, name in enumerate(PEOPLE))
+
+KEYS = tuple(NamedId(401 + i, f"{name}'s key") for i, name in enumerate(PEOPLE))
+"""The key with which each of `OWNERS` signs messages."""
+
+
+def get_owner_name(number: int) -> str:
+    """Return the name of an owner, or "nobody" for a number that is not in `OWNERS`."""
+    return next((owner.name for owner in OWNERS if owner == number), "nobody")
+
+
+class NumberedNote(Note):
+    """A note that simulated users choose. It prints as its number."""
+
+    def __repr__(self) -> str:
+        return f"note {self.secret}"

@@ -1,0 +1,188 @@
+"""Checks an app's invariants after a step, and shrinks a call sequence that breaks one."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from grail.contract.audit.boundaries import get_number_argument, replace_argument
+from grail.contract.audit.invariant import Invariant, Step, list_invariants
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import (
+    AuditState,
+    CoinRef,
+    SearchNode,
+    StepInput,
+    StepRejected,
+    StepResult,
+)
+from grail.contract.call import DEPLOY
+
+
+@dataclass(frozen=True)
+class Violation:
+    """A counterexample: its last step breaks an invariant. `results` has each step's result."""
+
+    invariant: Invariant
+    steps: Sequence[StepInput]
+    results: Sequence[StepResult]
+
+
+class InvariantChecker:
+    """Checks steps on the chain of an app, or on that of a mutant, which lacks a rule."""
+
+    def __init__(self, chain: AuditChain) -> None:
+        self.chain = chain
+        self.invariants = list_invariants(chain.app)
+
+    def find_failure(
+        self, chain: AuditChain, state: AuditState, step: StepInput, result: StepResult
+    ) -> Invariant | None:
+        """Return the invariant that a step on this chain breaks, or None.
+
+        If the app saw an outdated height, the invariants are checked at that height and at the real
+        one. The step breaks an invariant only if both checks fail.
+        """
+        failure = self._check_invariants(chain, step, state, result.state, result)
+        if failure is None or not step.late:
+            return failure
+        was, now = (snapshot.at(snapshot.height - step.late) for snapshot in (state, result.state))
+        return self._check_invariants(chain, step, was, now, result)
+
+    def _check_invariants(
+        self,
+        chain: AuditChain,
+        call: StepInput,
+        was: AuditState,
+        now: AuditState,
+        result: StepResult,
+    ) -> Invariant | None:
+        """Check the invariants with the app's complete code, then with that of `chain`.
+
+        An invariant may measure an action by a view method, which needs the complete view method.
+        Or it may test the view method itself, which needs the view method without the removed rule.
+        """
+        original = self.chain
+        view_invariants: list[Invariant] = []
+        step = Step(
+            original, call, original.get_visible_state(was), original.get_visible_state(now), result
+        )
+        for invariant in self.invariants:
+            view_calls = original.view_calls
+            if failure := invariant.find_failure(step):
+                return failure
+            if chain is not original and original.view_calls > view_calls:
+                view_invariants.append(invariant)
+        for invariant in view_invariants:
+            failure = invariant.find_failure(
+                Step(
+                    chain, call, chain.get_visible_state(was), chain.get_visible_state(now), result
+                )
+            )
+            if failure and not failure.raised:  # an error may come from the copy's other classes
+                return failure
+        return None
+
+    def run_and_check(
+        self, chain: AuditChain, node: SearchNode, step: StepInput
+    ) -> Violation | None:
+        """Execute a step and check it. Raises `StepRejected`."""
+        result = chain.execute(step, node.state)
+        return self.check_step(chain, node, step, result)
+
+    def check_step(
+        self, chain: AuditChain, node: SearchNode, step: StepInput, result: StepResult
+    ) -> Violation | None:
+        """Return the shrunk violation if an executed step breaks an invariant, else None."""
+        invariant = self.find_failure(chain, node.state, step, result)
+        if invariant is None:
+            return None
+        return self.shrink_violation(
+            chain, [*node.list_steps(), step], Violation(invariant, [step], [result])
+        )
+
+    def find_violation(self, chain: AuditChain, steps: Sequence[StepInput]) -> Violation | None:
+        """Return the violation that these steps cause, or None. `steps[0]` must deploy the app."""
+        if steps[0].action != DEPLOY:
+            return None
+        outcome = self.replay_steps(chain, steps)
+        return outcome if isinstance(outcome, Violation) else None
+
+    def replay_steps(
+        self, chain: AuditChain, steps: Sequence[StepInput]
+    ) -> Violation | StepInput | None:
+        """Execute these steps. Returns the first violation or rejected step, or None."""
+        state: AuditState | None = None
+        results: list[StepResult] = []
+        for i, step in enumerate(steps):
+            try:
+                result = chain.execute(step, state)
+            except StepRejected:
+                return step
+            results.append(result)
+            if state is not None and (invariant := self.find_failure(chain, state, step, result)):
+                return Violation(invariant, steps[: i + 1], results)
+            state = result.state
+        return None
+
+    def shrink_violation(
+        self, chain: AuditChain, steps: list[StepInput], violation: Violation
+    ) -> Violation:
+        """Return the violation without unnecessary steps, and with round numbers."""
+        best = self.find_violation(chain, steps)
+        if best is None:  # replayed without the rule, the steps do not reach this violation
+            return violation
+        count = len(best.steps) // 2
+        while count:  # try to leave out many at once first
+            index = len(best.steps) - 1 - count
+            while index > 0:
+                if shorter := self.find_violation(chain, self._drop_steps(best, index, count)):
+                    best = shorter
+                index = min(index, len(best.steps) - 1) - count
+            count //= 2
+        for index in range(len(best.steps)):
+            for name in best.steps[index].args if index < len(best.steps) else ():
+                for rounder in _list_rounder_numbers(get_number_argument(best.steps[index], name)):
+                    changed = replace_argument(chain, best.steps[index], name, rounder)
+                    if simpler := self.find_violation(
+                        chain, [*best.steps[:index], changed, *best.steps[index + 1 :]]
+                    ):
+                        best = simpler
+                        break
+        return best
+
+    def _drop_steps(self, violation: Violation, start: int, count: int) -> list[StepInput]:
+        """Leave out some steps. Coins that are opened later get smaller serial numbers."""
+        place = self.chain.names[0].index("opened")
+        ends = (start - 1, start + count - 1)
+        before, last = (violation.results[i].state.pool.fields[place] for i in ends)
+        later = (
+            _renumber_coins(step, last, last - before) for step in violation.steps[start + count :]
+        )
+        return [*violation.steps[:start], *later]
+
+
+def _renumber_coins(step: StepInput, last: int, offset: int) -> StepInput:
+    """Return the step with `offset` subtracted from each serial number above `last`."""
+
+    def renumber(value: Any) -> Any:
+        if isinstance(value, tuple):
+            return tuple(map(renumber, value))
+        if isinstance(value, CoinRef) and value.serial > last:
+            return replace(value, serial=value.serial - offset)
+        return value
+
+    if "." in step.action:  # its coins are another app's
+        return step
+    return replace(step, args={name: renumber(value) for name, value in step.args.items()})
+
+
+def _list_rounder_numbers(value: int) -> list[int]:
+    """Return numbers that are easier to read than this number, beginning with the easiest."""
+    if value < 0:
+        return [-number for number in _list_rounder_numbers(-value)]
+    if value < 10:
+        return []
+    size = 10 ** (len(str(value)) - 1)
+    return [size, value // size * size, value // size * size + size]
