@@ -19,7 +19,7 @@ from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial, wraps
-from typing import Any, TypeVar, cast
+from typing import Any, TypeVar
 from weakref import WeakSet
 
 from grail.contract import source
@@ -144,21 +144,30 @@ def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> T
         return _trace_forked_or_merged(layout, name, trial=trial)
     except NeedsValue as error:
         failure = error
-    if (
-        Correction.EXACT_MERGING.applies
-        and not layout.enums
-        and source.parse_function(cast(Any, _get_method(layout, name)))
-    ):
-        plan.plans_by_layout.setdefault(layout, {})[name] = Plan(
-            exact=set(plan.ExactOption),
-            by_value=True,
-            raises_in_try=isinstance(failure, CaughtError),
-        )
+    method: Any = _get_method(layout, name)
+    can_rewrite = Correction.EXACT_MERGING.applies and source.parse_function(method)
+    for retry_plan in _list_retry_plans(layout, failure) if can_rewrite else []:
+        plan.plans_by_layout.setdefault(layout, {})[name] = retry_plan
         try:
             return _trace_forked_or_merged(layout, name, trial=trial)
         except NeedsValue as error:
             failure = error
     raise InvalidInput(*failure.args, hint=failure.hint).with_traceback(failure.__traceback__)
+
+
+def _list_retry_plans(layout: Layout, failure: NeedsValue) -> list[Plan]:
+    """Return the plans to try for a method in which Python needs an unknown value.
+
+    Each supports more than the one before, but may give other circuits. So a method gets the first
+    that works, and keeps the id that it had before the later ones existed.
+    """
+    make_plan = partial(
+        Plan, by_value=True, enums=layout.enums, raises_in_try=isinstance(failure, CaughtError)
+    )
+    with_lookups = make_plan(exact=set(plan.ExactOption))
+    with_builtins = make_plan(exact=set(plan.ExactOption), computes_builtins=True)
+    # In an app with enums, the trace that has failed had the lookups already.
+    return [with_builtins] if layout.enums else [with_lookups, with_builtins]
 
 
 def _trace_forked_or_merged(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
@@ -192,6 +201,7 @@ def _trace_merged(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
         enums=layout.enums,
         raises_in_try=True,
         merges_enum_tests=True,
+        computes_builtins=failed_plan.computes_builtins,
     )
     return _amend_until_traced(layout, name, trial=trial)
 
@@ -210,7 +220,8 @@ def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> TracedPath
             if not merge_plan.add_forks(exc.sites, exc.why):
                 raise InvalidInput(
                     f"{place(_get_method(layout, name))}: {name} cannot use {exc.why}",
-                    hint="if another app returns that value, convert it there with U64(..)",
+                    hint="convert the result of int(), math.isqrt() or bit_length() with U128(..); "
+                    "if another app returns that value, convert it there with U64(..)",
                 ) from None
         except TooManyWays as exc:
             if isinstance(first_error, InvalidInput):  # its line tells more

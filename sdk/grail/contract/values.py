@@ -61,7 +61,8 @@ def _reject_as_key(_: object) -> NoReturn:
     """Raise a compile error in place of `__hash__`, which sets and dicts call."""
     raise_needs_value(
         "a set or a dict cannot have a key that is unknown when the app is compiled",
-        "write a tuple, whose items are compared one by one: x in (3, y)",
+        "write a tuple, whose items are compared one by one: x in (3, y). To store such a key, "
+        "assign it in a Map: self.balances[key] = value",
     )
 
 
@@ -338,13 +339,15 @@ class Number(Immutable):
     def __index__(self) -> NoReturn:  # noqa: PLE0305 -- always raises
         raise_needs_value(
             "range(), an index or int() needs a number that is known when the app is compiled",
-            powers.suggest_isqrt() or "loop over a fixed number of steps, and use where() in each",
+            powers.suggest_isqrt()
+            or "loop over a fixed number of steps, and use where() in each. To change a list at such "
+            "a position, write items.pop(n) or items.insert(n, item)",
         )
 
     __int__ = __index__
 
     def __float__(self) -> NoReturn:
-        misused(
+        raise_needs_value(
             "float() does not work on an app's numbers",
             powers.suggest_isqrt() or "compute with integers: amount * 3 // 100",
         )

@@ -10,7 +10,7 @@ from typing import Any
 from grail.contract.forms.packed import find_mutable_record
 from grail.contract.values import Number
 from grail.verification import loops, numbers, stored
-from grail.verification.containers import SymbolicSequence, resolve_index
+from grail.verification.containers import SymbolicSequence, resolve_index, resolve_slice
 from grail.verification.maps import SymbolicMap
 from grail.verification.model import CoinRecord, get_current_run
 from grail.verification.numbers import Num
@@ -39,7 +39,8 @@ class SymbolicListField(Modelled):
 
     def item(self, key: object) -> Any:
         if isinstance(key, slice):
-            return mark_owned(list(map(self.item, range(len(self.rows))[key])))
+            indices = range(len(self.rows))[resolve_slice(key, len(self.rows))]
+            return mark_owned(list(map(self.item, indices)))
         index, place = self._locate_item(key)
         return get_current_run().references.read(place, self.rows[index])
 

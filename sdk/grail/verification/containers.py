@@ -27,6 +27,22 @@ def resolve_index(index: object, count: int) -> int:
     raise Refused
 
 
+def resolve_slice(ends: slice, count: int) -> slice:
+    """Branch on the ends of a slice of `count` items, and return a slice with constant ends."""
+    return slice(_resolve_end(ends.start, count), _resolve_end(ends.stop, count), ends.step)
+
+
+def _resolve_end(end: object, count: int) -> object:
+    if is_constant(end):
+        return end
+    term = numbers.peek_number(end).term
+    # Python treats all ends beyond one side of the sequence alike.
+    for candidate in range(-count - 1, count):
+        if candidate >= term.low and decide(t.at_most(term, t.integer(candidate))):
+            return candidate
+    return count
+
+
 class SymbolicSequence(Modelled):
     """The operations of a list, a tuple or a range."""
 
@@ -41,7 +57,7 @@ class SymbolicSequence(Modelled):
 
     def item(self, key: object) -> Any:
         if isinstance(key, slice):
-            return mark_owned(self._items[key])
+            return mark_owned(self._items[resolve_slice(key, len(self._items))])
         return self._items[resolve_index(key, len(self._items))]
 
     def set_item(self, key: object, value: object) -> None:

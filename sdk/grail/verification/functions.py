@@ -145,8 +145,10 @@ def _next(items: object, default: object = _ABSENT, /) -> Any:
     return item
 
 
-def _require_plain_int(value: object) -> Num:
-    if not current().in_invariant or numbers.number(value).kind is not NumberKind.PLAIN:
+def _to_plain_int(value: object) -> Num:
+    if not current().in_invariant:
+        return Num(numbers.peek_number(value).term, NumberKind.PLAIN)
+    if numbers.number(value).kind is not NumberKind.PLAIN:
         raise Unreadable("a number of the app as Python's int")
     return numbers.number(value)
 
@@ -291,13 +293,13 @@ _MODELS: Mapping[object, Callable[..., Any]] = {
     set: lambda items=(), /: build_set(iter_items(items)),
     bool: lambda value, /: plain_bool(truth(value)),
     int: lambda value, /: (
-        numbers.number(value) if type(value) is numbers.Cond else _require_plain_int(value)
+        numbers.number(value) if type(value) is numbers.Cond else _to_plain_int(value)
     ),
     bytes: _bytes,
     abs: numbers.absolute,
     divmod: lambda a, b, /: (apply_binary("floordiv", a, b), apply_binary("mod", a, b)),
     pow: partial(apply_binary, "pow"),
-    math.isqrt: lambda value, /: as_plain(_root(_require_plain_int(value))),
+    math.isqrt: lambda value, /: as_plain(_root(_to_plain_int(value))),
     math.prod: lambda items, /, *, start=1: reduce(
         partial(apply_binary, "mul"), iter_items(items), start
     ),

@@ -481,7 +481,7 @@ class InterpreterScope:
                     operand and self.evaluate(operand)
                     for operand in (node.lower, node.upper, node.step)
                 ]
-                if all(map(is_constant, ends)):
+                if is_constant(ends[2]):
                     return slice(*ends)
             case ast.GeneratorExp():
                 return loops.Lazy(self._run_comprehension(node.generators, node.elt))

@@ -70,12 +70,8 @@ def method_without_brackets(self: Any, tx: Any, x: U64) -> None:
     self.a = x + self.holds  # here
 
 
-def int_of_a_number(self: Any, tx: Any, x: U64) -> None:
-    self.a = int(x) + 1  # here
-
-
 def slice_of_a_list(self: Any, tx: Any, x: U64) -> None:
-    self.a = sum(RATES[:x])  # here
+    self.a = sum(RATES[::x])  # here
 
 
 def float_of_a_number(self: Any, tx: Any, x: U64) -> None:
@@ -229,7 +225,6 @@ def refuses_everybody(self: Any, tx: Any, x: U64) -> None:  # here
         (power, "an exponent", "where("),
         (float_factor, "0.97 is a float", "amount * 3 // 100"),
         (method_without_brackets, "holds is a method, expected a number", "self.holds(...)"),
-        (int_of_a_number, "range\\(\\), an index or int\\(\\)", "where()"),
         (slice_of_a_list, "range\\(\\), an index or int\\(\\)", "where()"),
         (float_of_a_number, "float\\(\\)", "integers"),
         (misspelt_field, "App.aa is not a field", "oracle, a"),

@@ -37,7 +37,7 @@ def app_with(*lines):
         (("try: self.fee = n", "finally: pass"), 5),
         (("self.fee = 5",), 3),
         (("self.fee = round(0.997 * n)",), 5),
-        (("self.fee = sum((1, 1, 1, 1, 1, 1)[:n])",), 5),
+        (("self.fee = len(range(n))",), 5),
     ],
 )
 def test_a_deploy_warns_once_with_the_line_and_the_app_runs(alice, lines, at):

@@ -22,6 +22,14 @@ ECHO = "def _echo(self, x):\n    return x"
 # The action, the invariant and other members; what fills their gap to make it true, and false.
 TRAPS = {
     "an unproved lemma": ("self.b, self.a = self.a, {}", "self.b == 0", LEMMA + "self.a == 0", 0, 1),
+    "a slice beyond the end is empty": ("self.a = 9 - sum((2, 3, 4)[n:])", "self.a in (0, 2, 5, {})", "", 9, 8),
+    "a negative end": ("self.a = sum(self.v[:-n:-1])", "self.a <= {}", "v: list[U64] = [2, 3]\n" + LEMMA + "sum(self.v) == 5", 5, 4),
+    "Python's root goes below 0": ("x = {}.isqrt(n) - 2\nself.a = 1 if n < 4 else 0", "self.a == 0", "", "grail", "math"),
+    "the value of a root": ("self.a = math.isqrt(int(n) % {})", "self.a < 3", "", 9, 10),
+    "an int is not rounded up": (BUYS, BACKED, "", "", "cost = int(cost)"),
+    "setdefault keeps a value": ("self.m[{}] = 0\nself.a = self.m.setdefault(n, 5)", "self.a == 0", MAP, "n", 1),
+    "the bits of a number": ("self.a = {}", "self.a < 64", "", "n % 64", "n.bit_length()"),
+    "update writes": ("self.m{}", "not any(self.m.values())", MAP, "[n] = 0", ".update([(n, 1)])"),
     "the deployer's field": ("self.c //= 2", "self.c != 2**64 - 77", "c: U64{}", " = 5", ""),
     "the deployer's entries": ("self.m[n] = 0", "not any(self.m.values())", "m: Map[U64, U64]{}", " = Map()", ""),
     "the 500th call": ("self.a = (self.a + 1) % {}", "self.a != 500", "", 500, 501),

@@ -16,6 +16,9 @@ BRANCH_MESSAGE = "the call takes one side of this branch"
 NO_ITEM = "there is no such item"
 """The message of a table that lacks an index or a key."""
 
+NEGATIVE_ROOT = "isqrt() argument must be nonnegative"
+"""The message of `math.isqrt`, in Python and in a circuit."""
+
 branch_decider: ContextVar[Callable[[Any], bool]] = ContextVar("who answers an `if`")
 """While a method runs, holds the function that decides which branch an `if` takes on this path."""
 

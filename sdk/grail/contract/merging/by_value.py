@@ -123,7 +123,7 @@ def look_up_symbolic_key(
     keys = list(table)
     flow = current_flow.get()
     if not isinstance(table, dict):
-        key = _convert_to_index(operand(key))
+        key = convert_to_index(operand(key))
         is_unsigned = list(split_by_kind(key)) == [Kind.UNSIGNED]
         keys = list(range(0 if is_unsigned else -len(table), len(table)))
 
@@ -137,13 +137,13 @@ def look_up_symbolic_key(
     return flow.scope("found", search_keys)
 
 
-def _convert_to_index(number: Any) -> Any:
+def convert_to_index(number: Any) -> Any:
     """Convert a number to an index. As in a simulation, this does not round a quotient."""
     if not isinstance(number, Number | int):
         misused("the index of a tuple or a list must be a number", "for other keys, write a dict")
     parts = {**split_by_kind(number)}
     if part := parts.get(Kind.UNSIGNED):
         if part.number._was_paid:  # noqa: SLF001 -- public names belong to the app's methods
-            misused("this index is a quotient that was rounded up", "write U64(..) around it")
+            misused("this number is a quotient that was rounded up", "write U64(..) around it")
         parts[Kind.UNSIGNED] = Part(part.when, Number(part.number._uint))  # noqa: SLF001
     return combine_kinds(parts, get_merge_origins(number))

@@ -20,7 +20,7 @@ from grail.contract.language.running import NO_ITEM
 from grail.contract.language.texts import clean_message
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
-from grail.contract.merging import bools, by_value, states
+from grail.contract.merging import bools, by_value, integers, positions, states
 from grail.contract.merging.attributes import changing, read_attribute, wrap_introspection
 from grail.contract.merging.comparisons import (
     compare,
@@ -187,6 +187,11 @@ def _get_method_replacements(owner: object) -> Mapping[str, Callable[..., Any]]:
     return _MAP_METHODS if isinstance(owner, Entries) else {}
 
 
+def _computes_builtins() -> bool:
+    # The replacements reject a call where Python raises an exception, which a `try` could catch.
+    return get_flow().plan.computes_builtins and not get_flow().is_in_try()
+
+
 def to_merging_callable(callee: Any) -> Any:
     """Return the version of a function or a method whose branches merge. Other values stay."""
     if isinstance(callee, MethodType | BuiltinMethodType):
@@ -198,6 +203,9 @@ def to_merging_callable(callee: Any) -> Any:
             return partial(replacement, owner)
         if type(owner) is dict and callee.__name__ == "get" and get_flow().plan.by_value:
             return partial(get_dict_item, owner)
+    integer_function = integers.find_function(callee)
+    if integer_function and _computes_builtins():
+        return integer_function
     if id(callee) in by_value.BUILTIN_REPLACEMENTS and get_flow().plan.by_value:
         return by_value.BUILTIN_REPLACEMENTS[id(callee)]
     if isinstance(callee, EnumType) and get_flow().plan.by_value:
@@ -217,7 +225,8 @@ def to_merging_callable(callee: Any) -> Any:
         is_user_code = source.is_outside_sdk(callee) and not source.is_generated(callee)
         needs_no_rewrite = code.co_name == "<lambda>" or is_rewritten(code) or not is_user_code
         text = "" if needs_no_rewrite else read_file_source(code)
-        key = code, code.co_filename, text, get_flow().plan.by_value
+        plan = get_flow().plan
+        key = code, code.co_filename, text, plan.by_value, plan.computes_builtins
         code_cache[id(code)] = code, code if needs_no_rewrite else _compile_merging_code(*key)
     _, new_code = code_cache[id(code)]
     if new_code is code:
@@ -252,7 +261,7 @@ def is_rewritten(code: CodeType) -> bool:
 
 @lru_cache(512)
 def _compile_merging_code(
-    code: CodeType, _file: str, text: str, needs_values: bool
+    code: CodeType, _file: str, text: str, needs_values: bool, needs_slices: bool
 ) -> CodeType | None:
     """Rewrite a function. `_file` is in the cache key, as equal code may differ in its file."""
     unsorted_code = set_order.get_unsorted_code(code)
@@ -263,6 +272,8 @@ def _compile_merging_code(
             printing.DebugCodeTransformer(tree, print_guard.effects).insert_guards()
         if unsorted_code is not code:
             set_order.sort_sets(tree)
+        if needs_slices:
+            tree.body = list(map(positions.SliceRewriter().visit, tree.body))
         if needs_values:
             tree.body = list(map(by_value.ArithmeticRewriter().visit, tree.body))
         rewrite_control_flow(tree)
@@ -330,7 +341,17 @@ class Hooks:
         descriptor = getattr(type(owner), name, None)
         if type(descriptor) is property:
             return to_merging_callable(descriptor.fget)(owner)
+        method = integers.find_method(owner, name) or positions.find_method(owner, name)
+        if method and _computes_builtins():
+            return method
         return _check_list_not_converted(read_attribute(owner, name))
+
+    sliced = staticmethod(positions.read_slice)
+
+    @staticmethod
+    def reduced(function: Any) -> Callable[..., Any]:
+        """Return the function that takes the parts of the slice in `function(items[a:b:c])`."""
+        return partial(positions.reduce_slice, function, to_merging_callable(function))
 
     @staticmethod
     def item(items: Any, index: Any) -> Any:

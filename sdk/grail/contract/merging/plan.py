@@ -63,6 +63,8 @@ class Plan:
     exact: set[ExactOption] = field(default_factory=set)
     by_value: bool = False
     """Whether the method needs `merging.by_value`."""
+    computes_builtins: bool = False
+    """Whether it also needs `merging.integers` and `merging.positions`."""
     enums: frozenset[type] = frozenset()
     """The enums whose members merge into a `Choice`."""
     raises_in_try: bool = False

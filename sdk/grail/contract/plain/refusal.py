@@ -12,7 +12,7 @@ from grail.calls.tracebacks import build_traceback
 from grail.contract.debug.messages import format_rejection_message, is_raised_by_author
 from grail.contract.debug.recorded import record_call_inputs
 from grail.contract.forms.enums import explain_missing_member
-from grail.contract.language.running import NO_ITEM
+from grail.contract.language.running import NEGATIVE_ROOT, NO_ITEM
 from grail.contract.values import current_plain_call
 from grail.errors import AmountTooLarge, RefusalKind, Unsatisfied
 from grail.zk import location
@@ -143,6 +143,14 @@ def convert_to_rejection(error: Exception) -> Refusal | None:
         rejection.raised = error
     elif isinstance(error, ValueError) and str(error).endswith((" not in list", " not in tuple")):
         rejection = Refusal("the value is not in the list")
+    elif isinstance(error, ValueError) and str(error) == NEGATIVE_ROOT:
+        rejection = Refusal(NEGATIVE_ROOT)
+    elif isinstance(error, ValueError) and str(error).startswith(("min() ", "max() ")):
+        rejection = Refusal(NO_ITEM)  # of an empty slice
+        rejection.raised = error
+    elif isinstance(error, OverflowError) and str(error).endswith("C ssize_t"):
+        rejection = Refusal(NO_ITEM)  # a huge position for `pop` or `insert`
+        rejection.raised = error
     elif message := explain_missing_member(error):
         rejection = Refusal(message)
     elif isinstance(error, IndexError | KeyError) and not location.is_language_frame(frames[-1]):

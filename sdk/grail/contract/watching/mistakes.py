@@ -13,7 +13,10 @@ from contextlib import suppress
 
 from grail.contract.call import Call
 from grail.contract.held import Held
+from grail.contract.language import int_hints
 from grail.contract.language.public_names import format_python_error, type_name
+from grail.contract.language.running import NeedsValue
+from grail.contract.values import Number
 from grail.display.user_input import nearest
 from grail.errors import InvalidInput
 from grail.zk import location
@@ -58,7 +61,11 @@ def make_explained_error(error: Exception, source_location: str) -> InvalidInput
     """Convert an error that Python raised at `source_location` into one for the app's author."""
     message, hint = _diagnose_error(error)
     hint = hint or "see docs/apps.md for the Python that works"
-    return InvalidInput(
+    is_bit_method = isinstance(error, AttributeError) and error.name in int_hints.BIT_METHODS
+    # The compiler then tries again, with `merging.integers`.
+    can_retry = is_bit_method and isinstance(getattr(error, "obj", None), Number)
+    error_class = NeedsValue if can_retry else InvalidInput
+    return error_class(
         f"{source_location}: {message or f'{type(error).__name__}: {error}'}", hint=hint
     )
 
@@ -99,6 +106,8 @@ def _is_app_value(value: object) -> bool:
 
 def _diagnose_missing_attribute(owner: object, name: str) -> tuple[str, str]:
     kind = type_name(type(owner))
+    if isinstance(owner, Number) and name in int_hints.ATTRIBUTE_HINTS:
+        return f"{kind} has no {name}", int_hints.ATTRIBUTE_HINTS[name]
     if isinstance(owner, Call):
         public_names = [attribute for attribute in dir(Call) if not attribute.startswith("_")]
         hint = _SOLIDITY_HINTS.get(name) or nearest(name, public_names) or "see help(grail.Call)"

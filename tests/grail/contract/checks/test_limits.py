@@ -63,7 +63,7 @@ def test_the_error_names_the_field_or_the_line(source: str, facts: tuple[str, ..
     assert caught.value.hint
 
 
-@pytest.mark.parametrize("root", ["math.isqrt(n)", "math.sqrt(n)", "n ** 0.5"])
+@pytest.mark.parametrize("root", ["math.sqrt(n)", "n ** 0.5"])
 def test_a_square_root_leads_to_isqrt(root: str) -> None:
     with pytest.raises(InvalidInput) as caught:
         _Compilation(app_of(action("n: U64", "import math", f"tx.mint({root})")))

@@ -79,7 +79,7 @@ def test_random_expressions_give_what_python_gives(wallets):
     check([number(2) for _ in range(16)], wallets)
 
 
-@pytest.mark.parametrize("form", ["(not flag) * a", "sum(T[:a])", "range(1_025)[a]", "T[word]"])
+@pytest.mark.parametrize("form", ["(not flag) * a", "sum(T[::a])", "range(1_025)[a]", "T[word]"])
 def test_what_would_differ_from_python_is_refused_with_its_line(form, wallets):
     with pytest.raises(InvalidInput, match=r"\.py:6: "):
         wallets[1].deploy(app_with(form)())
