@@ -340,8 +340,8 @@ class Number(Immutable):
         raise_needs_value(
             "range(), an index or int() needs a number that is known when the app is compiled",
             powers.suggest_isqrt()
-            or "loop over a fixed number of steps, and use where() in each. To change a list at such "
-            "a position, write items.pop(n) or items.insert(n, item)",
+            or "loop over a fixed number of steps, and use where() in each. To change a list at "
+            "such a position, write items.pop(n) or items.insert(n, item)",
         )
 
     __int__ = __index__

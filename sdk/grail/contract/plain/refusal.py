@@ -6,7 +6,7 @@ import sys
 import traceback
 from collections.abc import Mapping
 from inspect import CO_OPTIMIZED
-from types import TracebackType
+from types import FrameType, TracebackType
 
 from grail.calls.tracebacks import build_traceback
 from grail.contract.debug.messages import format_rejection_message, is_raised_by_author
@@ -16,6 +16,7 @@ from grail.contract.language.running import NEGATIVE_ROOT, NO_ITEM
 from grail.contract.values import current_plain_call
 from grail.errors import AmountTooLarge, RefusalKind, Unsatisfied
 from grail.zk import location
+from grail.zk.gadgets.wide import DIVISION_BY_ZERO
 from grail.zk.refusal_kinds import classify_rule_message, insert_field_name
 
 FailedComparison = tuple[int, str, int]
@@ -143,24 +144,38 @@ def convert_to_rejection(error: Exception) -> Refusal | None:
         rejection.raised = error
     elif isinstance(error, ValueError) and str(error).endswith((" not in list", " not in tuple")):
         rejection = Refusal("the value is not in the list")
-    elif isinstance(error, ValueError) and str(error) == NEGATIVE_ROOT:
-        rejection = Refusal(NEGATIVE_ROOT)
-    elif isinstance(error, ValueError) and str(error).startswith(("min() ", "max() ")):
-        rejection = Refusal(NO_ITEM)  # of an empty slice
-        rejection.raised = error
-    elif isinstance(error, OverflowError) and str(error).endswith("C ssize_t"):
-        rejection = Refusal(NO_ITEM)  # a huge position for `pop` or `insert`
-        rejection.raised = error
     elif message := explain_missing_member(error):
         rejection = Refusal(message)
-    elif isinstance(error, IndexError | KeyError) and not location.is_language_frame(frames[-1]):
-        rejection = Refusal(NO_ITEM)
+    elif message := _explain_builtin_error(error, frames[-1]):
+        rejection = Refusal(message)
         rejection.raised = error
     else:
         return None
     rejection.__traceback__ = error.__traceback__
     error.__traceback__ = build_traceback(rejection.steps)
     return rejection
+
+
+def _explain_builtin_error(error: Exception, frame: FrameType) -> str:
+    """Return the message with which a circuit rejects a call where Python raises this, or ""."""
+    is_list_field = frame.f_globals.get("__name__") in _LIST_FIELD_MODULES
+    if location.is_language_frame(frame) and not is_list_field:
+        return ""  # a bug of the SDK
+    match error:
+        case IndexError() | KeyError():
+            return NO_ITEM
+        case OverflowError() if str(error).endswith("C ssize_t"):  # a position of `pop` or `insert`
+            return NO_ITEM
+        case ValueError() if str(error).startswith(("min() ", "max() ")):  # of an empty slice
+            return NO_ITEM
+        case ValueError() if str(error) == NEGATIVE_ROOT:
+            return NEGATIVE_ROOT
+        case ZeroDivisionError():
+            return DIVISION_BY_ZERO
+    return ""
+
+
+_LIST_FIELD_MODULES = frozenset({"grail.contract.list_fields", "grail.contract.plain.lists"})
 
 
 def is_inspecting() -> bool:

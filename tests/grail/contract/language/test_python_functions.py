@@ -175,6 +175,8 @@ COMBINATIONS = {
     "a slice is a copy": "x = self.v[:a]; x.append(1); sum(x), sum(self.v)",
     "the author's own sum": "sum = lambda x: 2 * len(x); sum(T[a:])",
     "a signed root": "math.isqrt(c)",
+    "an int as a divisor": "100 // math.isqrt(a)",
+    "an int as an index": "self.v[a.bit_length()] += 1; tuple(self.v)",
     "a root in a branch": "math.isqrt(c) if c > 0 else (a - 1).bit_length() if a else 9",
     "a root of several kinds": "math.isqrt(a if a > 2 else 9 if b else c)",
     "a local list": "x = [4, b, 6]; y = x; x.insert(a, x.pop(c)); x.remove(6); tuple(y)",
