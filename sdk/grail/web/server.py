@@ -328,7 +328,10 @@ def _reserve_ipv6_port(port: int) -> list[socket.socket]:
     """Reserve the port on ::1, without accepting connections. Returns [] if there is no IPv6."""
     if not socket.has_ipv6:
         return []
-    sock = socket.socket(socket.AF_INET6, socket.SOCK_STREAM)
+    try:
+        sock = socket.socket(socket.AF_INET6, socket.SOCK_STREAM)
+    except OSError:  # `has_ipv6` describes Python's build; the kernel may still lack IPv6
+        return []
     try:
         sock.bind(("::1", port))
     except OSError as exc:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import socket
 import threading
@@ -15,7 +16,7 @@ from grail.connection.connection import Connection
 from grail.display import tag
 from grail.errors import InvalidInput, Unavailable
 from grail.page.views import VIEWS
-from grail.web.server import Page
+from grail.web.server import Page, _reserve_ipv6_port
 from grail.web.site import Action, PageRequest, PageResponse, View, section
 
 SENT: list[Mapping[str, Any]] = []
@@ -128,6 +129,15 @@ def test_the_page_says_what_to_do_while_no_network_runs() -> None:
         assert "start one: grail devnet up" in answer.text
     finally:
         page.close()
+
+
+def test_a_kernel_without_ipv6_has_no_port_to_reserve(monkeypatch):
+    def reject_family(*_arguments):
+        raise OSError(errno.EAFNOSUPPORT, "Address family not supported by protocol")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(socket, "socket", reject_family)
+        assert _reserve_ipv6_port(0) == []
 
 
 def test_nobody_else_gets_the_port_by_ipv6(page: Page) -> None:
