@@ -15,8 +15,10 @@ from grail.display import Html, amount, tag, unit
 from grail.page.api.apps import App, Coin, Method
 from grail.page.api.arguments import Parameter
 from grail.page.api.formatting import format_app_value
+from grail.page.api.schemas import Schema
 from grail.page.api.units import list_app_token_names
 from grail.page.forms import (
+    TOKEN_LIST_ID,
     render_amount_field,
     render_docstring,
     render_form,
@@ -27,13 +29,11 @@ from grail.page.forms import (
     render_slippage_field,
 )
 from grail.page.names import abbreviate_id
+from grail.page.nested_fields import needs_nested_controls, render_nested_field
 from grail.web.site import section
 
 MAX_OPEN_FORMS = 3
 """If an app has at most this many forms of a kind, they are all open. Otherwise the first is."""
-
-TOKEN_LIST_ID = "tokens"  # noqa: S105 -- not a secret
-"""The id of the list of tokens that a field suggests."""
 
 DEFAULT_FILLER_SATS = 1_500
 """The sats that the form puts into an order by default. They pay for its part of a clearing."""
@@ -196,6 +196,9 @@ def _iter_coin_options(coins: Sequence[Coin], kind: str) -> Iterator[tuple[str, 
 
 
 def _render_parameter_field(parameter: Parameter, coins: Sequence[Coin]) -> Html:
+    schema = parameter.schema
+    if schema and needs_nested_controls(schema):
+        return render_nested_field(schema, "arguments")
     name = f"arguments.{parameter.name}"
     label = parameter.name
     kind = parameter.kind
@@ -205,8 +208,8 @@ def _render_parameter_field(parameter: Parameter, coins: Sequence[Coin]) -> Html
         return render_select(
             name, label, _iter_coin_options(coins, parameter.type), required="", **select_attributes
         )
-    if parameter.length:
-        return _render_list_field(name, parameter)
+    if schema:
+        return _render_list_field(name, schema, parameter.length)
     if parameter.list:
         return render_labelled_field(label, tag("input", name=name), "a list, with commas")
     if kind == "number":
@@ -224,14 +227,10 @@ def _render_parameter_field(parameter: Parameter, coins: Sequence[Coin]) -> Html
     if kind == "note":
         return render_amount_field(name, label, "which of the wallet's notes: 0, 1, ..")
     if kind == "owner":
-        return render_payee_field(name, label)
+        return render_payee_field(name, label, is_required=parameter.default is None)
     if parameter.choices:
         options = sorted(parameter.choices, key=lambda option: option != parameter.default)
         return render_select(name, label, ((option, abbreviate_id(option)) for option in options))
-    if format_hint := parameter.type.partition(": ")[2]:  # a type that the app defines
-        return render_labelled_field(
-            label, tag("input", name=name, spellcheck="false", **default), format_hint
-        )
     if kind == "token":
         control = tag(
             "input", name=name, required="", list=TOKEN_LIST_ID, spellcheck="false", data_token=""
@@ -249,9 +248,10 @@ def _render_parameter_field(parameter: Parameter, coins: Sequence[Coin]) -> Html
     )
 
 
-def _render_list_field(name: str, parameter: Parameter) -> Html:
+def _render_list_field(name: str, schema: Schema, length: str) -> Html:
     """A box with one item on each line, so that a comma can separate thousands."""
-    kinds = [parse_parameter_type(type_name).kind for type_name in parameter.type.split(":")]
+    [item] = schema.children
+    kinds = [part.kind for part in item.children or (item,)]
     example = ": ".join(ITEM_PLACEHOLDERS.get(kind, kind) for kind in kinds)
     control = tag(
         "textarea",
@@ -261,7 +261,7 @@ def _render_list_field(name: str, parameter: Parameter) -> Html:
         spellcheck="false",
         data_items=" ".join(kinds),
     )
-    return render_labelled_field(parameter.name, control, f"{parameter.length}, one on each line")
+    return render_labelled_field(schema.name, control, f"{length}, one on each line")
 
 
 ITEM_PLACEHOLDERS = {"owner": "wallet or address", "boolean": "yes or no"}

@@ -16,6 +16,9 @@ from grail.web.site import link, section
 ResultDisplay = Literal["receipt", "answer", "theft", "wallet", "nothing"]
 """How the script shows a form's result."""
 
+TOKEN_LIST_ID = "tokens"  # noqa: S105 -- not a secret
+"""The id of the list of tokens that a field suggests."""
+
 PAYEE_LIST_ID = "payees"
 """The id of the list of wallets that a field for a receiver suggests."""
 
@@ -89,9 +92,10 @@ def render_docstring(text: str) -> Html:
     )
 
 
-def render_payee_field(name: str, label: str) -> Html:
+def render_payee_field(name: str, label: str, *, is_required: bool = True) -> Html:
     """A field for an address or a wallet's name."""
-    control = tag("input", name=name, required="", list=PAYEE_LIST_ID, spellcheck="false")
+    attributes = {"required": ""} if is_required else {"placeholder": "nobody"}
+    control = tag("input", name=name, **attributes, list=PAYEE_LIST_ID, spellcheck="false")
     return render_labelled_field(label, control, "wallet or address")
 
 

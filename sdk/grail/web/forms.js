@@ -178,19 +178,46 @@ function empty(form) {
   const chosen = stay.map((field) => [field, field.value, field.checked]);
   form.reset();
   for (const [field, value, checked] of chosen) Object.assign(field, { value, checked });
+  for (const row of form.querySelectorAll(".row")) row.remove();
+  updateGroups();
+}
+
+// The named controls and groups directly inside a form or a group.
+function controlsOf(parent) {
+  return [...parent.elements].filter((each) => each.name && each.parentElement.closest("fieldset, form") === parent);
+}
+
+// The JSON value of a group of controls. grail/page/nested_fields.py makes these.
+function readGroup(group) {
+  if (group.disabled) return null;
+  const controls = controlsOf(group);
+  switch (group.dataset.group) {
+    case "record":
+      return Object.fromEntries(controls.map((each) => [each.name.slice(group.name.length + 1), readControl(each)]));
+    case "flags":
+      return controls.filter((each) => each.checked).map((each) => each.value).join("|") || "0";
+    default:
+      return controls.map(readControl);
+  }
+}
+
+function readControl(field) {
+  if ("group" in field.dataset) return readGroup(field);
+  if (field.type === "checkbox") return field.checked;
+  if (field.multiple) return [...field.selectedOptions].map((each) => each.value);
+  if ("nullable" in field.dataset && !field.value.trim()) return null;
+  if ("number" in field.dataset) return digits(field.value);
+  if ("percent" in field.dataset) return hundredths(field.value);
+  if ("items" in field.dataset) return items(field.value, field.dataset.items.split(" "));
+  if ("count" in field.dataset) return Number(field.value);
+  return field.value;
 }
 
 // The form's fields as the API takes them. A name such as `arguments.amount` is nested.
 function fieldsOf(form) {
   const found = {};
-  for (const field of form.elements) {
-    if (!field.name) continue;
-    let given = field.type === "checkbox" ? field.checked : field.value;
-    if (field.multiple) given = [...field.selectedOptions].map((each) => each.value);
-    if ("number" in field.dataset) given = digits(given);
-    if ("percent" in field.dataset) given = hundredths(given);
-    if ("items" in field.dataset) given = items(given, field.dataset.items.split(" "));
-    if ("count" in field.dataset) given = Number(given);
+  for (const field of controlsOf(form)) {
+    const given = readControl(field);
     if (given === "" && "optional" in field.dataset) continue;
     if ("fields" in field.dataset) {
       Object.assign(found, JSON.parse(given));
@@ -249,7 +276,7 @@ async function submit(form, button) {
       return;
     }
     sent = attempt;
-    if (output.contains(button)) form.querySelector("button").focus();
+    if (output.contains(button)) form.querySelector(":scope > button").focus();
     if (form.dataset.answer !== "nothing") show(output, "offer", ["Working…"]);
     const said = await call(form.dataset.post, attempt.shown ?? fields, attempt.key);
     attempts.delete(form);
@@ -289,6 +316,43 @@ function withdraw(inside) {
   for (const button of inside.querySelectorAll("[data-confirm]")) show(button.closest("output"), "", []);
 }
 document.addEventListener("input", (event) => event.target.form && withdraw(event.target.form));
+
+// ---- optional groups, and lists with a row for each item
+
+function addRow(list) {
+  const template = list.querySelector("template");
+  template.before(template.content.cloneNode(true));
+  return template.previousElementSibling;
+}
+
+// Enables the optional groups that are ticked, and keeps each list within its lengths.
+function updateGroups() {
+  for (const box of document.querySelectorAll("[data-enables]")) box.closest("fieldset").disabled = !box.checked;
+  for (const list of document.querySelectorAll("[data-group=list]")) {
+    const rows = list.getElementsByClassName("row");
+    const minimum = Number(list.dataset.min);
+    while (rows.length < minimum) addRow(list);
+    list.querySelector("[data-add]").disabled = rows.length >= Number(list.dataset.max);
+    for (const button of list.querySelectorAll("[data-remove]")) button.disabled = rows.length <= minimum;
+  }
+}
+
+document.addEventListener("click", (event) => {
+  const button = event.target.closest("[data-add], [data-remove]");
+  if (!button) return;
+  const list = button.closest("fieldset");
+  const isAdding = "add" in button.dataset;
+  // After a double click's first half, the next row's button is under the pointer.
+  if (!isAdding && event.detail > 1) return;
+  if (isAdding) addRow(list).querySelector("input, select").focus();
+  else button.closest(".row").remove();
+  updateGroups();
+  if (!isAdding) list.querySelector("[data-add]").focus();
+  withdraw(list.form);
+});
+document.addEventListener("change", updateGroups);
+document.addEventListener("updated", updateGroups);
+updateGroups();
 
 // ---- the chosen wallet
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Annotated, Any
 
-from msgspec import Meta, Struct
+from msgspec import UNSET, Meta, Struct, UnsetType
 
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.wallet import AsyncWallet
@@ -14,7 +14,9 @@ from grail.contract.abi.defined import Defined, RecordType
 from grail.contract.abi.scalars import OWNER, TOKEN
 from grail.contract.abi.types import Kind, Scalar, prefix_errors
 from grail.contract.description import Method
+from grail.contract.values import NOBODY
 from grail.errors import InvalidInput
+from grail.page.api.schemas import Schema, describe_list, describe_value
 from grail.page.api.units import (
     infer_parameter_units,
     is_limited_to_app_tokens,
@@ -31,6 +33,7 @@ class Parameter(Struct):
     A `note` is given by its number in the sending wallet, so its secret stays on this machine.
     A coin of the app that a field names has a `type` such as `box.Locker`.
     In a list of tuples, the `type` is such as `Owner:U64`, and each item is an array.
+    Records, tuples, enums, flags, optional values and lists of values also have a `schema`.
     """
 
     name: str
@@ -44,6 +47,7 @@ class Parameter(Struct):
         Meta(description="The only tokens or members that the app accepts here, if known."),
     ] = ()
     length: Annotated[str, Meta(description="The length of a list, such as `1 to 8 items`.")] = ""
+    schema: Schema | UnsetType = UNSET
 
 
 def describe_parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
@@ -61,6 +65,7 @@ def describe_parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter
                 parameter.kind = types[0].kind if len(types) == 1 else "object"
                 parameter.type = ":".join(part.written for part in types)
                 parameter.list, parameter.length = True, type_.length_text
+                parameter.schema = describe_list(name, type_)
             case SignedMessageType(shape):
                 parameter.type = f"Signed[{shape.name}]"
             case CoinReferenceType():
@@ -69,6 +74,7 @@ def describe_parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter
                 parameter.default = "" if type_ is OWNER else type_.to_json(method.defaults[name])
         if isinstance(type_, Defined):
             parameter.type, parameter.choices = f"{type_.written}: {type_.pasted}", type_.choices
+            parameter.schema = describe_value(name, type_, method.defaults.get(name))
         if type_ is TOKEN and is_limited_to_app_tokens(method, name):
             parameter.choices = tuple(list_app_token_names(app))
         descriptions.append(parameter)
@@ -96,6 +102,25 @@ def parse_json_arguments(
                 raise InvalidInput(f"{name}: a note belongs to a wallet", hint="name a wallet")
             arguments[name] = wallet.note(app, parse_decimal(raw_arguments[name], name))
         else:
+            value = raw_arguments[name]
+            if isinstance(type_, Defined) and name in method.defaults:
+                schema = describe_value(name, type_, method.defaults[name])
+                value = _resolve_empty_owners(schema, value)
             with prefix_errors(name):
-                arguments[name] = type_.from_json(raw_arguments[name])
+                arguments[name] = type_.from_json(value)
     return arguments
+
+
+def _resolve_empty_owners(schema: Schema, value: object) -> object:
+    """Return a JSON value with `NOBODY` for each empty owner whose default is nobody."""
+    if schema.kind == "owner" and not schema.optional and value == schema.default == "":
+        return NOBODY
+    if isinstance(value, list) and len(value) == len(schema.children):
+        return list(map(_resolve_empty_owners, schema.children, value))
+    if not isinstance(value, dict):
+        return value
+    fields = dict(value)
+    for child in schema.children:
+        if child.name in fields:
+            fields[child.name] = _resolve_empty_owners(child, fields[child.name])
+    return fields

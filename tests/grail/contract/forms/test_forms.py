@@ -190,7 +190,7 @@ def test_all_forms_on_a_chain(monkeypatch):
         assert served.post("apps/DESK/use/note", wallet="bob", arguments={"pairs": [["BUY", "4"]]})
         page = served.http.get(served.url + "apps/DESK").text
         assert 'value="SELL"' in page
-        assert "to:amount" in page
+        assert 'name="arguments.terms.amount"' in page
         assert (
             defined.PREFIX not in f"{page} {served.get('apps/DESK')} {told('app', 'show', 'DESK')}"
         )
