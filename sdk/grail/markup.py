@@ -104,6 +104,8 @@ STYLE = Html(
     ".grail .key i{display:inline-block;width:8px;height:8px;margin-left:8px;"
     "background:var(--look)}"
     ".grail .bad{color:var(--red)}"
+    ".grail .proved{color:var(--green)}"
+    ".grail .footnote{margin-top:16px}"
     ".grail .quorum{display:inline-block;margin-right:4px}"
     ".grail .quorum *{display:inline-block;margin:1px 0;padding:0 3px;"
     "border:1px solid var(--green);border-radius:3px;font:11px/15px system-ui,sans-serif}"
@@ -142,6 +144,10 @@ CUT = (
 """The inline style that shortens an id, also where the style sheet is missing."""
 
 
+_BIDI_CONTROLS = (0x061C, 0x200E, 0x200F, *range(0x202A, 0x202F), *range(0x2066, 0x206A))
+_BIDI_ESCAPES = {code: f"\\u{code:04x}" for code in _BIDI_CONTROLS}
+"""Invisible characters that can reverse the text after them, such as an amount after a key."""
+
 VOID = frozenset({"base", "br", "input", "link", "meta"})
 """HTML elements that have no content and no end tag."""
 
@@ -173,7 +179,7 @@ def markup(text: str) -> Html:
     if isinstance(text, Html):
         return text
     if not isinstance(text, Id):
-        return Html(_escape_html(text))
+        return Html(_escape_html(text if text.isascii() else text.translate(_BIDI_ESCAPES)))
     # the index of an outpoint is never shortened
     identifier, colon, index = str(text).partition(":")
     return tag("code", tag("span", identifier, style=CUT), colon + index, title=text)

@@ -1,5 +1,7 @@
 """An app with nested types in its parameters, state, maps and events, for tests of the UI."""
 
+# ruff: noqa: ARG002 -- every action takes `tx`
+
 from dataclasses import dataclass
 from enum import Enum, Flag
 from typing import Annotated, NamedTuple

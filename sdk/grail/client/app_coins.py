@@ -6,7 +6,7 @@ that a user has left for the app to take, such as an order.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -15,12 +15,12 @@ from typing import Any, cast
 from grail.bitcoin import addresses
 from grail.client.app_arguments import CoinHandle
 from grail.client.apps import owners
-from grail.client.maps.views import MapView, Read, SetView, plain, published, told
+from grail.client.maps.views import MapView, Read, Record, SetView, plain, published, told
 from grail.contract.abi import scalars
 from grail.contract.abi.composites import ListOf
 from grail.contract.abi.results import parse_result_type
 from grail.contract.abi.scalars import OWNER, U64
-from grail.contract.abi.types import AbiType, Scalar
+from grail.contract.abi.types import AbiType, Scalar, join_path
 from grail.contract.app_bytes import IMPLICIT_RESULT_TYPES
 from grail.contract.bytes32.halves import join_field_pieces
 from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payout
@@ -39,6 +39,9 @@ from grail.types import OutPoint, TxOut
 from grail.wallet.coins import Coin
 from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
 from grail.wallet.payee import scripts
+
+INTERNAL_FIELDS = frozenset({"last_block", "opened", "shares"})
+"""The fields that the SDK adds to the state of every app."""
 
 Answer = int | bool | str | tuple[Any, ...] | None
 """A method's return value. Owners and tokens are names, as in the fields of a `CoinView`."""
@@ -92,8 +95,11 @@ class CoinView(Renderable):
         return ("field", "value")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
+        names = list(self.fields)
+        if self.fields.keys() >= INTERNAL_FIELDS:  # the main UTXO: the author's fields come first
+            names.sort(key=lambda name: name in INTERNAL_FIELDS)
         rows: list[Sequence[Cell]] = [
-            (name, _format_value(value)) for name, value in self.fields.items()
+            (name, format_field_value(self.fields[name])) for name in names
         ]
         holdings = [amount(units, token) for token, units in self.holds.items()]
         return rows + [("holds", holding) for holding in holdings or ["nothing"]]
@@ -363,7 +369,8 @@ def _to_table_cell(value: int | bool | str | list[int] | None) -> Cell:
     return escaped(str(value)) if isinstance(value, bool | list | str | bytes) else value
 
 
-def _format_value(value: Any) -> str:
+def format_field_value(value: Any) -> str:
+    """Format the value of a coin's field as one line."""
     return "None" if value is None else text_of(_to_table_cell(value))
 
 
@@ -386,7 +393,9 @@ def units_told(held: Mapping[str, int]) -> str:
 def coin_told(coin: CoinView) -> str:
     """Format a coin's fields and holdings as one line."""
     fields = [
-        f"{name} {_format_value(value)}" for name, value in coin.fields.items() if name != "serial"
+        f"{name} {format_field_value(value)}"
+        for name, value in coin.fields.items()
+        if name != "serial"
     ]
     return ", ".join([*fields, f"holds {units_told(coin.holds) or 'nothing'}"])
 
@@ -394,6 +403,15 @@ def coin_told(coin: CoinView) -> str:
 def flow_rows(gets: Mapping[str, int]) -> list[Sequence[Cell]]:
     """What a sender receives and pays, with a row for each token."""
     return [("gets" if n > 0 else "pays", amount(abs(n), token)) for token, n in gets.items()]
+
+
+def iter_changed_parts(path: str, old: Any, new: Any) -> Iterator[tuple[str, Any, Any]]:
+    """Yield the path and both values of what differs. Records are compared field by field."""
+    if isinstance(old, Record) and isinstance(new, Record):
+        for name, value in vars(new).items():
+            yield from iter_changed_parts(join_path(path, name), vars(old)[name], value)
+    elif old != new:
+        yield path, old, new
 
 
 def diff_main_utxo(before: CoinView | None, after: CoinView) -> dict[str, tuple[str, str]]:
@@ -409,8 +427,13 @@ def diff_main_utxo(before: CoinView | None, after: CoinView) -> dict[str, tuple[
     new = collect_values(after)
     unused = {"last_block": new.get("last_block"), "shares": 0, "opened": 0}
     old = collect_values(before) if before else unused
-    return {
-        name: (_format_value(old.get(name, "")), _format_value(value))
-        for name, value in new.items()
-        if not isinstance(value, MapView | SetView) and (name not in old or old[name] != value)
-    }
+    changes = {}
+    for name, value in new.items():
+        if isinstance(value, MapView | SetView):
+            continue
+        if name not in old:
+            changes[name] = ("", format_field_value(value))
+            continue
+        for path, old_part, new_part in iter_changed_parts(name, old[name], value):
+            changes[path] = (format_field_value(old_part), format_field_value(new_part))
+    return changes

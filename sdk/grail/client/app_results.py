@@ -40,7 +40,7 @@ from grail.draft.draft import CARRIER
 from grail.errors import escaped
 from grail.markup import is_enum_member
 from grail.payments.block_state import charms_at
-from grail.payments.flow import Flow, Part
+from grail.payments.flow import Flow, Part, format_senders
 from grail.payments.receipt import Receipt
 from grail.payments.session import Session
 from grail.protocol.charms import spell
@@ -136,8 +136,13 @@ class AppReceipt(ActionResult, Receipt):
         """Plain values, ready for JSON."""
         return super().as_dict() | self._result_as_dict()
 
+    def _title(self) -> str:
+        if self.told or self.flow is None:
+            return super()._title()
+        return f"{self.what}: called by {format_senders(self.flow)}"
+
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [*super()._rows(), *self._format_effect_rows()]
+        return [*super()._rows(), *format_change_rows(self), *self._format_effect_rows()]
 
 
 @dataclass(frozen=True, repr=False)
@@ -173,6 +178,7 @@ class CalledApp(Published, Renderable):
             contract=contract,
             gains=changes.gains,
             state=None if changes.before else main_utxo,
+            _changes=changes.format_fields(),
             **published,
         )
 
@@ -203,6 +209,20 @@ class CalledApp(Published, Renderable):
         ]
 
 
+def list_field_changes(result: ActionResult) -> list[tuple[str, str]]:
+    """Return the fields that an action changed in its app, and then those in its callees."""
+    changes = list(getattr(result, "_changes", ()))
+    for callee in result.called:
+        for name, text in getattr(callee, "_changes", ()):
+            changes.append((f"{callee.app}: {name}", text))
+    return changes
+
+
+def format_change_rows(result: ActionResult) -> list[Sequence[Cell]]:
+    """Return a receipt's row for each changed field."""
+    return [("changes", f"{name} {text}") for name, text in list_field_changes(result)]
+
+
 def coins_as_dict(coins: Positions, ended: Positions) -> dict[str, Any]:
     """The guarded coins that an action leaves and closes, ready for JSON."""
     return {"coins": [c.as_dict() for c in coins], "ended": [c.as_dict() for c in ended]}
@@ -222,7 +242,15 @@ def format_coin_rows(
 
 def returned_rows(value: Answer) -> list[Sequence[Cell]]:
     """A row for an action's return value, if it has one."""
-    return [] if value is None else [("returned", escaped(format_inline(value)))]
+    return [] if value is None else [("returned", escaped(_format_result(value)))]
+
+
+def _format_result(value: object) -> str:
+    if isinstance(value, Record):
+        return repr(value)
+    if isinstance(value, tuple):
+        return f"({', '.join(map(_format_result, value))})"
+    return format_inline(value)
 
 
 class Renamed(Gets):
@@ -292,7 +320,8 @@ class Returned:
 def _encode_return_value(value: Answer) -> object:
     """Return a value for JSON, with its type where JSON has none for it."""
     if isinstance(value, Record):
-        return {"record": {name: _encode_return_value(part) for name, part in vars(value).items()}}
+        parts = {name: _encode_return_value(part) for name, part in vars(value).items()}
+        return {"record": parts, "class": value.__record_name__}
     if isinstance(value, tuple):
         return [*map(_encode_return_value, value)]
     if is_enum_member(value):
@@ -312,9 +341,10 @@ def _encode_return_value(value: Answer) -> object:
 def _decode_return_value(stored: object, names: Names | None = None) -> Answer:
     """The inverse of `_encode_return_value`. Raises `ValueError`."""
     match stored:
-        case {"record": dict(parts)}:
+        case {"record": dict(parts), **rest}:
             fields = {name: _decode_return_value(part, names) for name, part in parts.items()}
-            return Record.of(fields, get_author_classes(names).find_record(fields))
+            record_class = get_author_classes(names).find_record(fields)
+            return Record.of(fields, record_class, str(rest.get("class", "")))
         case list():
             return tuple(_decode_return_value(item, names) for item in stored)
         case {"type": str(name), "number": int(number)}:

@@ -7,16 +7,16 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from urllib.parse import quote
 
-from grail.client.app_coins import CoinView
+from grail.client.app_coins import INTERNAL_FIELDS, CoinView
 from grail.client.app_history import AppEvent
-from grail.client.maps.views import MapView, Record
+from grail.client.maps.views import MapView, Record, format_nested_key
 from grail.display import Cell, Html, Id, html_table, tag, text_of
 from grail.page.api.apps import iter_map_entries
 from grail.page.api.formatting import (
-    INTERNAL_FIELDS,
     format_app_value,
     format_change_rows,
     format_holdings,
+    format_inline,
     format_named_values,
     is_map,
 )
@@ -119,7 +119,9 @@ def render_map_sections(state: CoinView) -> Iterator[Html]:
             parts = vars(value) if isinstance(value, Record) else {"value": value}
             parts = parts if isinstance(view, MapView) else {}
             head[1:] = parts
-            rows.append([format_app_value(key), *map(_to_table_cell, parts.values())])
+            nested_key = format_nested_key(view, key)
+            key_text = format_inline(nested_key) if nested_key else format_app_value(key)
+            rows.append([key_text, *map(_to_table_cell, parts.values())])
         title = f"{name}: {len(view):,} {'entry' if len(view) == 1 else 'entries'}"
         yield section(f"map-{name}", *_render_long_table(head, rows, len(view)), title=title)
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 
 from grail.bitcoin.tx import Tx
+from grail.client.apps.past_calls import find_callers
 from grail.client.tracing.from_chain import list_actions_in_tx
+from grail.contract.call import DEPLOY
 from grail.display import Html, amount, html_table, tag
 from grail.errors import InvalidInput
 from grail.page.api import formatting
@@ -13,7 +15,7 @@ from grail.page.api.effects import read_action_effects
 from grail.page.api.values import format_app_name
 from grail.page.names import abbreviate_id, find_view_path
 from grail.page.requests import render_signers_section
-from grail.payments.flow import VAULT, Flow, Part, flow_of, named
+from grail.payments.flow import VAULT, Flow, Part, flow_of, format_senders, named
 from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.history import COINBASE, Validated
@@ -49,21 +51,40 @@ def render_tx_card(session: Session, tx: Tx) -> Html:
         if height is None
         else link(f"block {height:,}", "blocks", str(height))
     )
-    headline = link(summarize_transaction(tx, flow), "transactions", str(tx.txid))
+    headline = link(summarize_transaction(session, tx, flow), "transactions", str(tx.txid))
     actions = "".join(f"{action}, " for action in _format_app_actions(session, tx, flow))
     diagram = flow.draw(_make_link_resolver(session)) if flow else ""
     head = tag("h3", headline, " ", tag("small", actions, block_link))
     return tag("article", head, diagram, id=f"tx-{tx.txid}")
 
 
-def summarize_transaction(tx: Tx, flow: Flow | None) -> str:
+def summarize_transaction(session: Session, tx: Tx, flow: Flow | None) -> str:
     """What a transaction did, in one line."""
     if tx.inputs[0].outpoint == COINBASE:
         return f"{amount(sum(output.sats for output in tx.outputs))} to the miner of a block"
     if flow is None:
         return "coins that are not known here"
+    if calls := _describe_calls(session, tx):
+        heading = f"{format_senders(flow)} {' and '.join(calls)}"
+        return f"{heading}: {flow.happened}" if flow.happened else heading
     owners = " and ".join(flow.owners) or "somebody"
     return flow.happened or f"{owners} moved coins, and nothing changed hands"
+
+
+def _describe_calls(session: Session, tx: Tx) -> list[str]:
+    """Describe the sender's own calls, such as `called SHOP.reprice`, but not those of apps."""
+    tx_spell = spell.readable(tx)
+    verdict = session.ledger.verdict(tx.txid)
+    # Anybody can publish a spell that only claims a call.
+    if tx_spell is None or verdict is None or not (verdict.checked or verdict.signed):
+        return []
+    callees = find_callers(session, tx, tx_spell)
+    calls = []
+    for contract, action in list_actions_in_tx(session, tx):
+        if contract not in callees:
+            name = abbreviate_id(format_app_name(session, contract))
+            calls.append(f"deployed {name}" if action == DEPLOY else f"called {name}.{action}")
+    return calls
 
 
 def _format_app_actions(session: Session, tx: Tx, flow: Flow | None) -> Iterator[str]:
@@ -142,7 +163,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
         else tag("p", "What it spends is not known here.")
     )
     return PageResponse(
-        summarize_transaction(tx, flow),
+        summarize_transaction(session, tx, flow),
         [
             section("drawing", diagram),
             section("about", summary),

@@ -435,6 +435,11 @@ def _format_remaining_coins(parts: Sequence[Part]) -> str:
     return f"{len(parts) - MOST:,} more: {amount(sum(part.sats for part in parts[MOST:]))}"
 
 
+def format_senders(flow: Flow) -> str:
+    """Name the wallets that signed a transaction, without the operators."""
+    return " and ".join(owner for owner in flow.owners if owner != QUORUM) or "somebody"
+
+
 def flow_of(
     tx: Tx,
     ledger: Ledger,

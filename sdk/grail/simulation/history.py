@@ -174,6 +174,7 @@ class LoggedRows:
             sender=None if is_sender_hidden(self._state.log[index][3]) else views.owner(row.sender),
             gets=views.units(row.gets, row.tokens, by_name=True),
             wrote=views.wrote(row.writes),
+            _entry_labels=views.label_writes(row.writes),
             events=views.events(row.events),
         )
 

@@ -15,7 +15,7 @@ from grail.client.app_results import ActionResult, AppReceipt, CalledApp
 from grail.client.apps.changes import CoinChanges
 from grail.client.async_app import Preview
 from grail.client.exchanges.sizes import format_large_trade_warning
-from grail.client.maps.views import Event, entry_name
+from grail.client.maps.views import Event, FieldChanges, entry_name
 from grail.client.together.receipts import flow_told
 from grail.client.trade_limits import Quoted, Written, quote_app_changes
 from grail.contract.abi.scalars import OWNER
@@ -200,6 +200,18 @@ class _Result(Simulated, ActionResult):
         return self._views.wrote([*map(get_map_writes, self.plan.tx.maps)])
 
     @cached_property
+    def _entry_labels(self) -> Mapping[str, str]:
+        if "plan" not in vars(self):  # the pickle of an earlier release
+            return {}
+        return self._views.label_writes(list(map(get_map_writes, self.plan.tx.maps)))
+
+    @cached_property
+    def _changes(self) -> FieldChanges:
+        if "plan" not in vars(self):  # the pickle of an earlier release
+            return ()
+        return _build_coin_changes(self.plan).format_fields()
+
+    @cached_property
     def events(self) -> Sequence[Event]:
         """The events, in order."""
         return self._views.events(self.plan.tx.events)
@@ -326,6 +338,7 @@ def _describe_callee(plan: Plan) -> CalledApp:
     published = {
         "wrote": views.wrote([*map(get_map_writes, tx.maps)]),
         "events": views.events(tx.events),
+        "_entry_labels": views.label_writes(list(map(get_map_writes, tx.maps))),
     }
     return CalledApp.of(plan.state.app.contract, plan.name, _build_coin_changes(plan), published)
 

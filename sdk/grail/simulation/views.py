@@ -11,14 +11,14 @@ from typing import Any, cast
 from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, Positions, beside
 from grail.client.app_results import Renamed
-from grail.client.maps.views import Event, MapView, SetView, decode_writes
+from grail.client.maps.views import Event, MapView, SetView, decode_writes, label_writes
 from grail.contract.abi.author_classes import AuthorClasses
 from grail.contract.abi.results import parse_result_type
 from grail.contract.abi.scalars import get_scalar
 from grail.contract.any_token.amounts import insert_before_sats
 from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.held import CARRIER
-from grail.contract.maps.journal import Column, EventShape, Numbers
+from grail.contract.maps.journal import Column, EventShape, MapShape, Numbers
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import Content
 from grail.contract.plain.refusal import Refusal
@@ -213,12 +213,18 @@ class Views:
 
     def wrote(self, writes: Writes) -> dict[str, Any]:
         """Return the new values of maps' entries by name, such as `balances[bob]`."""
-        rows = [
+        return decode_writes(self._list_writes(writes), self.part, self.classes)
+
+    def label_writes(self, writes: Writes) -> dict[str, str]:
+        """Return how to print these entries, where that differs from their names."""
+        return label_writes(self._list_writes(writes), self.part)
+
+    def _list_writes(self, writes: Writes) -> list[tuple[MapShape, Numbers, Numbers]]:
+        return [
             (declared_map.shape, key, numbers)
             for declared_map, map_writes in zip(self._plain.maps, writes, strict=True)
             for key, numbers in map_writes.items()
         ]
-        return decode_writes(rows, self.part, self.classes)
 
     def events(self, events: Iterable[tuple[EventShape, Numbers]]) -> tuple[Event, ...]:
         """Return the events of a call."""

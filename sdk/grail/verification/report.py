@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from textwrap import indent
 from typing import Any
 
-from grail.display import Cell, Html, Renderable, tag
+from grail.display import Cell, Html, Renderable, html_table, tag
 from grail.verification.program import Counterexample, Story
 
 PROVED = "proved"
@@ -141,8 +141,17 @@ class Verdicts(Renderable):
 
     def _render_parts(self) -> list[Html]:
         details = (part for each in self._list_unproved() for part in each._render_parts())  # noqa: SLF001
-        notes = (tag("div", each, class_="more") for each in self._format_assumptions())
-        return [*super()._render_parts(), *details, *notes]
+        notes = (
+            tag("div", text.replace("no fault", "no bug"), class_="more footnote")
+            for text in self._format_assumptions()
+        )
+        parts = super()._render_parts()
+        if self.promises:
+            rows = [
+                (name, _render_verdict(verdict.verdict)) for name, verdict in self.promises.items()
+            ]
+            parts[-1] = html_table(self._head(), rows)
+        return [*parts, *details, *notes]
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain values that can be written as JSON."""
@@ -155,3 +164,12 @@ class Verdicts(Renderable):
             "assumes": list(ASSUMES),
             **({"warnings": list(self.warnings)} if self.warnings else {}),
         }
+
+
+def _render_verdict(verdict: str) -> Html:
+    """Render a verdict with a colour, and with a mark for notebooks that drop the style sheet."""
+    if verdict == PROVED:
+        return tag("span", "\N{CHECK MARK} ", verdict, class_="proved")
+    if verdict == BROKEN:
+        return tag("b", "\N{BALLOT X} ", verdict, class_="bad")
+    return tag("span", "? ", verdict)

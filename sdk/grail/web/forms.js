@@ -62,7 +62,7 @@ function warnings(said) {
 function receipt(said) {
   const link = element("a", { href: `transactions/${said.txid}` }, "See the transaction");
   const again = said.earlier ? "Done before, and not paid again" : "Done";
-  return [headline(`${again}: ${said.summary}`), facts(said.rows), ...warnings(said), link];
+  return [headline(`${again}: ${said.summary}`), facts([...said.change_rows, ...said.rows]), ...warnings(said), link];
 }
 
 function preview(said) {

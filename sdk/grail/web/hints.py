@@ -10,6 +10,7 @@ _REWRITES = (
     (r"net\.mine\((\d+)\)(, or `[^`]*`)?", r"mine \1 blocks"),
     (r"net\.mine\(\)(, or `[^`]*`)?", "mine a block"),
     (r"mine 1 blocks", "mine a block"),
+    (r"give a \w+\(([^()]*)\), a tuple or a dict", r"give an object with \1"),
     (r"app\.positions", "the list of the app's coins"),
     (r"wallet\.deposits\(\)", "the wallet's deposits"),
     (r"wallet\.balance\(\)", "the wallet's balance"),

@@ -24,6 +24,7 @@ from grail.web.hints import rewrite_hint_for_api
         ("use wallet.recover(deposit), or `grail recover`", "use `grail recover`"),
         ("pay to it: alice.pay(1, address). Then it works", "pay to it. Then it works"),
         ("paste what Python prints for dict(secret)", "paste what Python prints for dict(secret)"),
+        ("give a Job(title, pay), a tuple or a dict", "give an object with title, pay"),
         ("it has: sell, buy or add", "it has: sell, buy or add"),
     ],
 )

@@ -52,16 +52,23 @@ def describe_callees_in_tx(session: Session, caller: Contract, tx: Tx) -> tuple[
             raise Unavailable(f"this machine lacks the description of the callee {app}")
         reader = AppReader(session, description, app)
         views = reader.views(reader.before_deploy())
-        before, after = (
-            _select_app_coins(app, coins)
-            for coins in (find_spent_coins(session, tx).values(), outputs)
-        )
-        changes = CoinChanges([*map(views.of, before)], [*map(views.of, after)])
+        changes = read_coin_changes(session, views, app, tx)
+        main_utxo = _select_app_coins(app, outputs)[0]
         action = description.compiled.bundle.actions[action_numbers[app]].name.partition(".")[0]
-        return CalledApp.of(app, action, changes, views.published(after[0]))
+        return CalledApp.of(app, action, changes, views.published(main_utxo))
 
     contracts = (app.contract for coin in outputs for app in coin.charms if app in nfts)
     return tuple(map(describe_callee, dict.fromkeys(contracts)))
+
+
+def read_coin_changes(session: Session, views: CoinViews, app: Contract, tx: Tx) -> CoinChanges:
+    """Return an app's coins before and after a published transaction."""
+    tx_spell = spell.parse(tx)
+    assert tx_spell is not None  # every action has one
+    outputs = [Coin(NO_COIN, *pair) for pair in zip(tx.outputs, tx_spell.outs, strict=False)]
+    before = _select_app_coins(app, find_spent_coins(session, tx).values())
+    after = _select_app_coins(app, outputs)
+    return CoinChanges(list(map(views.of, before)), list(map(views.of, after)))
 
 
 def _select_app_coins(app: Contract, coins: Iterable[Coin]) -> list[Coin]:

@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from grail.client.app_coins import CoinView, CoinViews, Positions, serial_of
+from grail.client.app_coins import (
+    INTERNAL_FIELDS,
+    CoinView,
+    CoinViews,
+    Positions,
+    format_field_value,
+    iter_changed_parts,
+    serial_of,
+)
+from grail.client.maps.views import FieldChanges
 from grail.draft.app_call import Called, Planned
 from grail.wallet.named_values import Gets
 
@@ -34,6 +43,25 @@ class CoinChanges:
         return Gets(
             {t: n for t, n in sorted(changes.items()) if n}, getattr(holdings, "_labels", None)
         )
+
+    def format_fields(self) -> FieldChanges:
+        """Describe the changes to the app's own fields, and to the coins that existed before."""
+        remaining = {serial_of(coin): coin for coin in self.after}
+        rows = []
+        for before in self.before:
+            kind, serial = serial_of(before)
+            after = remaining.get((kind, serial))
+            if after is None:
+                rows.append((f"{before.what} {serial}", "is closed"))
+                continue
+            prefix = f"{before.what} {serial}: " if kind else ""
+            for name, value in after.fields.items():
+                if not kind and name in INTERNAL_FIELDS:
+                    continue
+                for path, old, new in iter_changed_parts(name, before.fields[name], value):
+                    text = f"{format_field_value(old)} -> {format_field_value(new)}"
+                    rows.append((prefix + path, text))
+        return tuple(rows)
 
     @property
     def closed_coins(self) -> Positions:

@@ -202,7 +202,7 @@ class Compound(Defined):
     def decode_parts(self, number: int, decode: Callable[[Scalar, int], Any]) -> Any:
         """Unpack a stored number into a record, and apply `decode` to each part."""
         values = map(decode, self.parts.values(), self.numbers(number))
-        return Record.of(dict(zip(self.parts, values, strict=True)))
+        return Record.of(dict(zip(self.parts, values, strict=True)), name=self.written)
 
     def to_python(self, number: int, names: Names | None = None) -> Any:
         """Return a `Record`; or for `X | None`, an X or None."""
@@ -242,7 +242,7 @@ class RecordType(Compound):
             raw_parts = dict(zip(getattr(raw_parts, "_fields", self.parts), raw_parts, strict=True))
         if not isinstance(raw_parts, Mapping) or raw_parts.keys() != self.parts.keys():
             raise self.make_value_error(
-                value, f"give {self.given_as}; as a text, write {self.pasted}"
+                value, f"give {self.given_as}; as a string, write {self.pasted} or JSON"
             )
         parts = {}
         for name, part in self.parts.items():

@@ -21,13 +21,20 @@ class Record(tuple[Any, ...]):  # noqa: SLOT001 -- it keeps the names of its par
     # No field of an author can begin with two underscores.
     __record_fields__: tuple[str, ...] = ()
     __record_class__: type | None = None
+    __record_name__ = ""
 
     @classmethod
-    def of(cls, parts: Mapping[str, Any], record_class: type | None = None) -> Record:
-        """Return the record with these parts, and with the methods of `record_class`."""
+    def of(
+        cls, parts: Mapping[str, Any], record_class: type | None = None, name: str = ""
+    ) -> Record:
+        """Return the record with these parts, and with the methods of `record_class`.
+
+        It prints with `name`; by default, with that of `record_class`.
+        """
         record = cls(parts.values())
         record.__setstate__(parts)
         record.__record_class__ = record_class
+        record.__record_name__ = name or (record_class or cls).__name__
         return record
 
     @property
@@ -36,19 +43,19 @@ class Record(tuple[Any, ...]):  # noqa: SLOT001 -- it keeps the names of its par
         return {name: getattr(self, name) for name in self.__record_fields__}
 
     def __getstate__(self) -> dict[str, Any]:
-        """Pickle only the parts: the reader may not have the author's class."""
-        return vars(self)
+        """Pickle only the parts and the name: the reader may not have the author's class."""
+        return {**vars(self), "__record_name__": self.__record_name__}
 
     def __setstate__(self, parts: Mapping[str, Any]) -> None:
-        self.__record_fields__ = tuple(parts)
+        self.__record_fields__ = tuple(name for name in parts if name != "__record_name__")
         for name, part in parts.items():
             setattr(self, name, part)
 
     def __copy__(self) -> Record:
-        return Record.of(vars(self), self.__record_class__)
+        return Record.of(vars(self), self.__record_class__, self.__record_name__)
 
     def __deepcopy__(self, memo: dict[int, Any]) -> Record:
-        return Record.of(deepcopy(vars(self), memo), self.__record_class__)
+        return Record.of(deepcopy(vars(self), memo), self.__record_class__, self.__record_name__)
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):  # with `_fields`, libraries would treat it as a NamedTuple
@@ -70,7 +77,10 @@ class Record(tuple[Any, ...]):  # noqa: SLOT001 -- it keeps the names of its par
     __hash__ = tuple.__hash__
 
     def __repr__(self) -> str:
-        return escaped(format_inline(self))
+        if not self.__record_name__:  # an earlier release pickled it, and it prints as it did then
+            return escaped(format_inline(self))
+        fields = ", ".join(f"{name}={value!r}" for name, value in vars(self).items())
+        return escaped(f"{self.__record_name__}({fields})")
 
 
 def _to_author_value(value: Any) -> Any:
@@ -90,7 +100,7 @@ def _to_author_value(value: Any) -> Any:
 
 
 def format_inline(result: Any) -> str:
-    """Return a result as one line of text."""
+    """Return a result as one line of text. Keys in JSON and values in traces have this form."""
     if isinstance(result, Record):
         return (
             f"({', '.join(f'{name} {format_inline(part)}' for name, part in vars(result).items())})"

@@ -6,18 +6,15 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from grail.client.app_coins import CoinView
-from grail.client.app_results import CalledApp
-from grail.client.maps.views import MapView, Published, Record, SetView, is_removed
+from grail.client.app_coins import INTERNAL_FIELDS, CoinView, iter_changed_parts
+from grail.client.app_results import ActionResult, CalledApp, list_field_changes
+from grail.client.maps.views import MapView, Published, Record, SetView, get_entry_label, is_removed
 from grail.contract.bytes32.halves import HexBytes
 from grail.contract.maps.hashes import Digest
 from grail.display import Id, amount, text_of
 from grail.errors import escaped
 from grail.markup import is_enum_member
-from grail.page.names import abbreviate_id
-
-INTERNAL_FIELDS = frozenset({"last_block", "opened", "shares"})
-"""The fields that the SDK adds to the state of every app."""
+from grail.page.names import ID, abbreviate_id
 
 HASH = re.compile(r"[0-9a-f]{64}")
 
@@ -33,7 +30,7 @@ def format_app_value(value: object) -> str:
     if isinstance(value, Digest | HexBytes):
         return Id(repr(value))
     if isinstance(value, Record):
-        return format_named_values(vars(value))
+        return _shorten_hashes(ID.sub(lambda match: abbreviate_id(match[0]), repr(value)))
     if isinstance(value, list | tuple):
         return "; ".join(map(format_inline, value)) or "empty"
     if isinstance(value, str):
@@ -91,8 +88,18 @@ def format_change_rows(
             "units issued" if name == "shares" else " ".join(map(abbreviate_id, name.split(" ")))
         )
         label = f"app {label}" if name.startswith("holds ") else label
-        rows.append((label, f"{format_inline(old)} {ARROW} {format_inline(new)}"))
+        for path, old_part, new_part in iter_changed_parts(label, old, new):
+            rows.append((path, f"{format_inline(old_part)} {ARROW} {format_inline(new_part)}"))
     return rows + _format_write_rows(published)
+
+
+def format_receipt_changes(result: ActionResult) -> list[tuple[str, str]]:
+    """Format the fields and the entries of maps that a sent action has changed."""
+    rows = [
+        (name, _shorten_hashes(text.replace(" -> ", f" {ARROW} ")))
+        for name, text in list_field_changes(result)
+    ]
+    return rows + _format_write_rows(result)
 
 
 def _format_write_rows(published: Published) -> list[tuple[str, str]]:
@@ -101,7 +108,7 @@ def _format_write_rows(published: Published) -> list[tuple[str, str]]:
         text = (
             "is removed" if is_removed(published.wrote, name) else f"{ARROW} {format_inline(value)}"
         )
-        rows.append((_shorten_hashes(escaped(name)), text))
+        rows.append((_shorten_hashes(escaped(get_entry_label(published, name))), text))
     return rows
 
 

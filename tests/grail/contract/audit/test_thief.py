@@ -63,6 +63,7 @@ def test_the_printed_theft_moves_the_money_on_a_network(app, transactions, capsy
     assert audit.theft in str(audit)
     assert audit.as_dict()["theft"] == audit.theft
     assert "<pre>" in audit._repr_html_()
+    assert "breaks an invariant" in audit._repr_html_()
     if app is apps.Pawnshop:
         page = (Path(__file__).parents[4] / "docs" / "audit.md").read_text()
         page, code = (re.sub(r"\d[\d_]*", "#", text) for text in (page, audit.theft))
