@@ -98,7 +98,7 @@ def test_a_tuple_comes_back_with_its_types(world):
         assert found.returned[1][1] is True
         assert found.returned[2].who == alice
     assert receipt.as_dict()["returned"][2] == {"who": "alice", "count": 2}
-    assert "(5, (-4, True, yes), Record(who='alice', count=2), GOLD)" in str(receipt)
+    assert "(5, (-4, True, yes), Entry(who='alice', count=2), GOLD)" in str(receipt)
     assert net.trace(receipt).calls[0].returned.startswith("(5, (-4, True, 'yes'), (who alice")
     assert desk.tally() == (5, 0)
 
