@@ -133,4 +133,4 @@ def test_a_pool_with_a_fault_breaks_its_promise(faulty: type[Pool], promise: str
 def test_the_pool_keeps_its_promises() -> None:
     search = Search(Pool, seed=1)
     assert not any(search.play())
-    assert not search.unused()
+    assert not search.list_unused_actions()

@@ -425,7 +425,7 @@ class LockedFund(Faulty):
 def test_shares_that_nobody_has_are_no_loss_to_those_who_have_some(honest) -> None:
     search = Search(honest, seed=1)
     assert not any(search.play())
-    assert not search.unused()
+    assert not search.list_unused_actions()
 
 
 def test_a_height_that_is_three_blocks_old_is_tried() -> None:
@@ -485,7 +485,7 @@ def test_an_action_whose_coins_nobody_can_open_is_named() -> None:
 
     search = Search(Lockers, seed=1)
     assert not any(search.play())
-    assert search.unused() == [
+    assert search.list_unused_actions() == [
         "rent refused everybody: all are taken",
         "nobody could carry out clear: there was no Locker for it",
     ]
