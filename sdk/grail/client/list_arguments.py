@@ -1,13 +1,14 @@
 """Reads the lists that a deploy takes, such as `signers=[alice, bob]`.
 
-An app's description has one parameter for each item: `signers_0`, `signers_1`.
+An app's description has one parameter for each item: `signers_0`, `signers_1`. The same holds for
+a tuple or a list of prices, or of signed messages.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from grail.contract.abi.composites import split_on_commas
+from grail.contract.abi.composites import NamedPartsType, SignedMessageType, split_on_commas
 from grail.contract.abi.defined import OptionalType
 from grail.contract.abi.types import prefix_errors
 from grail.contract.call import DEPLOY
@@ -37,6 +38,42 @@ def expand_list_arguments(
                 items, _read_list_items(method, name, arguments.pop(name, None), items), strict=True
             )
     return arguments
+
+
+def expand_signed_groups(
+    method: Method, args: Sequence[object], kwargs: Mapping[str, object]
+) -> tuple[list[object], dict[str, object]]:
+    """Replace each tuple or list of prices or messages by its items. Raises `InvalidInput`."""
+    names = list(method.types)
+    positional: list[object] = []
+    for value in args:
+        name = names[len(positional)] if len(positional) < len(names) else ""
+        items = _split_group(method, name.removesuffix("_0"), value)
+        positional += items.values() if items else [value]
+    named: dict[str, object] = {}
+    for name, value in kwargs.items():
+        items = _split_group(method, name, value)
+        if duplicates := items.keys() & kwargs.keys():
+            raise InvalidInput(f"{method.name}: {min(duplicates)} is given twice")
+        named |= items or {name: value}
+    return positional, named
+
+
+def _split_group(method: Method, name: str, value: object) -> dict[str, object]:
+    """Return a group's items by their parameters, or nothing if the value is no group."""
+    if name in method.types or not isinstance(value, tuple | list):
+        return {}
+    items: list[str] = []
+    while isinstance(method.types.get(f"{name}_{len(items)}"), NamedPartsType | SignedMessageType):
+        items.append(f"{name}_{len(items)}")
+    if not items or any(method.types[item].is_secret for item in items):
+        return {}
+    if len(value) != len(items):
+        raise InvalidInput(
+            f"{method.name}: {name} has {len(value)} items, expected {len(items)}",
+            hint=f"give one for each of {', '.join(items)}",
+        )
+    return dict(zip(items, value, strict=True))
 
 
 def _read_list_items(

@@ -367,15 +367,14 @@ def sign(
     as_json: Json = False,
 ) -> None:
     """Sign a message for an app, and print it as text. Nothing is sent."""
-    from grail.client.apps.messages import find_message_shape
+    from grail.client.apps.messages import find_message_shape, get_field_types
     from grail.contract.description import Method
 
     with open_network(network) as net:
         app, names = open_app(net, which), dict.fromkeys(word.partition("=")[0] for word in given)
         shape = find_message_shape(app.inner.description, message, names)
-        values, fields = parse_method_arguments(
-            Method(message, False, "", dict(shape.fields), {}, ()), given
-        )
+        types = {name: type_.name for name, type_ in get_field_types(shape, names).items()}
+        values, fields = parse_method_arguments(Method(message, False, "", types, {}, ()), given)
         if values:
             raise InvalidInput(f"got {values[0]!r:.60}, expected NAME=VALUE for each field")
         text = str(net.existing(wallet).sign(app, message, **fields))

@@ -5,11 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from grail.contract.abi.scalars import get_scalar
 from grail.contract.bytes32.long_texts import TextTypeTable
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.declarations.app_values import AppId, is_app_type, make_app_id_class
-from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.forms.packed import is_structured_type, resolve_structured_type
 from grail.contract.maps.hashes import Hash
 from grail.contract.signed.keys import PublicKey
@@ -30,7 +28,7 @@ FieldClass = type[Number] | type[Condition] | type[Id]
 
 
 class _FieldClassTable(TextTypeTable):
-    """A table of types that also has apps' classes, interfaces, enums, records and `X | None`."""
+    """A table of types that also has apps, interfaces, enums, records, tuples and `X | None`."""
 
     def __missing__(self, hint: Any) -> Any:
         if is_structured_type(hint):
@@ -65,10 +63,7 @@ FIELD_CLASSES: Mapping[object, FieldClass] = _FieldClassTable(
 
 FIELD_TYPES = {
     "int",
-    *(
-        get_scalar(get_stored_type_name(field_class)).written
-        for field_class in FIELD_CLASSES.values()
-    ),
+    *(field_class.ABI.written for field_class in FIELD_CLASSES.values()),
     *FIELD_CLASSES,
 }
 """The types of `FIELD_CLASSES` as they stand in annotations, with and without quotes."""

@@ -39,6 +39,8 @@ if TYPE_CHECKING:
     __all__ = ["CARRIER", "SATS", "Guarded", "PooledApp", "action", "given_to", "invariant"]
 else:
     from grail.contract.held import *  # noqa: F403 -- these names were here in earlier versions
+    from grail.contract.layout import TAKEN, Layout  # noqa: F401
+    from grail.contract.parameters import parameters  # noqa: F401
 
 
 class PooledApp(Pooled):

@@ -4,21 +4,24 @@ from __future__ import annotations
 
 import inspect
 import typing
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, NamedTuple
 
 from grail.contract.abi.types import prefix_errors
 from grail.contract.declarations.app_values import is_app_type
 from grail.contract.declarations.list_parameters import (
+    Length,
     build_list_type,
     find_length_annotations,
+    read_length_range,
 )
 from grail.contract.declarations.methods import (
     names_of,
     place,
 )
+from grail.contract.declarations.positions import Position, type_of
 from grail.contract.declarations.type_hints import resolve_type_hints
 from grail.contract.field_classes import FIELD_CLASSES, FIELD_TYPES
 from grail.contract.forms.packed import (
@@ -35,14 +38,50 @@ from grail.contract.held import (
     find_app_field_for_coin,
     is_static,
     is_view_method,
-    wrong_type,
 )
 from grail.contract.list_fields import get_own_annotations
 from grail.contract.signed import parameter as messages
 from grail.errors import InvalidInput
 
 
+class ParameterGroup(NamedTuple):
+    """A parameter that is a tuple or a list of prices or of signed messages.
+
+    Each item is a parameter of its own, such as `prices_0`, except to the method and its callers.
+    """
+
+    container: Any
+    types: tuple[Any, ...]
+
+    def name_items(self, name: str) -> dict[str, Any]:
+        """Return the type of each item, by the name of its parameter."""
+        return {f"{name}_{index}": type_ for index, type_ in enumerate(self.types)}
+
+
+def find_parameter_groups(
+    method: Callable[..., object], app: type[Pooled], flat_names: Collection[str]
+) -> dict[str, ParameterGroup]:
+    """Return a method's groups by name. `flat_names` has the names of its `parameters`."""
+    declared = names_of(method)
+    if all(name in declared for name in flat_names):
+        return {}
+    names = (name for name in list_parameter_names(method, app) if name not in flat_names)
+    return {name: resolve_parameter_type(method, app, name) for name in names}
+
+
+def group_arguments(
+    groups: Mapping[str, ParameterGroup], arguments: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Return the arguments as their method takes them, with the items of each group joined."""
+    grouped = dict(arguments)
+    for name, group in groups.items():
+        grouped[name] = group.container(grouped.pop(item) for item in group.name_items(name))
+    return grouped
+
+
 def _is_coin_type(hint: object) -> bool:
+    if typing.get_origin(hint) is messages.Signed:
+        return False
     types = typing.get_args(hint) or (hint,)
     return all(isinstance(t, type) and issubclass(t, Held) and not is_app_type(t) for t in types)
 
@@ -51,11 +90,21 @@ def parameters(method: Callable[..., object], app: type[Pooled]) -> Iterator[tup
     """Yield the parameters that a caller gives, with their types. `self` and `tx` are left out.
 
     The type of a list of values is a `ListType`, and that of a signed message a `MessageType`.
+    A `ParameterGroup` is replaced by its items.
     """
-    return (
-        (name, resolve_parameter_type(method, app, name))
-        for name in list_parameter_names(method, app)
-    )
+    names = list_parameter_names(method, app)
+    for name in names:
+        type_ = resolve_parameter_type(method, app, name)
+        if not isinstance(type_, ParameterGroup):
+            yield name, type_
+            continue
+        items = type_.name_items(name)
+        if duplicates := items.keys() & names:
+            raise InvalidInput(
+                f"{place(method)}: {min(duplicates)} is both a parameter and an item of {name}",
+                hint="rename one of them",
+            )
+        yield from items.items()
 
 
 def list_parameter_names(method: Callable[..., object], app: type[Pooled]) -> Sequence[str]:
@@ -89,39 +138,73 @@ def resolve_parameter_type(method: Callable[..., object], app: type[Pooled], nam
         resolve_type_hints, holder, inspect.unwrap(method).__globals__, attributes_of(app)
     )
     hint = evaluate()[name]
-    if (typing.get_origin(hint) or hint) is messages.Signed:
-        return messages.build_message_type(label, hint, FIELD_CLASSES)
+    lengths = []
     if (typing.get_origin(hint) or hint) is list:
         lengths = find_length_annotations(evaluate(include_extras=True)[name])
-        if not _is_coin_type(hint):
-            check_record_constructors(
-                (items := build_list_type(label, hint, lengths, FIELD_CLASSES)).parts
-            )
-            return items
-        if lengths:
-            raise InvalidInput(f"{label} is a list of coins, which takes no Length")
-    if is_structured_type(hint):
-        with prefix_errors(f"{place(method)}: parameter {name}"):
-            check_record_constructors([field_class := FIELD_CLASSES[hint]])
-        return field_class
-    if hint not in FIELD_CLASSES and not hasattr(hint, "given") and not _is_coin_type(hint):
-        wrong_type(label, hint)
-    if (
-        method.__name__ == "start"
-        and _is_coin_type(hint)
-        and not find_app_field_for_coin(app, hint)
-    ):
+    if not _is_coin_type(hint):
+        return _resolve_value_type(label, hint, lengths)
+    if lengths:
+        raise InvalidInput(f"{label} is a list of coins, which takes no Length")
+    if method.__name__ == "start" and not find_app_field_for_coin(app, hint):
         raise InvalidInput(
             f"{place(method)}: start takes {name}, but a new app has no coins or orders yet",
             hint="take them in an action; start makes a coin with tx.open",
         )
     _check_coin_parameter(f"{place(method)}: {method.__name__}: {name}", hint, app)
-    return FIELD_CLASSES[hint] if is_app_type(hint) else hint
+    return hint
+
+
+def _resolve_value_type(label: str, hint: Any, lengths: Sequence[Length] = ()) -> Any:
+    """Return the type of a parameter that is no coin. Raises `InvalidInput`."""
+    origin = typing.get_origin(hint) or hint
+    if origin is messages.Signed:
+        return messages.build_message_type(label, hint, FIELD_CLASSES)
+    if origin in (tuple, list) and any(map(_is_signed_type, typing.get_args(hint))):
+        return _resolve_group(label, hint, lengths)
+    if origin is list:
+        list_type = build_list_type(label, hint, lengths, FIELD_CLASSES)
+        check_record_constructors(list_type.parts)
+        return list_type
+    if is_structured_type(hint):
+        with prefix_errors(label):
+            check_record_constructors([FIELD_CLASSES[hint]])
+    elif hint not in FIELD_CLASSES and hasattr(hint, "given"):  # a price, a secret or a note
+        return hint
+    class_ = type_of(hint, Position.PARAMETER, label, FIELD_CLASSES)
+    # A description records `int`, `bool` and `str` under these names, which are part of its id.
+    return hint if hint in (int, bool, str) else class_
+
+
+def _is_signed_type(hint: object) -> bool:
+    """Return whether an annotation is a price or a signed message."""
+    return is_price_type(hint) or (typing.get_origin(hint) or hint) is messages.Signed
+
+
+def is_price_type(hint: object) -> bool:
+    """Return whether a parameter's type is `Price`, or one of its subclasses."""
+    return isinstance(hint, type) and hasattr(hint, "passed_on")
+
+
+def _resolve_group(label: str, hint: Any, lengths: Sequence[Length]) -> ParameterGroup:
+    container = typing.get_origin(hint)
+    items = typing.get_args(hint)
+    is_fixed = all(map(_is_signed_type, items))
+    if container is list:
+        minimum, maximum = read_length_range(label, lengths)
+        is_fixed = minimum == maximum and len(items) == 1
+        items *= maximum
+    if not is_fixed:
+        raise InvalidInput(
+            f"{label} has prices or signed messages, expected a fixed number of them and no "
+            "other values",
+            hint="write tuple[Price, Price], or Annotated[list[Price], Length(2)]",
+        )
+    return ParameterGroup(container, tuple(_resolve_value_type(label, item) for item in items))
 
 
 def _check_coin_parameter(label: str, hint: object, app: type[Pooled]) -> None:
     """Raise `InvalidInput` if a parameter's type is a coin of another app."""
-    if not _is_coin_type(hint) or find_app_field_for_coin(app, hint):
+    if find_app_field_for_coin(app, hint):
         return
     for type_ in typing.get_args(hint) or (hint,):
         if isinstance(type_, type) and issubclass(type_, Guarded) and type_ not in coins_in(app):

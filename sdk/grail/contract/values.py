@@ -15,6 +15,7 @@ from collections.abc import Callable, Mapping
 from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast, overload
 
+from grail.contract.abi.scalars import TypeOfClass
 from grail.contract.action_spec import FieldType
 from grail.contract.language import powers, relations, signs
 from grail.contract.language.division import DIVISION as DIVISION  # noqa: PLC0414 -- exports it
@@ -91,6 +92,7 @@ class Condition(Immutable):
     Combine conditions with `and`, `or` and `not`, or with `&`, `|` and `~`.
     """
 
+    ABI: ClassVar[Any] = TypeOfClass()
     TYPE: ClassVar[FieldType] = "bool"
 
     def __init__(self, yes: Bool, compared: Mapping[str, Field] | None = None) -> None:
@@ -166,6 +168,7 @@ class Number(Immutable):
     Intermediate results may have up to 252 bits. A `U64` and an amount have at most 64 bits.
     """
 
+    ABI: ClassVar[Any] = TypeOfClass()
     TYPE: ClassVar[FieldType] = "u64"
     RANGE: ClassVar[range] = range(1 << 64)
     """The values that a field or a parameter of this type can have."""
@@ -467,6 +470,7 @@ class Id(Immutable):
     Methods cannot assign a field that holds an id, unless it is a `Text` or an owner of the pool.
     """
 
+    ABI: ClassVar[Any] = TypeOfClass()
     TYPE: ClassVar[FieldType] = "id"
 
     def __init__(self, field: Field, ref: FieldRef | str | None = None) -> None:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from grail.client.app_arguments import ArgumentReader, CoinHandle
+from grail.client.list_arguments import expand_signed_groups
 from grail.contract.abi import scalars
 from grail.contract.abi.types import AbiType, prefix_errors
 from grail.contract.declarations.list_parameters import ListType
@@ -136,6 +137,7 @@ class Parameters:
     ) -> tuple[list[Any], Mapping[str, int]]:
         """As `read`, and also return all numbers by name. A deploy has its fields among them."""
         parsed = SimulatedReader(world, self._app).read(self._method, given, named)
+        given, named = expand_signed_groups(self._method, given, named)
         values = {**dict(zip(self._names, given, strict=False)), **named}
         coins = iter(parsed.coins)
         arguments = list[Any]()

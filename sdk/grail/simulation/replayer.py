@@ -295,10 +295,9 @@ class Replayer:
     ) -> str:
         """Let the signer's wallet on the network sign the same message."""
         *numbers, x, y, _, _, _ = inputs
-        fields = zip(message_type.shape.fields, numbers, strict=True)
-        values = {
-            name: self._translate_value(state, type_, number) for (name, type_), number in fields
-        }
+        values = message_type.shape.nest_values(
+            numbers, lambda type_, number: self._translate_value(state, type_.name, number)
+        )
         signer = self._get_wallet(self._signers[poseidon([x, y])][0])
         signed: str = signer.sign(self._apps[state.app.key], message_type.shape.name, **values)
         return signed

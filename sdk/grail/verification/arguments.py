@@ -13,7 +13,7 @@ from grail.contract.audit.steps import CoinRef, PriceArgument
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
 from grail.contract.forms.enums import Choice
-from grail.contract.forms.packed import Packed, find_mutable_record
+from grail.contract.forms.packed import Packed, find_mutable_record, iter_nested_types
 from grail.contract.held import FIELD_CLASSES, coins_of
 from grail.contract.maps.hashes import Hash, Note
 from grail.contract.price import UNIT, AgreedPrice, MedianPrice, Price
@@ -207,9 +207,15 @@ class MessageParameter(SymbolicParameter):
     """A signed message: its fields and its signer, who may sign anything."""
 
     def value(self, rows: Sequence[Terms], context: CallContext) -> Any:
-        *parts, signer = map(stored.decode_value, self.types, rows)
-        fields = dict(zip(self.hint.shape.names, parts, strict=True))
-        message = _SymbolicMessage(stored.build_record(self.hint.record, fields), signer.term)
+        *leaves, (signer,) = rows
+        form = self.hint.form
+        for type_ in iter_nested_types([form]):
+            class_ = getattr(type_, "RECORD", None)
+            if hasattr(class_, "_fields") and hasattr(class_, "__post_init__"):  # no call runs it
+                raise Unreadable("a signed NamedTuple with a __post_init__")
+        record = _decode_argument(form, tuple(term for row in leaves for term in row))
+        fields = dict(zip(form.PARTS, form.parts_of(record), strict=True))
+        message = _SymbolicMessage(record, signer)
         signed_by = Builtin(lambda key: Cond(message.is_signed_by(key)))
         return Namespace({"signed_by": signed_by, **fields}) if current().in_invariant else message
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from grail.contract.call import DEPLOY, STATE, Call
+from grail.contract.parameters import group_arguments
 from grail.contract.values import Owner
 from grail.protocol.charms.fact_list import OWN
 from grail.verification import numbers, objects
@@ -70,6 +71,7 @@ class TermCall(Call):
         self.events: list[tuple[str, Mapping[str, object]]] = []
         self.collected: dict[int, Term] = {}
         self.parameters = {} if name == STATE else build_parameters(model.chain, name)
+        self.groups = {} if name == STATE else model.chain.plain.methods[name].groups
         self.rows = {
             key: parameter.make_variables(prefix + key)
             for key, parameter in self.parameters.items()
@@ -81,6 +83,7 @@ class TermCall(Call):
                 key: parameter.value(self.rows[key], self)
                 for key, parameter in self.parameters.items()
             }
+            arguments = group_arguments(self.groups, arguments)
             method = {DEPLOY: "start", STATE: "before"}.get(name, name)
             call(objects.get_attribute(call, self.pool, method), _Tx(self), **arguments)
             if name == STATE and run.references.is_shared:

@@ -126,6 +126,9 @@ class _ProgramWriter:
     def _format_record(
         self, kind: Any, parts: Sequence[tuple[str, Any]], numbers: Sequence[int]
     ) -> str:
+        if kind is tuple:
+            items = map(self.format_value, dict(parts).values(), numbers)
+            return f"({', '.join(items)},)"
         if kind is None:  # an `X | None`, stored as a presence flag and a value
             return self.format_value(parts[1][1], numbers[1]) if numbers[0] else "None"
         fields = (
@@ -159,8 +162,8 @@ class _ProgramWriter:
             case arguments.PriceParameter():
                 return f"{self.format_value(types[2], numbers[2])}.sign(app, {numbers[0]:_})"
             case arguments.MessageParameter():
-                fields = list(zip(hint.shape.names, hint.parts, strict=True))
-                message = self._format_record(hint.record, fields, numbers[:-1])
+                leaves = iter(numbers)
+                message = self.format_value(hint.form, hint.form.ABI.build(lambda *_: next(leaves)))
                 return f"{self._signer(numbers[-1])}.sign(app, {message})"
             case arguments.SecretParameter():
                 return f"grail.{hint.__name__}({', '.join(map(str, numbers))})"

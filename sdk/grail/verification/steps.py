@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from grail.contract.audit.vacuity.names import ActionName, UsedNames
+from grail.contract.parameters import group_arguments
 from grail.contract.values import NOBODY, Owner
 from grail.verification import loops, numbers, paths
 from grail.verification.calls import TermCall, make_sender_variable
@@ -110,10 +111,21 @@ class SymbolicStep(StateOnly):
             case "height" | "blocks":
                 return Num(self.block if name == "height" else self.blocks, NumberKind.PLAIN)
             case "args" | "given":
-                tx = self._call
-                parts = {n: (tx.parameters[n], tx.rows[n]) for n in tx.rows} if tx else {}
-                return StepArguments(parts, lambda pair: pair[0].value(pair[1], self))
+                return self._read_arguments()
         return super().attribute(name)
+
+    def _read_arguments(self) -> StepArguments:
+        tx = self._call
+        if tx is None:
+            return StepArguments({})
+
+        def read_argument(name: str) -> Any:
+            if group := tx.groups.get(name):
+                return group.container(map(read_argument, group.name_items(name)))
+            return tx.parameters[name].value(tx.rows[name], self)
+
+        names = group_arguments(tx.groups, tx.rows)
+        return StepArguments({name: name for name in names}, read_argument)
 
     def do_flows(self, who: object) -> tuple[Num, ...]:
         owner = None if who is None else id_term(Owner, who)

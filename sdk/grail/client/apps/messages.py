@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import dataclasses
+from collections.abc import Callable, Collection, Mapping
 from typing import Any, Protocol
 
 from grail.contract.abi.composites import SignedMessageType
+from grail.contract.abi.flat_fields import flatten_value
 from grail.contract.abi.message_shape import MessageShape
 from grail.contract.abi.scalars import OWNER, TOKEN
+from grail.contract.abi.types import Scalar, prefix_errors
 from grail.contract.description import Description
 from grail.contract.held import Pooled
 from grail.contract.maps.journal import Column
@@ -41,13 +44,22 @@ def derive_public_key(secret: bytes) -> str:
     return f"{hash_public_key(derive_storable_key(secret).public):064x}"
 
 
+def get_field_types(shape: MessageShape, names: Collection[str]) -> Mapping[str, Scalar]:
+    """Return a message's single fields if a user has named those, or else its declared fields."""
+    return shape.types if set(shape.names) == set(names) else shape.nested_types
+
+
 def find_message_shape(
     description: Description, name: str, fields: Mapping[str, object]
 ) -> MessageShape:
     """Return the app's message with this name and these fields. Raises `InvalidInput`."""
     types = (type_ for method in description.methods.values() for type_ in method.types.values())
     shapes = dict.fromkeys(type_.shape for type_ in types if isinstance(type_, SignedMessageType))
-    matches = [shape for shape in shapes if shape.name == name and {*shape.names} == fields.keys()]
+    matches = [
+        shape
+        for shape in shapes
+        if shape.name == name and get_field_types(shape, fields).keys() == fields.keys()
+    ]
     if len(matches) == 1:
         return matches[0]
     requested = as_given(f"{name}({', '.join(fields)})", 200)
@@ -73,22 +85,33 @@ def sign_message(
     """See `AsyncWallet.sign`. `app` ends with the app and the network as field elements."""
     description, reader, scope = app
     if isinstance(message, tuple) and hasattr(message, "_asdict") and not fields:
-        message, fields = type(message).__name__, message._asdict()
+        fields = message._asdict()
+        message = type(message).__name__
+    elif dataclasses.is_dataclass(type(message)) and not fields:
+        fields = {field.name: getattr(message, field.name) for field in dataclasses.fields(message)}
+        message = type(message).__name__
     if not isinstance(message, str):
         raise InvalidInput(
             f"sign: got {as_given(message, 60)}, expected a NamedTuple, or its name and its fields",
-            hint='write sign(app, Voucher(total=5)), or sign(app, "Voucher", total=5)',
+            hint='write sign(app, Voucher(total=5)), or sign(app, "Voucher", total=5); '
+            "a frozen dataclass works too",
         )
     shape = find_message_shape(description, message, fields)
+    absent = object()
+    leaves = []
+    for name, type_ in get_field_types(shape, fields).items():
+        with prefix_errors(shape.name, name):
+            leaves += flatten_value(type_, fields[name], absent)
     values = list[int | bytes]()
-    for name, type_ in shape.types.items():
-        number = reader.part(shape.name, Column(name, type_.name, ""), fields[name])
-        values.append(reader.script(fields[name]) if type_ is OWNER and number else number)
-    names = {
-        f: _get_display_name(fields[f])
-        for f, type_ in shape.types.items()
-        if type_ in (OWNER, TOKEN)
-    }
+    names = {}
+    for (name, type_), leaf in zip(shape.types.items(), leaves, strict=True):
+        if leaf is absent:
+            values.append(0)
+            continue
+        number = reader.part(shape.name, Column(name, type_.name, ""), leaf)
+        values.append(reader.script(leaf) if type_ is OWNER and number else number)
+        if type_ in (OWNER, TOKEN):
+            names[name] = _get_display_name(leaf)
     return text.sign_message(
         derive_storable_key(get_secret(description.name)), shape, scope, values, names
     )

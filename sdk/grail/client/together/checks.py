@@ -7,6 +7,7 @@ from contextlib import suppress
 from itertools import count
 from typing import Any, Generic, Protocol, TypeVar
 
+from grail.client.list_arguments import expand_signed_groups
 from grail.client.together.linked import (
     RESULT,
     Formula,
@@ -164,7 +165,8 @@ class BlockLifecycle(Renderable, Generic[R]):
                     f"{name}= was given to one step, but it belongs to the whole transaction",
                     hint=f"write wallet.together({name}=..)",
                 )
-        values = {**dict(zip(method.parameters, args, strict=False)), **kwargs}
+        positional, named = expand_signed_groups(method, args, kwargs)
+        values = {**dict(zip(method.parameters, positional, strict=False)), **named}
         return {
             name: formula
             for name in method.parameters

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TypeVar
+from typing import Any, TypeVar
 
+from grail.contract.abi.flat_fields import nest_types, nest_value
 from grail.contract.abi.scalars import get_scalar
 from grail.contract.abi.types import ID_BITS, Scalar
 from grail.crypto.poseidon import MAX_INPUTS, poseidon
@@ -23,7 +24,10 @@ SIGNATURE_INPUTS = ("key x", "key y", "signature x", "signature y", "signature s
 
 @dataclass(frozen=True)
 class MessageShape:
-    """`fields` has the name of each field, and the name of its type in a description."""
+    """`fields` has the name of each field, and the name of its type in a description.
+
+    Each field is a single value: see `flat_fields` for records, tuples and `X | None`.
+    """
 
     name: str
     fields: tuple[tuple[str, str], ...]
@@ -43,6 +47,18 @@ class MessageShape:
     def types(self) -> dict[str, Scalar]:
         """The type of each field."""
         return {name: get_scalar(type_) for name, type_ in self.fields}
+
+    @property
+    def nested_types(self) -> Mapping[str, Scalar]:
+        """The type of each field that the message's class declares."""
+        return nest_types(self.types)
+
+    def nest_values(
+        self, values: Iterable[Any], decode: Callable[[Scalar, Any], Any]
+    ) -> dict[str, Any]:
+        """Decode a value for each of `names`, and group them as the message's class does."""
+        rest = iter(values)
+        return {name: nest_value(type_, rest, decode) for name, type_ in self.nested_types.items()}
 
     @cached_property
     def inputs(self) -> tuple[str, ...]:
@@ -64,4 +80,4 @@ class MessageShape:
         return poseidon(self.list_hash_inputs(scope, elements))
 
     def __str__(self) -> str:
-        return f"{self.name}({', '.join(self.names)})"
+        return f"{self.name}({', '.join(self.nested_types)})"

@@ -91,7 +91,8 @@ def parse_message_shape(text: str) -> MessageShape | None:
     fields = dict(field.split(":") for field in match[2].split())
     shape = MessageShape(match[1], tuple(fields.items()))
     are_names = all(name.isidentifier() for name in (shape.name, *fields))
-    return shape if are_names and shape.type_name == text else None
+    is_flat = not any(type_.children for type_ in shape.types.values())
+    return shape if are_names and is_flat and shape.type_name == text else None
 
 
 def format_field_type(type_name: str, list_name: str = "") -> str:

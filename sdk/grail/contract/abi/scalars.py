@@ -445,3 +445,15 @@ def find_scalar(name: str) -> Scalar | None:
 def get_scalar(name: str) -> Scalar:
     """Return the type of a field, of a result, or of a part of a map, an event or a message."""
     return find_scalar(name) or Scalar(name)
+
+
+class TypeOfClass:
+    """The attribute `ABI` of a traced class: the type that has its name, or a base class's."""
+
+    def __get__(self, _instance: object, owner: type) -> Scalar:
+        for base in owner.__mro__:
+            if base.__name__ == U64.written:
+                return U64
+            if type_ := find_scalar(base.__name__):
+                return type_
+        return Scalar(owner.__name__)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import Any
@@ -29,9 +29,12 @@ class MessageArgument:
         """The values by name."""
         return dict(zip(self.shape.names, self.values, strict=True))
 
-    def view(self) -> SimpleNamespace:
-        """Return what invariants see: the fields, and `signed_by(key)`."""
-        return SimpleNamespace(**{"signed_by": lambda key: key == self.key, **self.fields})
+    def view(self, decode: Callable[[Any], Any]) -> SimpleNamespace:
+        """Return what invariants see: the decoded fields, and `signed_by(key)`."""
+        # A field that the class itself declares may have a name such as `a__b`.
+        fields = {name: decode(value) for name, value in self.fields.items()}
+        fields |= self.shape.nest_values(self.values, lambda _, value: decode(value))
+        return SimpleNamespace(**{"signed_by": lambda key: key == self.key, **fields})
 
 
 class SimulatedSigned(PlainSigned):

@@ -21,7 +21,15 @@ from grail.contract.bytes32.long_texts import choose_text_class
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed
 from grail.contract.forms.runs import get_original_class, member_in
-from grail.contract.held import FIELD_CLASSES, Sats, get_own_tokens, maps_of, names_of, several_of
+from grail.contract.held import (
+    FIELD_CLASSES,
+    Sats,
+    get_app_lists,
+    get_own_tokens,
+    maps_of,
+    names_of,
+    several_of,
+)
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
 from grail.contract.other_apps.reads import has_member
@@ -122,6 +130,8 @@ def _make_descriptor(chain: AuditChain, kind: int, name: str) -> Any:
     decode = chain.decode_value
     if not kind and name in chain.others and name not in get_own_tokens(coin_class):
         return property(lambda view: _get_other_app_view(view._state, name))
+    if app_fields := get_app_lists(coin_class).get(name):
+        return property(lambda view: [_get_other_app_view(view._state, n) for n in app_fields])
     if not kind and not has_member(chain.layout.app, name):
         if name in {"token", "own_token"}:
             return property(lambda _: chain.token)

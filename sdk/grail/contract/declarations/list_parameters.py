@@ -14,8 +14,7 @@ from typing import Any
 from grail.contract.abi.composites import Items as Items  # noqa: PLC0414 -- pickles name it here
 from grail.contract.abi.composites import ListOf
 from grail.contract.abi.composites import make_length_input_name as make_length_input_name  # noqa: PLC0414
-from grail.contract.abi.scalars import get_scalar
-from grail.contract.declarations.stored_names import get_stored_type_name
+from grail.contract.declarations.positions import Position, type_of
 from grail.contract.values import Condition, Id, Number
 from grail.errors import InvalidInput
 
@@ -79,18 +78,22 @@ def build_list_type(
     """Return the type of the parameter `label`, which is a list. Raises `InvalidInput`."""
     [item, *extra_args] = typing.get_args(hint) or (None,)
     is_tuple = typing.get_origin(item) is tuple
-    parts = [classes.get(part) for part in (typing.get_args(item) if is_tuple else (item,))]
-    supported = tuple(
-        part
-        for part in parts
-        if part is not None and get_scalar(get_stored_type_name(part)).in_lists
-    )
-    if extra_args or len(supported) != len(parts) or not 1 + is_tuple <= len(parts) <= MAX_PARTS:
+    annotations = typing.get_args(item) if is_tuple else (item,)
+    if extra_args:
         raise InvalidInput(
-            f"{label} is a list of items that a method cannot take",
-            hint="write list[U64], or use U128, I64, bool, str, Owner, Token, Hash, Bytes32, "
-            f"an enum, a record, or a tuple of 2 to {MAX_PARTS} of these: list[tuple[Owner, U64]]",
+            f"{label} is a list of several types, expected one",
+            hint="write list[tuple[Owner, U64]]",
         )
+    # The values of such a tuple are separate inputs. Any other tuple is packed, as a record is.
+    if Ellipsis in annotations or not 2 <= len(annotations) <= MAX_PARTS:
+        annotations = (item,)
+    parts = tuple(type_of(part, Position.LIST_ITEM, label, classes) for part in annotations)
+    minimum, maximum = read_length_range(label, lengths)
+    return ListType(tuple(part.ABI for part in parts), minimum, maximum, parts)
+
+
+def read_length_range(label: str, lengths: Sequence[Length]) -> tuple[int, int]:
+    """Return the minimum and the maximum length of a list. Raises `InvalidInput`."""
     length = lengths[-1] if lengths else Length(1, 8)
     minimum = length.least
     maximum = length.least if length.most is None else length.most
@@ -107,9 +110,4 @@ def build_list_type(
             f"expected at most {MAX_LENGTHS}",
             hint=f"each length is a circuit: allow fewer, or write Length({maximum}) for only one",
         )
-    return ListType(
-        tuple(get_scalar(get_stored_type_name(part)) for part in supported),
-        minimum,
-        maximum,
-        supported,
-    )
+    return minimum, maximum

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from types import CodeType
 from typing import Any, cast
 
+from grail.contract.abi.defined import Defined
 from grail.contract.abi.results import join_pieces
 from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.list_parameters import ListType
@@ -53,7 +54,7 @@ def given_defaults(
                 f"{place(method)}: {name} is a list with a default", hint="leave the default out"
             )
         number_class = type_ if isinstance(type_, type) and issubclass(type_, Number) else Number
-        if hasattr(type_, "ABI"):
+        if isinstance(getattr(type_, "ABI", None), Defined):
             stored_value = cast(Any, type_).assigned(value)
             pieces = getattr(stored_value, "pieces", None) or [stored_value.element]
             defaults[name] = join_pieces(piece.value for piece in pieces)

@@ -12,6 +12,7 @@ from functools import partial
 from typing import Any, NoReturn
 
 from grail.contract.forms import runs
+from grail.contract.forms.app_list import AppListField
 from grail.contract.forms.packed import Packed, find_mutable_record, unpack_value
 from grail.contract.forms.references import Value, get_record_tracker
 from grail.contract.language.running import current_plain_call, current_traced_call
@@ -446,4 +447,4 @@ def _identity(value: object = None) -> Any:
     return value
 
 
-FieldWrapper = PackedField | PackedListField | MapField
+FieldWrapper = PackedField | PackedListField | MapField | AppListField

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Collection
+from collections.abc import Callable, Collection, MutableSequence
 from enum import Enum
 from functools import lru_cache
 from typing import Any
@@ -12,9 +12,9 @@ from grail.contract.abi.results import map_leaves
 from grail.contract.field_classes import FIELD_CLASSES
 from grail.contract.forms import runs
 from grail.contract.forms.enums import Choice
-from grail.contract.forms.packed import PlainPacked, is_record, unpack_value
-from grail.contract.language.running import current_plain_call
-from grail.contract.values import misused
+from grail.contract.forms.packed import PlainPacked, is_record, make_tuple_class, unpack_value
+from grail.contract.language.running import as_owner, current_plain_call
+from grail.contract.values import Number, Wide, misused
 from grail.errors import InvalidInput
 from grail.markup import is_enum_member
 
@@ -31,6 +31,9 @@ def pack_outgoing(value: Any, enums: Collection[type] | None, *, is_event: bool 
     if is_enum_member(value):
         if isinstance(value, int | str) and enums is not None and type_ not in enums:
             return value
+    elif is_event and (type_ is tuple or _is_list(value)):
+        # The run knows the types of the items, and calls `pack_event_tuple`.
+        return tuple(pack_outgoing(as_owner(item), enums, is_event=True) for item in value)
     elif value is None:
         type_ = bool | None
     elif not (is_event or dataclasses.is_dataclass(type_)) or not is_record(type_):
@@ -39,12 +42,37 @@ def pack_outgoing(value: Any, enums: Collection[type] | None, *, is_event: bool 
         field_class = FIELD_CLASSES[type_] if isinstance(value, Enum) else _get_field_class(type_)
     except InvalidInput as error:
         misused(str(error), error.hint or "")
+    return _pack_value(field_class, value)
+
+
+def _is_list(value: object) -> bool:
+    return isinstance(value, MutableSequence) and not isinstance(value, bytearray)
+
+
+def _pack_value(field_class: Any, value: object) -> Any:
     stored = runs.convert_for_field(field_class, value)
-    return (
-        PlainPacked(field_class, *runs.to_stored_elements([field_class], [stored]))
-        if current_plain_call.get()
-        else stored
-    )
+    if not current_plain_call.get():
+        return stored
+    return PlainPacked(field_class, *runs.to_stored_elements([field_class], [stored]))
+
+
+def pack_event_tuple(name: str, value: object, get_class: Callable[[str, Any], Any]) -> Any:
+    """Pack an event's value if it is a tuple. `get_class` returns a single value's traced class."""
+
+    def infer_class(item: object) -> Any:
+        if type(item) is not tuple:
+            class_ = get_class(name, item)
+            # Both take one word, and only a circuit knows whether a number can exceed 64 bits.
+            return Wide if class_ is Number else class_
+        if not item:
+            misused(f"the event's value {name} is empty", "emit it only if it has items")
+        item_classes = [infer_class(inner) for inner in item]
+        try:
+            return make_tuple_class(item_classes)
+        except InvalidInput as error:
+            misused(f"the event's value {name}: {error}", "emit an event for each item")
+
+    return _pack_value(infer_class(value), value) if type(value) is tuple else value
 
 
 @lru_cache(256)

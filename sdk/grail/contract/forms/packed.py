@@ -1,4 +1,4 @@
-"""A record or an `X | None` as one stored value. Methods see it through `unpack_value`.
+"""A record, a tuple or an `X | None` as one stored value, which `unpack_value` gives to methods.
 
 `is None` cannot be overloaded. So reading an `X | None` is a branch, whose sides get the real None
 and the X.
@@ -19,12 +19,18 @@ from types import NoneType, UnionType
 from typing import Any, ClassVar, NoReturn, Self, cast
 from weakref import WeakKeyDictionary
 
-from grail.contract.abi.defined import MAX_WORDS, Compound, OptionalType, RecordType, count_words
-from grail.contract.abi.scalars import get_scalar
+from grail.contract.abi.defined import (
+    MAX_WORDS,
+    Compound,
+    OptionalType,
+    count_words,
+    list_item_names,
+    make_record_type,
+)
 from grail.contract.bytes32.halves import PIECE_BITS
 from grail.contract.bytes32.traced import Split
-from grail.contract.declarations.app_values import AppId
-from grail.contract.declarations.stored_names import get_stored_type_name
+from grail.contract.declarations.app_values import is_app_type
+from grail.contract.declarations.positions import Position, type_of
 from grail.contract.declarations.type_hints import resolve_type_hints
 from grail.contract.forms import runs
 from grail.contract.forms.enums import Choice, get_enum_class
@@ -48,7 +54,8 @@ from grail.zk.gadgets.bits import Bool, decompose_whole
 class Packed(Split):
     """A packed value in a circuit. Its pieces are valid even in a branch that is not taken.
 
-    `RECORD` is the author's class, or None for `X | None`. `ROW` is a tuple of the stored parts.
+    `RECORD` is the author's class, `tuple` for a `tuple[A, B]`, or None for `X | None`. `ROW` is a
+    tuple of the stored parts.
     """
 
     ABI: ClassVar[Compound]
@@ -67,6 +74,10 @@ class Packed(Split):
         """Return the unconverted parts of a method's value. Raises `InvalidInput`."""
         if cls.RECORD is None:
             return None if value is None else [True, value]
+        if cls.RECORD is tuple and isinstance(value, tuple):
+            if len(value) != len(cls.PARTS):
+                misused(f"got a tuple of {len(value)} items", f"give {cls.ABI.expected}")
+            return list(value)
         if not runs.is_instance(value, cls.RECORD):
             misused(f"got {described(value)}", f"give {cls.ABI.expected}")
         for name in sorted(getattr(value, "__dict__", {}).keys() - cls.PARTS.keys()):
@@ -123,9 +134,9 @@ class Packed(Split):
         is_set = Condition(Bool(self.pieces[0]))
         flow = current_flow.get()
         if flow is None or is_set.element.is_constant:
-            return not _compute_once(is_set.element, "is set", lambda: bool(is_set))
+            return not compute_once(is_set.element, "is set", lambda: bool(is_set))
         reason = f"a {self.ABI.written}, unlike a value such as 0, NOBODY or a member EMPTY"
-        return not _compute_once(is_set.element, "is set", lambda: flow.decide(is_set, reason))
+        return not compute_once(is_set.element, "is set", lambda: flow.decide(is_set, reason))
 
     def check(self) -> None:
         """Constrain each part of a value from the deployer to fit its type."""
@@ -177,12 +188,37 @@ def unpack_value(value: Any, name: str = "", *, is_argument: bool = False) -> An
         path = _format_part_name(packed_class, name, part_name)
         parts.append(unpack_value(part, path, is_argument=is_argument))
     if packed_class.RECORD is None:
-        if isinstance(inner := parts[1], Id) and not isinstance(inner, Text | Choice):
-            vars(inner)["_is_true"] = True  # for `if self.leader:`
-        return inner
+        return _mark_present(parts[1])
     record = packed_class.record(parts)
     if is_argument and hasattr(record, "__post_init__"):
         _run_post_init(packed_class, record)
+    return record
+
+
+def _mark_present(value: Any) -> Any:
+    """Return the X of an `X | None`. An id is then true, as in `if self.leader:`."""
+    if isinstance(value, Id) and not isinstance(value, Text | Choice):
+        vars(value)["_is_true"] = True
+    return value
+
+
+def list_leaf_classes(class_: Any) -> list[Any]:
+    """Return the traced class of each of the `leaves` of a class's `ABI`."""
+    return [type_ for type_ in iter_nested_types([class_]) if not issubclass(type_, Packed)]
+
+
+def assemble_argument(class_: Any, leaves: Iterator[Any]) -> Any:
+    """Build an argument from the values of its leaves. An `X | None` is a branch."""
+    if not issubclass(class_, Packed):
+        return next(leaves)
+    if class_.RECORD is None:
+        is_set, *inner = islice(leaves, len(list_leaf_classes(class_)))
+        if not is_set:
+            return None
+        return _mark_present(assemble_argument(class_.PARTS["value"], iter(inner)))
+    record = class_.record([assemble_argument(part, leaves) for part in class_.PARTS.values()])
+    if dataclasses.is_dataclass(record) and hasattr(record, "__post_init__"):
+        _run_post_init(class_, record)
     return record
 
 
@@ -212,13 +248,15 @@ def validate_initial_value(value: Packed | PlainPacked) -> None:
 
 
 def _format_part_name(packed_class: Any, prefix: str, part: str) -> str:
+    if packed_class.RECORD is tuple:
+        return f"{prefix}[{list(packed_class.PARTS).index(part)}]"
     return prefix if packed_class.RECORD is None else f"{prefix}.{part}".removeprefix(".")
 
 
 _circuit_cache: WeakKeyDictionary[Circuit, dict[object, Any]] = WeakKeyDictionary()
 
 
-def _compute_once(value: Field, tag: object, compute: Callable[[], Any]) -> Any:
+def compute_once(value: Field, tag: object, compute: Callable[[], Any]) -> Any:
     """Cache a result for a value, per circuit. The result must not refer to the circuit."""
     circuit = circuit_of(value)
     results = {} if circuit is None else _circuit_cache.setdefault(circuit, {})
@@ -240,7 +278,7 @@ def _words(value: Any) -> list[Field]:
 
         overflow, *words = (
             Field(terms, identifier.circuit)
-            for terms in _compute_once(identifier, "words", split_id)
+            for terms in compute_once(identifier, "words", split_id)
         )
         enforce_zero(overflow, f"the value does not fit {ID_BITS} bits")
         return words
@@ -260,7 +298,7 @@ def _materialise_unguarded(value: Field) -> Field:
 
 
 def _zero_unless(value: Field, condition: Field) -> Field:
-    terms = _compute_once(value, runs.make_wire_key(condition), lambda: (condition * value).terms)
+    terms = compute_once(value, runs.make_wire_key(condition), lambda: (condition * value).terms)
     return Field(terms, value.circuit)
 
 
@@ -290,23 +328,34 @@ _SDK_PACKAGES = "grail.contract.", "grail.protocol."
 
 
 def is_structured_type(hint: object) -> bool:
-    """Return whether a type is an enum, a record or an `X | None`, or the class for one."""
+    """Return whether a type is an enum, a record, a tuple or `X | None`, or the class for one."""
+    if typing.get_origin(hint) is tuple:
+        items = typing.get_args(hint)
+        return bool(items) and Ellipsis not in items and not any(map(_is_coin_class, items))
     if isinstance(hint, type):
         return issubclass(hint, Enum | Choice | Packed) or is_record(hint)
     is_union = typing.get_origin(hint) in {typing.Union, UnionType}
     return is_union and len(members := typing.get_args(hint)) == 2 and NoneType in members
 
 
+def _is_coin_class(hint: object) -> bool:
+    return hasattr(hint, "holds") and not is_structured_type(hint) and not is_app_type(hint)
+
+
 _records_in_progress: ContextVar[tuple[type, ...]] = ContextVar("records", default=())
 
 
 def resolve_structured_type(hint: Any, classes: Mapping[object, Any]) -> Any:
-    """Return the circuit class of an enum, a record or an `X | None`. Raises `InvalidInput`."""
-    if not isinstance(hint, type):
-        [inner] = {*typing.get_args(hint)} - {NoneType}
-        return _build_packed_class(
-            None, (("is_set", Condition), ("value", _resolve_part_type("X | None", inner, classes)))
+    """Return the traced class for a type that `is_structured_type`. Raises `InvalidInput`."""
+    if typing.get_origin(hint) is tuple:
+        items = typing.get_args(hint)
+        return make_tuple_class(
+            [type_of(item, Position.RECORD_FIELD, "a tuple", classes) for item in items]
         )
+    if not isinstance(hint, type):
+        [inner] = set(typing.get_args(hint)) - {NoneType}
+        value = type_of(inner, Position.OPTIONAL, "X | None", classes)
+        return _make_stored_class(None, {"is_set": Condition, "value": value})
     if issubclass(hint, Choice | Packed | Enum):
         return get_enum_class(hint) if issubclass(hint, Enum) else hint
     return _resolve_record_type(hint, classes)
@@ -315,43 +364,48 @@ def resolve_structured_type(hint: Any, classes: Mapping[object, Any]) -> Any:
 def _resolve_record_type(hint: Any, classes: Mapping[object, Any]) -> type[Packed]:
     if hint in _records_in_progress.get():
         raise InvalidInput(f"a {hint.__name__} contains itself", hint="keep a key of a map instead")
-    names = getattr(hint, "_fields", None) or [field.name for field in dataclasses.fields(hint)]
-    hints = resolve_type_hints(hint)
+    annotations = read_record_annotations(hint)
     token = _records_in_progress.set((*_records_in_progress.get(), hint))
     try:
         parts = {
-            n: _resolve_part_type(f"{hint.__name__}.{n}", hints.get(n), classes) for n in names
+            name: type_of(annotation, Position.RECORD_FIELD, f"{hint.__name__}.{name}", classes)
+            for name, annotation in annotations.items()
         }
     finally:
         _records_in_progress.reset(token)
-    for name in (name for name, part in parts.items() if find_mutable_record(part)):
-        raise InvalidInput(
-            f"{hint.__name__}.{name}: a record inside a record cannot be changed in place",
-            hint="declare the inner one with @dataclass(frozen=True), or as a NamedTuple",
-        )
-    return _build_packed_class(hint, tuple(parts.items()))
+    return _make_stored_class(hint, parts)
 
 
-def _resolve_part_type(label: str, hint: object, classes: Mapping[object, Any]) -> Any:
-    if hint not in classes or issubclass(part := classes[hint], AppId):
-        type_name = "value without a type" if hint is None else getattr(hint, "__name__", hint)
+def read_record_annotations(record: Any) -> dict[str, Any]:
+    """Return the evaluated annotation of each field of a record, or None if it has none."""
+    if dataclasses.is_dataclass(record):
+        names = [field.name for field in dataclasses.fields(record)]
+    else:
+        names = record._fields
+    hints = resolve_type_hints(record)
+    return {name: hints.get(name) for name in names}
+
+
+def make_tuple_class(items: Sequence[Any]) -> type[Packed]:
+    """Return the class of the tuples whose items have these classes. Raises `InvalidInput`."""
+    return _make_stored_class(tuple, dict(zip(list_item_names(len(items)), items, strict=True)))
+
+
+def _make_stored_class(record: Any, parts: Mapping[str, Any]) -> type[Packed]:
+    class_ = make_packed_class(record, tuple(parts.items()))
+    if not 0 < class_.COUNT <= MAX_WORDS:
         raise InvalidInput(
-            f"{label} cannot hold a {type_name}",
-            hint="use numbers, bool, str, Owner, Token, Hash, Bytes32, enums and frozen records; "
-            "keep a list, a map or an app in a field of its own, and write grail.NOBODY for no app",
+            f"a {class_.ABI.written} takes {class_.COUNT} words, expected 1 to {MAX_WORDS}",
+            hint="a number, a bool or an enum takes one word; an owner, a text or a hash two",
         )
-    return part
+    return class_
 
 
 @cache
-def _build_packed_class(record: Any, parts: tuple[tuple[str, Any], ...]) -> type[Packed]:
-    types = {name: get_scalar(get_stored_type_name(part)) for name, part in parts}
-    abi = OptionalType("", types) if record is None else RecordType(record.__name__, types)
-    if not 0 < abi.pieces <= MAX_WORDS:
-        raise InvalidInput(
-            f"a {abi.written} takes {abi.pieces} words, expected 1 to {MAX_WORDS}",
-            hint="a number, a bool or an enum takes one word; an owner, a string or a hash two",
-        )
+def make_packed_class(record: Any, parts: tuple[tuple[str, Any], ...]) -> type[Packed]:
+    """Return the class with this `RECORD` and these `PARTS`, even if it is too large to store."""
+    types = {name: part.ABI for name, part in parts}
+    abi = OptionalType("", types) if record is None else make_record_type(record.__name__, types)
     options = getattr(record, "__dataclass_params__", None)
     is_mutable = options is not None and not options.frozen
     if options is not None:

@@ -9,12 +9,11 @@ from types import NoneType, SimpleNamespace
 from typing import Any, NamedTuple
 
 from grail.contract import source
-from grail.contract.bytes32.traced import Split
 from grail.contract.declarations.app_code import TX_POSITION, AppCode
 from grail.contract.declarations.app_values import AppId, has_interface
+from grail.contract.declarations.positions import Position, type_of
 from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.declarations.type_hints import resolve_type_hints
-from grail.contract.forms.packed import is_structured_type
 from grail.contract.held import (
     FIELD_CLASSES,
     Held,
@@ -132,17 +131,14 @@ def _read_signature(declared: Any, method: Callable[..., object]) -> ActionSigna
         hint, namespace, {declared.__name__: declared, **attributes_of(declared)}
     )
     parts, shape = _split_return_type(result["return"])
-    results = tuple(FIELD_CLASSES.get(type_) for type_ in parts)
     label = f"{place(method)}: {declared.__name__}.{name}"
-    is_value = all(type_ in FIELD_CLASSES for type_ in parameter_hints.values())
-    is_value = is_value and not any(map(is_structured_type, (*parameter_hints.values(), *parts)))
-    if not is_value or any(type_ is None or issubclass(type_, Split) for type_ in results):
-        raise InvalidInput(
-            f"{label} takes or returns something that no call through an interface can pass",
-            hint="use single values, such as U64, bool, str, Owner, Token or an app; a result may "
-            "be a tuple of them, without a Bytes32 or a long text",
-        )
-    types = {parameter: FIELD_CLASSES[hint] for parameter, hint in parameter_hints.items()}
+    types = {
+        parameter: type_of(hint, Position.INTERFACE_PARAMETER, label, FIELD_CLASSES)
+        for parameter, hint in parameter_hints.items()
+    }
+    results = tuple(
+        type_of(part, Position.INTERFACE_RESULT, label, FIELD_CLASSES) for part in parts
+    )
     count = sum(getattr(type_, "COUNT", 1) for type_ in types.values()) + len(results)
     if count > MAX_VALUES:
         raise InvalidInput(
@@ -195,7 +191,8 @@ def get_action_signature(declared: type, name: str) -> ActionSignature:
         misused(
             f"{declared.__name__}.{name} is in no interface, and only such an action can be "
             "called on an app that is not fixed at the deploy",
-            f"declare it in a grail.Interface, and let {declared.__name__} derive from that",
+            f"declare it in a grail.Interface, and let {declared.__name__} derive from that. "
+            "In a list such as `= [...] * 2`, write self.apps[i].action(..) or loop over self.apps",
         )
     return signature
 

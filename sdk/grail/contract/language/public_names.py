@@ -42,8 +42,9 @@ def type_name(kind: type) -> str:
     """Return the name under which an app's author knows a class, such as `U64` or `Owner`."""
     if hasattr(kind, "shortened"):  # a class for each size of text
         return "str"
-    if hasattr(kind, "ABI"):  # a class for each enum and record
-        return str(kind.ABI.written)
+    abi = getattr(kind, "ABI", None)
+    if abi is not None and hasattr(abi, "definition"):  # a class for each enum and record
+        return str(abi.written)
     is_sdk_class = kind.__module__.startswith("grail.contract.")
     return _PUBLIC_NAMES.get(kind.__name__, kind.__name__) if is_sdk_class else kind.__name__
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 from grail.contract.abi.results import join_pieces
 from grail.contract.bytes32.halves import count_elements
 from grail.contract.bytes32.traced import Bytes32, Split
+from grail.contract.declarations.positions import Position, type_of
 from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.declarations.type_hints import resolve_type_hints
 from grail.contract.maps.hashes import to_checked_elements
@@ -25,7 +26,7 @@ from grail.contract.maps.journal import (
 )
 from grail.contract.maps.tree import Tree
 from grail.contract.reflection.dataclass_defaults import is_missing
-from grail.contract.values import Condition, Id, Number, OracleKey
+from grail.contract.values import Condition, Id, Number
 from grail.errors import InvalidInput
 from grail.zk.circuit import Field
 
@@ -234,23 +235,20 @@ def declared(
         values = {name: hints[name] for name in packed_class.PARTS}
     if len(keys) > MAX_PARTS or not 0 < len(values) <= MAX_PARTS:
         raise InvalidInput(f"{what}: expected 1 to {MAX_PARTS} parts in a key and in a value")
-    for type_ in (*keys, *values.values()):
-        if classes.get(type_, OracleKey) is OracleKey:
-            raise InvalidInput(
-                f"{what}: a map cannot hold a {getattr(type_, '__name__', type_)}",
-                hint="use numbers, bool, str, Owner, Token, Seal, Hash, Bytes32, enums and "
-                "records; a tuple of these as the key; a Map or a Set as the value",
-            )
-    for type_ in keys:
-        _check_key_type(what, classes[type_])
-    columns = tuple(column_of(part, classes[type_]) for part, type_ in values.items())
+    key_classes = tuple(type_of(key, Position.MAP_KEY, what, classes) for key in keys)
+    value_classes = tuple(
+        type_of(part, Position.MAP_VALUE, what, classes) for part in values.values()
+    )
+    columns = tuple(map(column_of, values, value_classes))
     names = (f"key{index or ''}" for index, level in enumerate(levels) for _ in level)
-    key_classes = tuple(classes[type_] for type_ in keys)
-    value_classes = tuple(classes[type_] for type_ in values.values())
     key_columns = tuple(map(column_of, names, key_classes))
     if packed_class:  # a missing record reads as its defaults
         zeros = zip(columns, _iter_default_parts(packed_class), strict=True)
         columns = tuple(replace(column, zero=zero) for column, zero in zeros)
+    elif typing.get_origin(value) is tuple:  # an empty I64 or enum is not stored as 0
+        [tuple_class] = value_classes
+        zero = tuple_class.ABI.joined(_iter_default_parts(tuple_class))
+        columns = (replace(columns[0], zero=zero),)
     field_name = what.rpartition(".")[2]
     shape = MapShape(field_name, key_columns, columns, is_set, _get_tree_depth(what, default))
     if max(count_elements(shape.keys), count_elements(shape.values)) > MAX_PARTS:
@@ -280,21 +278,6 @@ def _split_nested_keys(label: str, hint: Any) -> tuple[list[tuple[Any, ...]], An
                 f"{label}: the key is a tuple of one part", hint="use the part itself"
             )
     return levels, hint
-
-
-def _check_key_type(label: str, type_: Any) -> None:
-    """Raise `InvalidInput` for a record that a dict would not compare by all its parts."""
-    for part in getattr(type_, "PARTS", {}).values():
-        _check_key_type(label, part)
-    if (record := getattr(type_, "RECORD", None)) is not None:
-        code = getattr(record.__eq__, "__code__", None)
-        has_custom_eq = code is not None and "__create_fn__" not in code.co_qualname
-        skips_fields = is_dataclass(record) and not all(field.compare for field in fields(record))
-        if type_.IS_MUTABLE or has_custom_eq or skips_fields:
-            raise InvalidInput(
-                f"{label}: a {type_.ABI.written} can change or has its own `==`, so it is no key",
-                hint="use a plain NamedTuple, or a plain @dataclass(frozen=True)",
-            )
 
 
 def _find_enums_without_default(record: Any, parts: Mapping[str, Any]) -> Iterator[str]:

@@ -228,6 +228,11 @@ def reject_event_value(name: str, value: object) -> NoReturn:
     )
 
 
+def get_event_value_class(name: str, value: object) -> type:
+    """Return the class with which an event stores a value. Raises `InvalidInput`."""
+    return type(_convert_event_value(name, value))
+
+
 def _convert_event_value(name: str, value: Any) -> Any:
     """Convert an event's value to a class that fields can have."""
     if isinstance(value, Id | Condition):

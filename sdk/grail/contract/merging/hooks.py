@@ -60,6 +60,7 @@ from grail.contract.merging.numbers import Kind, Mixed, split_by_kind, unmask_op
 from grail.contract.merging.plan import ITERATORS, CannotMerge, ExactOption
 from grail.contract.merging.rewrite import rewrite_control_flow
 from grail.contract.reflection import traced_code
+from grail.contract.signed.parameter import resolve_property_owner
 from grail.contract.values import Condition, Id, Number, misused, state_that
 from grail.contract.watching import set_order
 from grail.zk import location
@@ -338,6 +339,7 @@ class Hooks:
     @staticmethod
     def attribute(owner: Any, name: str) -> Any:
         """`owner.name`. The branches of a property merge too."""
+        owner = resolve_property_owner(owner, name)
         descriptor = getattr(type(owner), name, None)
         if type(descriptor) is property:
             return to_merging_callable(descriptor.fget)(owner)

@@ -13,7 +13,8 @@ from typing import Any, NoReturn
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.held import FIELD_CLASSES, Pooled, coins_in, coins_of, get_app_fields, is_action
 from grail.contract.language.public_names import described
-from grail.contract.parameters import parameters
+from grail.contract.parameters import find_parameter_groups, parameters
+from grail.contract.parameters import is_price_type as is_price_type  # noqa: PLC0414
 from grail.contract.values import misused
 from grail.errors import InvalidInput
 from grail.protocol.charms.call_rules import AnApp, reads_in_no_order
@@ -90,20 +91,25 @@ def bind_arguments(
                 "use a method that takes values and lists of them; an action may also take prices, "
                 "and coins of its own app",
             )
+    groups = find_parameter_groups(method, app, hints)
     declared = inspect.signature(method).parameters
+    names = [parameter for parameter in declared if parameter in hints or parameter in groups]
+    signature = inspect.Signature([declared[parameter] for parameter in names])
     try:
-        binding = inspect.Signature([declared[parameter] for parameter in hints]).bind(
-            *args, **kwargs
-        )
+        binding = signature.bind(*args, **kwargs)
     except TypeError as exc:
-        misused(f"{app.__name__}.{name}: {exc}", f"give {', '.join(hints) or 'nothing'}")
+        misused(f"{app.__name__}.{name}: {exc}", f"give {', '.join(names) or 'nothing'}")
     binding.apply_defaults()
-    return {parameter: (hints[parameter], value) for parameter, value in binding.arguments.items()}
-
-
-def is_price_type(hint: object) -> bool:
-    """Return whether a parameter's type is `Price`, or one of its subclasses."""
-    return isinstance(hint, type) and hasattr(hint, "passed_on")
+    values = dict(binding.arguments)
+    for parameter, group in groups.items():
+        items = values[parameter]
+        if not isinstance(items, tuple | list) or len(items) != len(group.types):
+            misused(
+                f"{app.__name__}.{name}: {parameter} is not {len(group.types)} prices",
+                "pass them in a tuple or a list",
+            )
+        values |= zip(group.name_items(parameter), items, strict=True)
+    return {parameter: (hint, values[parameter]) for parameter, hint in hints.items()}
 
 
 def check_price_argument(field: str, name: str, hint: Any, value: object) -> None:

@@ -8,6 +8,7 @@ from enum import IntFlag
 from functools import cached_property, partial
 from itertools import chain
 from operator import call
+from types import MappingProxyType
 from typing import Any, NamedTuple, cast
 
 from grail.contract import values
@@ -43,7 +44,12 @@ from grail.contract.layout import Layout
 from grail.contract.maps.key_removal import resolve_maps
 from grail.contract.other_apps.rules import check_app_fields
 from grail.contract.own_tokens import identity
-from grail.contract.parameters import parameters
+from grail.contract.parameters import (
+    ParameterGroup,
+    find_parameter_groups,
+    group_arguments,
+    parameters,
+)
 from grail.contract.plain import brought, edits, interfaces, other_apps
 from grail.contract.plain.any_token import AnyPlaces
 from grail.contract.plain.around import CallContext
@@ -95,6 +101,7 @@ class Method(NamedTuple):
     is_action: bool
     types: Mapping[str, Any]
     read: Sequence[Callable[[Any], Any]]
+    groups: Mapping[str, ParameterGroup] = MappingProxyType({})
 
 
 class PlainApp:
@@ -250,7 +257,8 @@ class PlainApp:
         leading_arguments = slice(is_static(app, name), 1 + is_action)
         decoders = list(map(self._make_argument_decoder, types, types.values()))
         function = getattr(self.kinds[0].plain, name)
-        return Method(function, leading_arguments, is_action, types, decoders)
+        groups = find_parameter_groups(getattr(app, name), app, types)
+        return Method(function, leading_arguments, is_action, types, decoders, groups)
 
     def _make_argument_decoder(self, name: str, hint: Any) -> Callable[[Any], Any]:
         if field := find_app_field_for_coin(self.layout.app, hint):
@@ -373,11 +381,13 @@ class PlainApp:
             if self._has_before and not is_deploy:
                 instance.before(tx)
             if name != STATE:
-                function, leading_arguments, is_action, types, decoders = (
+                function, leading_arguments, is_action, types, decoders, groups = (
                     self.methods.get(name) or self.properties[name]
                 )
                 tx.in_action = is_action and not is_deploy
                 tx.arguments = kwargs = dict(zip(types, map(call, decoders, arguments)))  # noqa: B905
+                if groups:
+                    kwargs = group_arguments(groups, kwargs)
                 if around is not None:
                     other_apps.record_initial_lists(tx)
                 tx.answer = function(*[instance, tx][leading_arguments], **kwargs)

@@ -11,6 +11,7 @@ from typing import Any
 from grail.contract import values
 from grail.contract.any_token.amounts import TokenOrder, TokenPosition
 from grail.contract.call import Call
+from grail.contract.forms.conversions import pack_event_tuple
 from grail.contract.forms.packed import PlainPacked
 from grail.contract.held import SATS
 from grail.contract.maps.declared import column_of
@@ -352,10 +353,11 @@ class PlainCall(Call):
     def _publish(self, name: str, fields: Mapping[str, object]) -> None:
         classes = []
         encoded_values = []
-        for field_name, value in fields.items():
-            type_ = Hash if type(value) is Digest else get_compiler_class(value)
-            if type_ is None:
-                reject_event_value(field_name, value)
+        for field_name, raw_value in fields.items():
+            value = raw_value
+            if type(value) is tuple:
+                value = pack_event_tuple(field_name, value, _get_event_value_class)
+            type_ = _get_event_value_class(field_name, value)
             _, coerce, encode = self.types[values.Wide if type_ is values.Number else type_]
             classes.append(type_)
             encoded_values.append(encode(coerce(value)))
@@ -363,6 +365,12 @@ class PlainCall(Call):
             *self.events,
             (_make_event_shape(name, tuple(fields), tuple(classes)), tuple(encoded_values)),
         ]
+
+
+def _get_event_value_class(name: str, value: object) -> type:
+    if type(value) is Digest:
+        return Hash
+    return get_compiler_class(value) or reject_event_value(name, value)
 
 
 @cache

@@ -58,11 +58,9 @@ def copy_app_classes(
 
 
 def list_record_and_enum_classes(layout: Layout) -> list[Any]:
-    """Return the author's classes of an app's records and enums."""
-    return [
-        stored_type.RECORD if issubclass(stored_type, Packed) else stored_type.ENUM
-        for stored_type in layout.forms
-    ]
+    """Return the author's class for each of `layout.forms`; None for a tuple or an `X | None`."""
+    classes = (form.RECORD if issubclass(form, Packed) else form.ENUM for form in layout.forms)
+    return [None if class_ is tuple else class_ for class_ in classes]
 
 
 def find_duplicated_classes(copier: ClassCopier) -> dict[type, FunctionType | None]:

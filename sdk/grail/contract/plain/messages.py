@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from grail.contract.forms.packed import assemble_argument
 from grail.contract.plain.field_types import FieldTypes
 from grail.contract.plain.ids import PlainPublicKey
 from grail.contract.plain.refusal import Refusal
@@ -23,9 +24,8 @@ class PlainSigned(Signed[Any]):
         self, message_type: MessageType, types: FieldTypes, inputs: Mapping[str, int]
     ) -> None:
         fields = zip(message_type.parts, message_type.shape.names, strict=True)
-        super().__init__(
-            message_type.record._make(types[type_].read(inputs[n]) for type_, n in fields)
-        )
+        leaves = (types[type_].read(inputs[name]) for type_, name in fields)
+        super().__init__(assemble_argument(message_type.form, leaves))
         self._shape = message_type.shape
         self._inputs = inputs
 

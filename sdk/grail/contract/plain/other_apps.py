@@ -459,7 +459,7 @@ def bind_app_fields(tx: PlainCall, main_utxo: Any) -> None:
     own_tokens = get_own_tokens(tx.inputs[0].layout.app)
     for field, app in tx.inputs[0].apps.items():
         if field not in own_tokens:
-            fields[field] = OtherApp(tx, field, app, fields[field])
+            fields[field] = OtherApp(tx, field, app, get_raw_attribute(main_utxo, field))
 
 
 def record_initial_lists(tx: PlainCall) -> None:

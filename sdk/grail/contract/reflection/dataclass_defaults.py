@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import MISSING
+from dataclasses import MISSING, Field
 
 
 def is_missing(default: object) -> bool:
@@ -11,3 +11,16 @@ def is_missing(default: object) -> bool:
     cloudpickle copies `MISSING` with a notebook's dataclass, so `is MISSING` would be false.
     """
     return isinstance(default, type(MISSING))
+
+
+def resolve_field_specifiers(class_: type) -> bool:
+    """Replace each `field(..)` in a class's body by its default. Returns whether there was one."""
+    specifiers = {name: value for name, value in vars(class_).items() if type(value) is Field}
+    for name, specifier in specifiers.items():
+        if callable(specifier.default_factory):
+            setattr(class_, name, specifier.default_factory())
+        elif is_missing(specifier.default):
+            delattr(class_, name)
+        else:
+            setattr(class_, name, specifier.default)
+    return bool(specifiers)

@@ -13,7 +13,8 @@ from typing import NamedTuple
 
 from grail.contract.abi.message_shape import MessageShape
 from grail.contract.abi.parsing import parse_message_shape
-from grail.contract.abi.scalars import OWNER, PUBLIC_KEY
+from grail.contract.abi.record import Record
+from grail.contract.abi.scalars import BOOL, OWNER, PUBLIC_KEY
 from grail.contract.abi.types import Scalar
 from grail.contract.signed.keys import hash_public_key
 from grail.crypto import babyjub
@@ -46,12 +47,25 @@ class SignedMessage(str):  # noqa: SLOT000 -- it keeps names
 
     def __repr__(self) -> str:
         shape, inputs, _, key = parse_message(self)
-        fields = zip(shape.types.items(), inputs, strict=False)
-        arguments = ", ".join(
-            f"{name}={self._names.get(name) or _format_field(type_, number)}"
-            for (name, type_), number in fields
-        )
+        # A presence flag stays a bool, because it decides whether its value is None.
+        cells = [
+            bool(number) if type_ is BOOL else self._names.get(name) or _format_field(type_, number)
+            for (name, type_), number in zip(shape.types.items(), inputs, strict=False)
+        ]
+        fields = shape.nest_values(cells, lambda _, cell: str(cell))
+        arguments = ", ".join(f"{name}={_join_texts(value)}" for name, value in fields.items())
         return f"<{shape.name}({arguments}), signed by {_format_field(PUBLIC_KEY, key)}>"
+
+
+def _join_texts(value: object) -> str:
+    """Format a field whose single values are already formatted."""
+    if isinstance(value, Record):
+        parts = [f"{name}={_join_texts(part)}" for name, part in vars(value).items()]
+    elif isinstance(value, tuple):
+        parts = [_join_texts(item) for item in value]
+    else:
+        return str(value)
+    return f"({', '.join(parts)})"
 
 
 def _format_field(type_: Scalar, number: int) -> str:

@@ -10,11 +10,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
-from functools import partial
 from typing import Any, cast
 
+from grail.contract.abi.results import iter_leaves, map_leaves
 from grail.contract.call import DEPLOY, STATE, validate_result
 from grail.contract.declarations.chosen_tokens import Chosen, Units
+from grail.contract.forms.conversions import pack_event_tuple
 from grail.contract.forms.references import release_records
 from grail.contract.functions.text_length import patch_len
 from grail.contract.held import (
@@ -53,7 +54,7 @@ from grail.contract.maps.declared import Declared
 from grail.contract.maps.hashes import Note
 from grail.contract.maps.key_removal import resolve_maps
 from grail.contract.maps.proven import Proven
-from grail.contract.maps.recorder import Recorder
+from grail.contract.maps.recorder import Recorder, get_event_value_class
 from grail.contract.merging import conditions, numbers, plan
 from grail.contract.merging import running as merged
 from grail.contract.merging.enum_tests import replace_enum_contains
@@ -61,7 +62,7 @@ from grail.contract.merging.flow import Log, MergedFlow
 from grail.contract.merging.states import TrackedAttributes
 from grail.contract.other_apps import rules as other_apps
 from grail.contract.own_tokens import identity
-from grail.contract.parameters import parameters
+from grail.contract.parameters import find_parameter_groups, group_arguments, parameters
 from grail.contract.reflection import traced_code
 from grail.contract.traced.inputs import WRONG_PATH_MESSAGE, Places, TracedInputs
 from grail.contract.traced.payments import Move
@@ -210,6 +211,11 @@ class TracedCall(TracedInputs):
         app = self._layout.app
         return {DEPLOY: app.start, STATE: app.before}.get(name) or getattr(app, name)
 
+    def _bind_arguments(self, method: Callable[..., object]) -> dict[str, object]:
+        arguments = self._read_arguments(method)
+        groups = find_parameter_groups(method, self._layout.app, arguments)
+        return group_arguments(groups, arguments)
+
     def _run_method(self, name: str) -> None:
         app = self._layout.app
         if name == DEPLOY:
@@ -217,7 +223,7 @@ class TracedCall(TracedInputs):
             self.pool = self._create_main_utxo(app)
             self._open_maps(name)
             self._open_apps()
-            self.invoke(self.plan, self.pool.start, self, **self._read_arguments(app.start))
+            self.invoke(self.plan, self.pool.start, self, **self._bind_arguments(app.start))
             return
         self.pool = cast(Pooled, self._take(app))
         if self._layout.is_open:
@@ -230,7 +236,7 @@ class TracedCall(TracedInputs):
         if name == STATE:
             return
         method = getattr(app, name)
-        arguments = self._read_arguments(method)
+        arguments = self._bind_arguments(method)
         self.in_action = is_action(method)
         leading_arguments = [self.pool, self] if is_action(method) else [self.pool]
         if is_static(app, name):
@@ -385,7 +391,17 @@ class TracedCall(TracedInputs):
             self._moved(coin, ref, -1, amount)
 
     def _publish(self, name: str, values: Mapping[str, object]) -> None:
-        numbers.call_for_each_kind(values, partial(self.recorder.emit, name))
+        def emit_event(leaves: Mapping[str, object]) -> None:
+            rest = iter(leaves.values())
+            fields = {}
+            for field, value in values.items():
+                resolved = map_leaves(value, lambda _: next(rest))
+                fields[field] = pack_event_tuple(field, resolved, get_event_value_class)
+            self.recorder.emit(name, fields)
+
+        # Whether a number is signed may depend on a merged branch, also inside a tuple.
+        leaves = enumerate(iter_leaves(tuple(values.values())))
+        numbers.call_for_each_kind({str(index): leaf for index, leaf in leaves}, emit_event)
 
     def _call(self, action: object) -> object:
         if self.others is None:

@@ -39,6 +39,7 @@ from grail.contract.held import (
     coins_of,
     fields_of,
     get_app_fields,
+    get_app_lists,
     get_own_tokens,
     get_stored_types,
     is_static,
@@ -493,6 +494,8 @@ class OtherApps:
         main_fields.update(
             {name: OtherApp(self._fields[name]) for name in _get_visible_app_fields(app)}
         )
+        for name in get_app_lists(app):
+            main_fields.pop(name, None)  # a deploy has filled the list with the apps' tokens
 
     def coin(self, name: str, coin_class: type[Held], app_field: str) -> OtherCoin:
         """Return the argument `name`, a coin of the app that `app_field` names."""

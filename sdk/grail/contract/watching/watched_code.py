@@ -25,6 +25,7 @@ from typing import Any, NamedTuple
 
 from grail.contract import source, syntax
 from grail.contract.forms.enums import Choice
+from grail.contract.forms.packed import iter_nested_types
 from grail.contract.forms.references import is_tracked
 from grail.contract.functions.text_length import length
 from grail.contract.held import Held, actions_of, attributes_of, is_invariant, maps_of, questions_of
@@ -349,7 +350,8 @@ def _is_covered_by_syntax_check(layout: Layout) -> bool:
     ]
     for method in (actions_of(layout.app) | questions_of(layout.app)).values():
         hints = dict(parameters(method, layout.app)).values()
-        pending += [hint.record for hint in hints if isinstance(hint, MessageType)]
+        messages = (hint.form for hint in hints if isinstance(hint, MessageType))
+        pending += [getattr(type_, "RECORD", None) for type_ in iter_nested_types(messages)]
     seen: dict[int, object] = {}
     while pending:
         obj = pending.pop()
