@@ -58,7 +58,8 @@ WHOLE = [
     (name, parameter)
     for name in VERBS
     for parameter, kind in get_type_hints(getattr(AsyncWallet, name)).items()
-    if kind in (int, int | None) and parameter not in ("return", "least")  # 0.99 * a quote is taken
+    # A minimum may be a float, such as 0.99 * a quote.
+    if kind in (int, int | None) and parameter not in ("return", "least", "min_out")
 ]
 
 
