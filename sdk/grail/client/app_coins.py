@@ -16,6 +16,7 @@ from grail.bitcoin import addresses
 from grail.client.app_arguments import CoinHandle
 from grail.client.apps import owners
 from grail.client.maps.views import MapView, Read, Record, SetView, plain, published, told
+from grail.client.record_frames import build_field_columns
 from grail.contract.abi import scalars
 from grail.contract.abi.composites import ListOf
 from grail.contract.abi.results import parse_result_type
@@ -27,6 +28,7 @@ from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payo
 from grail.contract.maps.journal import Column
 from grail.contract.own_tokens import identity
 from grail.display import Cell, Renderable, Table, amount, text_of
+from grail.display.frames import frame, rows_to_columns
 from grail.draft.app_call import NO_COIN, AppOnChain, Planned
 from grail.draft.draft import CARRIER
 from grail.draft.escrow import OpenEscrow
@@ -108,6 +110,10 @@ class CoinView(Renderable):
 class Positions(Table, list[CoinView]):
     """A table of an app's guarded coins, without its main UTXO."""
 
+    def to_frame(self) -> Any:
+        """A pandas DataFrame with a row for each coin. Raises `Unavailable` without pandas."""
+        return frame(self._head(), self._rows(), build_record_columns(self))
+
     def _title(self) -> str:
         return "positions"
 
@@ -124,6 +130,19 @@ class Positions(Table, list[CoinView]):
             )
             for coin in self
         ]
+
+
+def build_record_columns(coins: Sequence[CoinView]) -> dict[str, list[Any]]:
+    """Return a column for each field of the records in these coins, such as `curve.price`."""
+    rows = []
+    lists: set[str] = set()
+    for coin in coins:
+        fields = coin.fields.items()
+        rows.append(
+            {name: plain(value) for name, value in fields if isinstance(value, tuple | list)}
+        )
+        lists |= {name for name, value in fields if isinstance(value, list)}
+    return build_field_columns(rows_to_columns(rows), lists)
 
 
 class CoinViews:

@@ -46,12 +46,17 @@ def columns_to_frame(columns: Columns, *, labels: Collection[str] = ()) -> Any:
     return pandas().DataFrame(series, copy=False)
 
 
-def frame(head: Sequence[str], rows: Sequence[Sequence[Any]]) -> Any:
-    """Convert rows to a DataFrame, as `columns_to_frame` does. Two columns may have one name."""
+def frame(head: Sequence[str], rows: Sequence[Sequence[Any]], extra: Columns | None = None) -> Any:
+    """Convert rows to a DataFrame, as `columns_to_frame` does. Two columns may have one name.
+
+    The columns in `extra` are appended.
+    """
     data_frame = columns_to_frame(
         {str(index): [row[index] for row in rows] for index in range(len(head))}
     )
     data_frame.columns = list(head)
+    if extra:
+        return pandas().concat([data_frame, columns_to_frame(extra)], axis="columns")
     return data_frame
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from urllib.parse import quote
 
-from grail.client.app_coins import INTERNAL_FIELDS, CoinView
+from grail.client.app_coins import INTERNAL_FIELDS, CoinView, build_record_columns
 from grail.client.app_history import AppEvent
 from grail.client.maps.views import MapView, Record, format_nested_key
 from grail.display import Cell, Html, Id, html_table, tag, text_of
@@ -214,7 +214,16 @@ def render_chart_section(
     for name, value in state.fields.items():
         if type(value) is int and (name not in INTERNAL_FIELDS or (name == "shares" and value)):
             label = "units issued" if name == "shares" else name
-            series[label] = [(height, past_state.fields[name]) for height, past_state in steps]
+            series[label] = [
+                (height, past_state.fields[name])
+                for height, past_state in steps
+                if past_state.fields[name] is not None
+            ]
+    heights = [height for height, _ in steps]
+    for name, cells in build_record_columns([past_state for _, past_state in steps]).items():
+        series[name] = [
+            (height, cell) for height, cell in zip(heights, cells, strict=True) if type(cell) is int
+        ]
     for token in dict.fromkeys(token for _, past_state in steps for token in past_state.holds):
         series[f"holds {abbreviate_id(token)}"] = [
             (height, past_state.holds.get(token, 0)) for height, past_state in steps

@@ -17,6 +17,7 @@ from grail.client.app_coins import beside
 from grail.client.app_history import (
     AppEvent,
     History,
+    add_field_columns,
     flatten_events,
     make_reorg_error,
     read_history_limits,
@@ -219,7 +220,8 @@ class LoggedRows:
             if any(gets):
                 columns[f"paid {name}"] = [-n if n < 0 else 0 for n in gets]
                 columns[f"got {name}"] = [max(0, n) for n in gets]
-        return columns | events
+        columns |= events
+        return add_field_columns(columns, self[len(log) - 1]) if log else columns
 
     def _decode_column(self, type_: Scalar, numbers: list[int]) -> list[Any]:
         if type_ in [U64, U128]:
