@@ -47,6 +47,10 @@ class SimulatedReader(ArgumentReader):
 
         super().__init__(app.outline, world.labels, world.script, is_only_token=is_only_token)
         self._world = world
+        self._plain_app = app.plain
+
+    def _get_plain_app(self) -> Any:
+        return self._plain_app
 
     def token(self, given: Any) -> int:
         """Return the number of a token of this simulation."""

@@ -400,14 +400,14 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
         warn_of_hidden_event_values(plain.layout.code.functions)
         warn_if_undeployable(deployed)
         read_part = SimulatedReader(world, deployed).part
-        lists = read_lists(outline, initial_values, read_part)
+        lists = read_lists(plain.layout.app, outline, initial_values, read_part)
         initial_values |= {
             parsed_list.shape.name: [item.cells[0] for item in parsed_list.entries]
             for parsed_list in lists
         }
         arguments, fields = Parameters(deployed, DEPLOY).read_all(world, (), initial_values)
         check_app_fields(world, deployed, fields)
-        entries = read_maps(outline, initial_values, read_part)
+        entries = read_maps(plain.layout.app, outline, initial_values, read_part)
         once = options.get("once")
         first_entries = {
             parsed_map.shape.name: dict(parsed_map.iter_pairs()) for parsed_map in entries

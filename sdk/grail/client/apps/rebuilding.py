@@ -52,7 +52,7 @@ async def rebuild_app(
                 f"{', '.join(sorted(maps)) or 'none'}",
                 hint="give only the maps and sets that the deploy gave. Fields are on the chain",
             )
-        rebuilt = [await _add_first_entries(session, contract, description, entries)]
+        rebuilt = [await _add_first_entries(session, contract, app, description, entries)]
         if keys is not None:
             rebuilt = await _apply_ceremony_keys(app, rebuilt[0], folder.read_folder_path(keys))
         elif bundle := session.ledger.bundles.get(contract.vk):
@@ -70,12 +70,16 @@ async def rebuild_app(
 
 
 async def _add_first_entries(
-    session: Session, contract: Contract, description: Description, entries: Mapping[str, object]
+    session: Session,
+    contract: Contract,
+    app: type,
+    description: Description,
+    entries: Mapping[str, object],
 ) -> Description:
     if entries:
         read_value = AppReader(session, description, contract).reader.part
         maps = await anyio.to_thread.run_sync(
-            first_entries.read_maps, description, entries, read_value
+            first_entries.read_maps, app, description, entries, read_value
         )
         first_entries.store_owner_scripts(session, contract.vk, maps, ())
         return (await anyio.to_thread.run_sync(first_entries.pack_with_entries, description, maps))[

@@ -6,18 +6,22 @@ The result is the whole list as its author meant it, or an error that names the 
 from __future__ import annotations
 
 import io
-import json
 import re
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, fields, is_dataclass, replace
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from functools import partial
+from itertools import islice
 from typing import Any
 
 from grail.calls.user_warnings import warn
-from grail.client.lists import headers
-from grail.client.lists.headers import EntryTable, get_column_names, get_entry_columns
+from grail.client.lists import headers, items
+from grail.client.lists.cells import CellReader, find_member_name, split_record
+from grail.client.lists.columns import EntryTable
+from grail.client.lists.schema import NO_DEFAULTS, Defaults, EntryField, RowSchema, build_schema
 from grail.client.lists.sources import (
-    UNREADABLE,
+    ABSENT,
+    SAMPLE_ROWS,
     InputRow,
     RowLayout,
     RowSource,
@@ -29,19 +33,15 @@ from grail.client.lists.sources import (
 from grail.client.maps.views import Read
 from grail.client.name_clashes import AppWarning
 from grail.contract.abi.composites import Items, ListOf
-from grail.contract.abi.defined import Compound, OptionalType, RecordType, parse_none_cell
-from grail.contract.abi.scalars import Integer, TextType
-from grail.contract.abi.types import Scalar, prefix_errors
-from grail.contract.forms.packed import is_record
+from grail.contract.abi.defined import EnumType, RecordType
+from grail.contract.abi.scalars import Integer
+from grail.contract.abi.types import prefix_errors
 from grail.contract.maps.journal import Column, MapShape, Numbers
 from grail.display.progress import print_status_line
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, escaped
 
 _TOTAL_LABEL = re.compile(r"(grand |sub)?(totals?|sum|summe|gesamt):?", re.IGNORECASE)
-
-_INTEGRAL_FLOAT = re.compile(r"-?[0-9]{1,15}\.0")
-"""A whole float as pandas writes it. One with more digits may have been rounded."""
 
 
 @dataclass(frozen=True)
@@ -87,14 +87,16 @@ class ParsedEntries:
         return escaped(f"{self.shape.name}: {', '.join(parts)}{notes}")
 
 
-def read_entries(shape: MapShape, data: object, read: Read) -> ParsedEntries:
+def read_entries(
+    shape: MapShape, data: object, read: Read, defaults: Defaults = NO_DEFAULTS
+) -> ParsedEntries:
     """Read a map or a set from a dict, a list, a pandas object, or a CSV or JSON file's `Path`.
 
     `read` converts one part, as `Reader.part` does. Raises `InvalidInput`, which names the row, and
     `TooLarge`.
     """
     with prefix_errors(shape.name, get_file_name(data)):
-        parsed = _parse_entries(shape, data, read)
+        parsed = _parse_entries(shape, build_schema(shape, defaults), data, read)
         if shape.is_set:
             parsed = _drop_duplicates(parsed)
         else:
@@ -109,17 +111,21 @@ def read_entries(shape: MapShape, data: object, read: Read) -> ParsedEntries:
     return parsed
 
 
-def read_list_field(name: str, item_type: str, data: object, read: Read) -> ParsedEntries:
+def read_list_field(
+    name: str, item_type: str, data: object, read: Read, defaults: Defaults = NO_DEFAULTS
+) -> ParsedEntries:
     """Read a list field whose items have the type `item_type`, as `read_entries` reads a set.
 
     An item may occur twice.
     """
     shape = MapShape(name, (Column("key", item_type, ""),), (), is_set=True)
     with prefix_errors(name, get_file_name(data)):
-        return _parse_entries(shape, data, read)
+        return _parse_entries(shape, build_schema(shape, defaults), data, read)
 
 
-def read_list_argument(name: str, list_type: ListOf, data: object, read: Read) -> Items:
+def read_list_argument(
+    name: str, list_type: ListOf, data: object, read: Read, defaults: Defaults = NO_DEFAULTS
+) -> Items:
     """Read a list parameter. Tuples are read as the entries of a map, but a key may occur twice."""
     record = (
         list_type.types[0]
@@ -131,16 +137,19 @@ def read_list_argument(name: str, list_type: ListOf, data: object, read: Read) -
     pairs = zip(record.parts if record else ["key", *names], types, strict=True)
     key, *values = (Column(column_name, type_.name, "") for column_name, type_ in pairs)
     shape = MapShape(name, (key,), tuple(values), is_set=not values)
-    if record is not None and isinstance(data, list | tuple):
-        with prefix_errors(name):
-            data = [record.from_text(item) if isinstance(item, str) else item for item in data]
-            data = [
-                tuple(record.convert_parts(item, lambda _, part: part).values()) for item in data
-            ]
+    key_label = ""
+    if record is not None:
+        if isinstance(data, list | tuple):
+            with prefix_errors(name):
+                data = _convert_record_items(name, record, data, read, defaults)
+        # The record's fields are the columns.
+        defaults = {position[1:]: default for position, default in defaults.items()}
+        key_label = key.name
+    schema = build_schema(shape, defaults, key_label)
     with prefix_errors(name, get_file_name(data)):
         if isinstance(data, set | frozenset):
             raise InvalidInput("got a set, which has no order", hint="give a list")
-        parsed = _parse_entries(shape, data, read)
+        parsed = _parse_entries(shape, schema, data, read)
         if len(parsed.entries) not in list_type.lengths:
             raise InvalidInput(
                 f"got a list of {len(parsed.entries):,}, expected {list_type.length_text}",
@@ -154,24 +163,25 @@ def read_list_argument(name: str, list_type: ListOf, data: object, read: Read) -
     return Items(rows if record is None else tuple((record.joined(row),) for row in rows))
 
 
-def _parse_entries(shape: MapShape, data: object, read: Read) -> ParsedEntries:
-    columns = get_entry_columns(shape)
+def _convert_record_items(
+    name: str, record: RecordType, data: Sequence[Any], read: Read, defaults: Defaults
+) -> list[tuple[Any, ...]]:
+    """Convert a list's records, which may be a mix of strings, dicts and objects, to rows."""
+    shape = MapShape(name, (Column("key", record.name, ""),), (), is_set=True)
+    [field] = build_schema(shape, defaults).columns
+    reader = CellReader(read)
+    rows = []
+    for number, item in enumerate(data, 1):
+        with prefix_errors(f"entry {number}"):
+            parts = record.convert_parts(reader.convert(field, item), lambda _, part: part)
+        rows.append(tuple(parts.values()))
+    return rows
 
-    def is_valid_cell(column: Column, cell: object) -> bool:
-        try:
-            read("", column, column.abi.from_cell(cell))
-        except InvalidInput:
-            return False
-        return column.abi.is_typical_cell(cell)
 
-    def is_valid_row(cells: Sequence[str]) -> bool:
-        return len(cells) == len(columns) and all(map(is_valid_cell, columns, cells))
-
-    for _ in shape.levels[1:]:
-        data = _flatten_nested_keys(shape, data)
-    key_count = len(shape.keys)
-    source = read_rows(data, RowSpec(shape.name, key_count, len(columns) - key_count, is_valid_row))
-    table = _extract_table(shape, source, is_valid_cell)
+def _parse_entries(shape: MapShape, schema: RowSchema, data: object, read: Read) -> ParsedEntries:
+    source = read_rows(data, _make_row_spec(shape, schema, CellReader(read)))
+    reader = CellReader(read, is_text=source.layout is RowLayout.TEXT)
+    table = _extract_table(schema, source, reader)
     if not table.rows and not source.may_be_empty:
         is_exhausted = isinstance(data, Iterator) and not isinstance(data, io.IOBase)
         raise InvalidInput(
@@ -180,148 +190,156 @@ def _parse_entries(shape: MapShape, data: object, read: Read) -> ParsedEntries:
             if is_exhausted
             else "is it the right file or table? For a list that is empty on purpose, give []",
         )
-    _reject_missing_cells(shape, table.rows)
-    parse_row = partial(_parse_row, shape, read, is_text=source.layout is RowLayout.TEXT)
+    _reject_missing_cells(schema, table.rows, reader)
+    parse_row = partial(_parse_row, schema, reader)
     entries = [
         parse_row(row, is_first=row is table.rows[0] and not table.notes) for row in table.rows
     ]
     if source.layout is not RowLayout.ITEMS:
         _reject_totals_row(shape, entries)
-    return ParsedEntries(shape, entries, table.notes, [*source.warnings, *table.warnings])
+    notes = [*table.notes]
+    if source.layout is not RowLayout.ITEMS:
+        notes += _iter_default_notes(schema, table.rows, reader)
+    warnings = [*source.warnings, *table.warnings]
+    for index, column in enumerate(schema.columns):
+        cells = ((row.location, row.cells[index]) for row in table.rows)
+        warnings += _iter_none_warnings(column, cells, reader)
+    return ParsedEntries(shape, entries, notes, warnings)
 
 
-def _flatten_nested_keys(shape: MapShape, data: Any) -> object:
-    """Turn `{a: {b: 1}}` into `{(a, b): 1}`; and for sets, `{a: [b]}` into `[(a, b)]`."""
+def _make_row_spec(shape: MapShape, schema: RowSchema, reader: CellReader) -> RowSpec:
+    columns = schema.columns
 
-    def to_tuple(key: Any) -> tuple[Any, ...]:
-        return key if type(key) is tuple else (key,)
+    def is_valid_row(cells: Sequence[str]) -> bool:
+        return len(cells) == len(columns) and all(map(reader.is_typical, columns, cells))
 
-    if not isinstance(data, dict) or any(len(to_tuple(key)) >= len(shape.keys) for key in data):
+    def flatten_keys(data: Any) -> Any:
+        for _ in shape.levels[1:]:
+            data = items.flatten_nested_keys(schema, data)
         return data
-    if all(isinstance(value, dict) for value in data.values()):
-        return {to_tuple(a) + to_tuple(b): n for a, inner in data.items() for b, n in inner.items()}
-    if shape.is_set and all(isinstance(value, list | set) for value in data.values()):
-        return [to_tuple(a) + to_tuple(b) for a, inner in data.items() for b in inner]
-    return data
 
+    def has_entries(document: dict[Any, Any]) -> bool:
+        is_nested = len(shape.levels) > 1
+        if not is_nested and len(schema.flattened.values) < 2:
+            return False
+        if not all(isinstance(value, list | dict | None) for value in document.values()):
+            return False
+        first = next(iter(document.values()), None) or ()
+        for names in (document, first):  # a table by columns, or by rows
+            if is_nested and all(name in names for name in schema.names[1:]):
+                return False
+        flat = flatten_keys(document)
+        for item in islice(flat.items() if isinstance(flat, dict) else flat, SAMPLE_ROWS):
+            with suppress(InvalidInput):
+                if all(map(reader.can_read, columns, items.split_item(schema, item))):
+                    return True
+        return False
 
-def _extract_table(
-    shape: MapShape, source: RowSource, is_valid: headers.CellValidator
-) -> EntryTable:
-    if source.layout is RowLayout.TEXT:
-        return headers.extract_csv_table(shape, source.rows, is_valid)
-    if source.header is not None:
-        return headers.extract_named_table(shape, source.header, source.rows, is_valid)
-    return EntryTable(
-        [
-            InputRow(location, _flatten_item(shape, location, item))
-            for location, [item] in source.rows
-        ]
+    return RowSpec(
+        schema.name,
+        len(schema.keys),
+        len(schema.values),
+        is_valid_row,
+        has_entries,
+        flatten_keys,
+        ABSENT,
     )
 
 
-def _flatten_item(shape: MapShape, location: str, item: Any) -> Sequence[Any]:
-    """The parts of an item: a set's key, a pair of a key and a value, or a row with all parts."""
-    count = len(get_entry_columns(shape))
-    parts = None
-    if shape.is_set:
-        parts = _split_into_columns(shape.keys, item)
-    elif isinstance(item, tuple | list) and len(item) == 2:
-        key = _split_into_columns(shape.keys, item[0])
-        value = _split_into_columns(shape.values, item[1])
-        parts = None if key is None or value is None else (*key, *value)
-    elif isinstance(item, tuple | list) and len(item) == count:
-        parts = item
-    if parts is None:
-        is_secret = any(column.abi.is_secret for column in shape.columns)
-        actual = f"a {type(item).__name__}" if is_secret else as_given(item, 80)
-        raise InvalidInput(f"{location}: got {actual}, expected {_format_expected_columns(shape)}")
-    return parts
+def _extract_table(schema: RowSchema, source: RowSource, reader: CellReader) -> EntryTable:
+    if source.layout is RowLayout.TEXT:
+        return headers.extract_csv_table(schema, source.rows, reader)
+    if source.header is None and len(schema.columns) > 1:
+        schema = replace(schema, prefers_order=True)
+        source = items.convert_named_rows(schema, source)
+    source = items.spread_value_column(schema, source)
+    if source.header is not None:
+        return headers.extract_named_table(schema, source.header, source.rows, reader)
+    rows = []
+    for location, [item] in source.rows:
+        with prefix_errors(location):
+            rows.append(InputRow(location, items.split_item(schema, item)))
+    return EntryTable(rows)
 
 
-def _format_expected_columns(shape: MapShape) -> str:
-    names = get_column_names(shape)
-    return "one value" if len(names) == 1 else f"{len(names)} values: {', '.join(names)}"
+def _iter_default_notes(
+    schema: RowSchema, rows: Sequence[InputRow], reader: CellReader
+) -> Iterator[str]:
+    for index, column in enumerate(schema.columns):
+        if not column.has_default:
+            continue
+        count = sum(reader.takes_default(column, row.cells[index]) for row in rows)
+        if count:
+            yield f"{column.name} has its default in {count:,} of {len(rows):,}"
 
 
-def _split_into_columns(columns: Sequence[Column], value: Any) -> Sequence[Any] | None:
-    if len(columns) == 1 and isinstance(columns[0].abi, Compound):
-        return (value,)
-    if is_record(type(value)) and is_dataclass(value):
-        value = {field.name: getattr(value, field.name) for field in fields(value)}
-    if isinstance(value, Mapping) and value.keys() == {column.name for column in columns}:
-        value = [value[column.name] for column in columns]
-    elif isinstance(value, str) and len(columns) > 1:
-        value = _split_key(value, len(columns))
-    parts = value if isinstance(value, tuple | list) else (value,)
-    return parts if len(parts) == len(columns) else None
+def _iter_none_warnings(
+    field: EntryField, cells: Iterator[tuple[str, Any]], reader: CellReader
+) -> Iterator[str]:
+    """Warn of the first `none` in a column whose enum has a member of that name."""
+    if field.children:
+        records = [(location, split_record(field.children, cell)) for location, cell in cells]
+        for index, child in enumerate(field.children):
+            child_cells = ((location, parts[index]) for location, parts in records if parts)
+            yield from _iter_none_warnings(child, child_cells, reader)
+    enum = field.value_type
+    if not field.is_optional or not isinstance(enum, EnumType):
+        return
+    for location, cell in cells:
+        member = find_member_name(enum, cell) if isinstance(cell, str) else None
+        if member and reader.convert(field, cell) is None:
+            yield (
+                f"{location}: {field.name}: {cell!r} is read as None, not as "
+                f"{enum.written}.{member}. "
+                f"Write {member} for the member, or leave the cell empty for None"
+            )
+            return
 
 
-def _split_key(text: str, count: int) -> list[str]:
-    """The parts of a key in JSON, which `--json` prints as `alice, 7` or `"a, b", 7`."""
-    parts: list[str] = []
-    while len(parts) < count - 1 and "," in text:
-        if quoted := re.match(r'\s*("(?:[^"\\\x00-\x1f]|\\["\\/bfnrt]|\\u[0-9a-f]{4})*"),', text):
-            part = json.loads(quoted[1])
-            text = text[quoted.end() :]
-        else:
-            part, _, text = text.partition(",")
-            part = part.strip()
-        parts.append(part)
-    return [*parts, text.strip()]
-
-
-def _reject_missing_cells(shape: MapShape, rows: Sequence[InputRow]) -> None:
+def _reject_missing_cells(schema: RowSchema, rows: Sequence[InputRow], reader: CellReader) -> None:
     """Report a missing cell first: one is enough for pandas to turn a column into floats."""
     for row in rows:
-        for name, column, cell in zip(
-            get_column_names(shape), shape.columns, row.cells, strict=False
-        ):
-            if is_missing_cell(cell) and not isinstance(column.abi, OptionalType):
+        for name, column, cell in zip(schema.names, schema.columns, row.cells, strict=False):
+            if is_missing_cell(cell) and not reader.can_read(column, cell):
                 raise InvalidInput(
-                    f"{_format_row_location(shape, row)}: {name} is missing",
+                    f"{_format_row_location(schema, row)}: {name} is missing",
                     hint="fill it in, or delete the row",
                 )
 
 
-def _format_row_location(shape: MapShape, row: InputRow) -> str:
+def _format_row_location(schema: RowSchema, row: InputRow) -> str:
     """Format a row's location, with its key unless it is a line. A cell may be a secret."""
-    key = row.cells[: len(shape.keys)]
-    can_show_key = not shape.is_set and not any(column.abi.is_secret for column in shape.keys)
+    key = row.cells[: len(schema.keys)]
+    can_show_key = not schema.is_set and not any(column.abi.is_secret for column in schema.keys)
     if not can_show_key or not row.location.startswith("entry") or any(map(is_missing_cell, key)):
         return row.location
     return f"{row.location} ({', '.join(as_given(getattr(k, 'name', k), 70) for k in key)})"
 
 
 def _parse_row(
-    shape: MapShape, read: Read, row: InputRow, *, is_text: bool, is_first: bool
+    schema: RowSchema, reader: CellReader, row: InputRow, *, is_first: bool
 ) -> ParsedEntry:
-    columns = get_entry_columns(shape)
-    key_count = len(shape.keys)
+    columns = schema.columns
+    key_count = len(schema.keys)
+    is_text = reader.is_text
     index = None
     try:
         if len(row.cells) != len(columns):
-            raise _make_column_count_error(shape, row)
+            raise _make_column_count_error(schema, row)
         cells = []
         numbers = []
         for index, (column, cell) in enumerate(zip(columns, row.cells, strict=True)):
-            if is_text:
-                _check_text_cell(
-                    column, cell, is_required=index < key_count and not any(row.cells[:key_count])
-                )
-            cells.append(_convert_cell(column.abi, cell, is_text=is_text))
-            numbers.append(read("", column, cells[-1]))
+            if is_text and index < key_count and not column.label:
+                _check_key_present(row.cells[:key_count])
+            cells.append(reader.convert(column, cell))
+            numbers.append(reader.encode(column, cells[-1]))
     except InvalidInput as exc:
-        column_prefix = (
-            "" if index is None or len(columns) == 1 else f"{get_column_names(shape)[index]}: "
-        )
-        exc.args = (f"{_format_row_location(shape, row)}: {column_prefix}{exc}",)
+        column_prefix = "" if index is None or len(columns) == 1 else f"{schema.names[index]}: "
+        exc.args = (f"{_format_row_location(schema, row)}: {column_prefix}{exc}",)
         if isinstance(row.cells[0], str) and _TOTAL_LABEL.fullmatch(row.cells[0]):
             exc.hint = "delete the row of totals"
         elif is_first and all(isinstance(c, str) and not re.search(r"\d", c) for c in row.cells):
-            header = (
-                f"write {','.join(get_column_names(shape))} there" if is_text else "leave it out"
-            )
+            header = f"write {','.join(schema.names)} there" if is_text else "leave it out"
             header = f"if this is {'a title or ' * is_text}a header, {header}"
             exc.hint = f"{header}. Else: {exc.hint}" if exc.hint else header
         raise
@@ -330,34 +348,20 @@ def _parse_row(
     )
 
 
-def _convert_cell(type_: Scalar, cell: Any, *, is_text: bool) -> object:
-    """Convert a cell. Only in a text file do `none` and an empty cell mean None for a `str`."""
-    if isinstance(type_, OptionalType):
-        is_literal = isinstance(type_.inner, TextType) and not is_text
-        if is_missing_cell(cell if is_literal else parse_none_cell(type_, cell)):
-            return None
-        type_ = type_.inner
-    is_integral = is_text and isinstance(type_, Integer) and _INTEGRAL_FLOAT.fullmatch(cell)
-    return type_.from_cell(cell.removesuffix(".0") if is_integral else cell)
+def _check_key_present(key_cells: Sequence[Any]) -> None:
+    if not any(key_cells):
+        raise InvalidInput("the cell is empty", hint="fill it in, or delete the row")
 
 
-def _make_column_count_error(shape: MapShape, row: InputRow) -> InvalidInput:
+def _make_column_count_error(schema: RowSchema, row: InputRow) -> InvalidInput:
     count = len(row.cells)
     hint = "write each entry in a line of its own, with commas, semicolons or tabs between values"
-    if count > len(get_entry_columns(shape)):
+    if count > len(schema.columns):
         hint = "write 1000, not 1,000; delete other columns, or name all columns in a header"
     actual = "1 value" if count == 1 else f"{count} values"
-    return InvalidInput(f"got {actual}, expected {_format_expected_columns(shape)}", hint=hint)
-
-
-def _check_text_cell(column: Column, cell: str, *, is_required: bool) -> None:
-    if not cell and (is_required or not isinstance(column.abi, TextType | OptionalType)):
-        raise InvalidInput("the cell is empty", hint="fill it in, or delete the row")
-    if UNREADABLE in cell:
-        raise InvalidInput(
-            f"got {cell[:60]!r}, with characters that are not UTF-8",
-            hint='save the file as "CSV UTF-8"',
-        )
+    return InvalidInput(
+        f"got {actual}, expected {items.format_expected_columns(schema)}", hint=hint
+    )
 
 
 def _drop_duplicates(members: ParsedEntries) -> ParsedEntries:

@@ -7,7 +7,7 @@ import io
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, is_dataclass, replace
 from enum import Enum, auto
 from itertools import islice
 from os import PathLike
@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from grail.client.lists.json_tables import find_json_table
+from grail.contract.abi.record import Record
 from grail.contract.secret import Secret
 from grail.display.user_input import as_given, decode_json_file, saved_text
 from grail.errors import InvalidInput, TooLarge
@@ -46,6 +47,18 @@ _BINARY_SIGNATURES = {
     b"PAR1": "a Parquet file",
     b"%PDF": "a PDF file",
 }
+
+
+class _Absent:
+    def __bool__(self) -> bool:
+        return False
+
+    def __repr__(self) -> str:
+        return "None"
+
+
+ABSENT: Any = _Absent()
+"""A cell that a row lacks. Unlike an empty cell, it never overrides a default with None."""
 
 
 class InputRow(NamedTuple):
@@ -88,13 +101,19 @@ class RowSource:
 class RowSpec:
     """The expected rows: the field `name` has entries of `keys` and `values` cells.
 
-    `is_valid_row` says whether a row of texts could be an entry.
+    - `is_valid_row`: whether a row of strings could be an entry.
+    - `has_entries`: whether a JSON object maps keys to values itself, so that it holds no table.
+    - `flatten_keys`: joins the keys of nested dicts.
+    - `absent`: the cell for a name that a dict lacks.
     """
 
     name: str
     keys: int
     values: int
     is_valid_row: Callable[[Sequence[str]], bool]
+    has_entries: Callable[[dict[Any, Any]], bool] = lambda _: False
+    flatten_keys: Callable[[Any], Any] = lambda data: data
+    absent: Any = None
 
 
 def read_rows(data: Any, spec: RowSpec) -> RowSource:
@@ -112,7 +131,7 @@ def read_rows(data: Any, spec: RowSpec) -> RowSource:
             f"got {as_given(data, 60)}, expected {expected}, a DataFrame or the Path of a file",
             hint=f"for a file, write Path({as_given(data, 60)})" if is_file else "",
         )
-    return _read_collection(data, spec)
+    return _read_collection(spec.flatten_keys(data), spec)
 
 
 def get_file_name(data: object) -> str:
@@ -125,7 +144,32 @@ def get_file_name(data: object) -> str:
 def is_missing_cell(cell: object) -> bool:
     """Whether a cell is None, or one of pandas' marks for a missing value."""
     is_nan = isinstance(cell, float) and cell != cell  # noqa: PLR0124
-    return cell is None or is_nan or type(cell).__name__ in {"NAType", "NaTType"}
+    return cell is None or cell is ABSENT or is_nan or type(cell).__name__ in {"NAType", "NaTType"}
+
+
+def is_blank_cell(cell: object) -> bool:
+    """Whether a cell is missing, or an empty string."""
+    return is_missing_cell(cell) or (isinstance(cell, str) and not cell)
+
+
+def get_cell(cells: Sequence[Any], index: int) -> Any:
+    """Return a row's cell, or `ABSENT` if the row ends before it."""
+    return cells[index] if index < len(cells) else ABSENT
+
+
+def get_named_values(value: Any) -> Mapping[Any, Any] | None:
+    """Return the fields of a dict, a named tuple, a dataclass or a `Record`; else None."""
+    if isinstance(value, str | int):
+        return None
+    if isinstance(value, Mapping):
+        return value
+    if isinstance(value, Record):
+        return vars(value)
+    if isinstance(value, tuple) and hasattr(value, "_fields"):
+        return dict(zip(value._fields, value, strict=True))
+    if is_dataclass(value) and not isinstance(value, type):
+        return {part.name: getattr(value, part.name) for part in fields(value)}
+    return None
 
 
 def _collect_rows(rows: Iterable[InputRow]) -> list[InputRow]:
@@ -251,12 +295,12 @@ def _iter_csv_rows(text: str, delimiter: str) -> Iterator[InputRow]:
 
 
 def _read_json_rows(document: object, spec: RowSpec) -> RowSource:
-    if isinstance(document, dict) and [*document] == [spec.name] and spec.values < 2:
+    if isinstance(document, dict) and [*document] == [spec.name] and not spec.has_entries(document):
         inner = document[spec.name]
         document = inner if isinstance(inner, list | dict) else document
     if (
         isinstance(document, dict)
-        and spec.values < 2
+        and not spec.has_entries(document)
         and (table := find_json_table(document, spec.name))
     ):
         path, rows = table
@@ -266,7 +310,7 @@ def _read_json_rows(document: object, spec: RowSpec) -> RowSource:
         return replace(source, warnings=warnings)
     if not isinstance(document, list | dict):
         raise InvalidInput(f"got {json.dumps(document)[:60]}, expected a list or an object")
-    return _read_collection(document, spec)
+    return _read_collection(spec.flatten_keys(document), spec)
 
 
 # ---------------------------------------------------------------------------------------- pandas
@@ -328,7 +372,7 @@ def _read_collection(data: Any, spec: RowSpec) -> RowSource:
     item_rows = _number_items(data.tolist() if hasattr(data, "tolist") and data.ndim else data)
     items = [row.cells[0] for row in item_rows]
     if items and all(isinstance(item, Mapping) for item in items) and _are_records(items, spec):
-        return _read_records(item_rows)
+        return read_records(item_rows, spec.absent)
     return RowSource(RowLayout.ITEMS, item_rows, may_be_empty=may_be_empty)
 
 
@@ -337,7 +381,7 @@ def _are_records(items: Sequence[Mapping[Any, Any]], spec: RowSpec) -> bool:
     return bool(spec.values) or set(items[0]) != set(Secret.PARTS)
 
 
-def _read_records(rows: list[InputRow]) -> RowSource:
+def read_records(rows: list[InputRow], absent: object) -> RowSource:
     """A list of dicts, as `csv.DictReader` and JSON's exports give it."""
     names = dict.fromkeys(name for row in rows for name in row.cells[0])
     if len(names) > MAX_COLUMNS:
@@ -351,6 +395,6 @@ def _read_records(rows: list[InputRow]) -> RowSource:
             raise InvalidInput(
                 f"{location} has more values than the header", hint="write 1000, not 1,000"
             )
-        if any(cell not in (None, "") for cell in record.values()):
-            table.append(InputRow(location, [record.get(name) for name in names]))
+        if not all(map(is_blank_cell, record.values())):
+            table.append(InputRow(location, [record.get(name, absent) for name in names]))
     return RowSource(RowLayout.NAMED, table, InputRow("the list", [*map(str, names)]))

@@ -15,6 +15,7 @@ from os import PathLike
 from grail.bitcoin.script import ScriptType, classify
 from grail.calls.user_warnings import warn
 from grail.client.list_arguments import find_deploy_lists
+from grail.client.lists.defaults import find_item_defaults, find_map_defaults
 from grail.client.lists.entries import ParsedEntries, read_entries, read_list_field
 from grail.client.maps.views import Read
 from grail.client.name_clashes import AppWarning
@@ -48,16 +49,17 @@ def find_deploy_maps(description: Description) -> list[MapShape]:
 
 
 def read_maps(
-    description: Description, parameters: Mapping[str, object], read: Read
+    app: type, description: Description, parameters: Mapping[str, object], read: Read
 ) -> list[ParsedEntries]:
     """Read the maps and sets among a deploy's parameters. Raises `InvalidInput` and `TooLarge`."""
     return [
-        read_entries(shape, parameters[shape.name], read) for shape in find_deploy_maps(description)
+        read_entries(shape, parameters[shape.name], read, find_map_defaults(app, shape.name))
+        for shape in find_deploy_maps(description)
     ]
 
 
 def read_lists(
-    description: Description, parameters: Mapping[str, object], read: Read
+    app: type, description: Description, parameters: Mapping[str, object], read: Read
 ) -> list[ParsedEntries]:
     """Read the list fields that are given as files, tables or iterators. Raises `InvalidInput`."""
     main_utxo = description.coins[0]
@@ -67,7 +69,8 @@ def read_lists(
         value = parameters.get(name)
         is_plain = isinstance(value, str | list | tuple | Mapping | AbstractSet)
         if isinstance(value, Iterable | PathLike) and not is_plain:
-            parsed_lists.append(read_list_field(name, types[items[0]].name, value, read))
+            defaults = find_item_defaults(app, items[0])
+            parsed_lists.append(read_list_field(name, types[items[0]].name, value, read, defaults))
     return parsed_lists
 
 

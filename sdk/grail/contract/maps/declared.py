@@ -118,9 +118,13 @@ else:
         - A set leaves out a repeated member, and says so. A map refuses a repeated key.
         - Without a header, the keys come first, then the values, and there are no other columns.
         - With a header, a column is found by its name: `key` (or `key 0`, `key 1`), `value`, or a
-          part of a `NamedTuple`. Else it is found by its type, and else by its order. Other columns
+          field of a record. Else it is found by its type, and else by its order. Other columns
           are left out, unless one could as well be the one that is needed, or says `no` to a set's
           member. Amounts are never guessed from a column such as `id`, `rank` or `date`.
+        - A field with a default needs no column. A nested record may have a column for each field,
+          such as `terms.rate`. A field that is guessed from another name gets a warning.
+        - An enum's member is its name, also as `Early Bird`, or its value. A gap is None, or else
+          the field's default. A column that may have gaps also takes pandas' whole floats.
         - A header over texts could be an entry. It counts as a header only if it is `key` or the
           field's name (`code` or `codes` for the set `codes`).
         - A table that may be a mistake gets a warning: row numbers as keys (`frame["price"]`), an
