@@ -10,17 +10,28 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import Any, TypeGuard
 
 from grail.client.app_coins import CoinView, CoinViews, serial_of
 from grail.client.apps.changes import CoinChanges, diff_holdings
+from grail.client.leaf_values import (
+    collect_numbers,
+    decode_field_leaves,
+    decode_leaf,
+    iter_row_leaves,
+    read_state_fields,
+)
 from grail.client.maps.reads import find_relative_writes
 from grail.client.maps.views import entry_name, told
+from grail.contract.abi.names import Names
 from grail.contract.abi.scalars import OWNER
+from grail.contract.bytes32.halves import join_field_pieces
+from grail.contract.description import CoinClass
 from grail.contract.maps.hashes import Digest
+from grail.contract.maps.journal import MapShape, Numbers
 from grail.display import amount, text_of
 from grail.display.user_input import SLIPPAGE
 from grail.draft.app_call import Called, Planned
@@ -53,11 +64,13 @@ MAX_SLIPPAGE = 10_000
 
 @dataclass(frozen=True)
 class Written:
-    """A part of a map's value after an action.
+    """A leaf of a map's value after an action.
 
     `change` is None unless it is a number. `is_own` says that the key names the sender.
     `is_update` says that the value depends on a stored one, as with `+=`. `place` has its app,
-    its map and its column. `serial` is that of the first coin that the action opens, if any.
+    its map and its path. `key` has the key's leaves. `serial` is that of the first coin that the
+    action opens, if any. `counters` has the app's numbers that the action raises by one.
+    `is_update_assumed` says that only the entry's existence is known, as in a simulation.
     """
 
     value: Any
@@ -65,8 +78,10 @@ class Written:
     is_own: bool
     is_update: bool
     place: object = field(default=None, compare=False)
-    key: Sequence[int] = field(default=(), compare=False)
+    key: Sequence[int | None] = field(default=(), compare=False)
     serial: int | None = field(default=None, compare=False)
+    counters: Mapping[str, int] = field(default_factory=dict, compare=False)
+    is_update_assumed: bool = field(default=False, compare=False)
 
     def is_renumbered(self, current: Written, old_number: object, new_number: object) -> bool:
         """Whether two numbers end with the serials of two writes, and are otherwise the same."""
@@ -86,6 +101,21 @@ class Written:
             for old_part, new_part in zip(self.key, current.key, strict=True)
         )
 
+    def has_next_key(self, current: Written, height: int, blocks: int) -> bool:
+        """Whether `current` has this write's key, except for a counted id or a height.
+
+        This write was quoted at `height`, and `current` a number of `blocks` later.
+        """
+        if self.place != current.place:
+            return False
+        moves = {(part, part + blocks) for part in self.key if part and 2 * part > height}
+        for name in self.counters.keys() & current.counters.keys():
+            old_count = self.counters[name]
+            new_count = current.counters[name]
+            moves |= {(old_count, new_count), (old_count - 1, new_count - 1)}
+        pairs = zip(self.key, current.key, strict=True)
+        return all(old == new or (old, new) in moves for old, new in pairs)
+
 
 @dataclass(frozen=True)
 class Quoted:
@@ -93,7 +123,7 @@ class Quoted:
 
     - `own`: what the sender gets, and the contents of the coins and children that it creates.
     - `others`: what other people get, and how the contents of existing coins change.
-    - `fields`: the fields of all these coins and children.
+    - `fields`: the fields of all these coins and children, by the paths of their leaves.
     - `written`: what the action writes to maps, by names such as `balances[bob]`.
     - `sender`, `pools`: the sender's script and the apps' pools, for which this is the result.
     - `taken`: what each callee takes from its caller, for itself and for those whom it pays.
@@ -212,21 +242,39 @@ class Quoted:
         """Raise `LimitMissed` if the sender's result is worse by more than `slippage`.
 
         A number under the sender's key in a map counts as a balance: the result is worse if the
-        action adds less to that number, and also leaves it lower.
+        action adds less to that number, and also leaves it lower. None counts as no balance.
         """
         _check_amounts(self.own, now.own, f"{cause}, and {action}", slippage)
-        current_writes = self._align_writes(now)
+        current_writes = self._align_writes(now, follow_counters=True)
         for name, expected in self.written.items():
-            if expected.is_own and expected.change is not None:
-                entry = current_writes.get(name)
-                change = 0 if entry is None else entry.change or 0
-                is_lower = entry is None or entry.value < expected.value
-                if (
-                    is_lower
-                    and change < expected.change - abs(expected.change) * slippage // 10_000
-                ):
-                    outcome = f"changes {name} by {change:+,} in place of {expected.change:+,}"
-                    raise stale(f"{cause}, and {action} now {outcome}", change, expected.change)
+            if not expected.is_own or expected.change is None:
+                continue
+            entry = current_writes.get(name)
+            change = 0 if entry is None else entry.change or 0
+            is_lower = entry is None or (entry.value or 0) < (expected.value or 0)
+            min_change = expected.change - abs(expected.change) * slippage // 10_000
+            if is_lower and change < min_change and not self._records_payment(expected, entry, now):
+                outcome = f"changes {name} by {change:+,} in place of {expected.change:+,}"
+                raise stale(f"{cause}, and {action} now {outcome}", change, expected.change)
+
+    def _records_payment(self, expected: Written, current: Written | None, now: Quoted) -> bool:
+        """Whether a number only records what the sender pays, so that a lower one is no loss."""
+        old_costs = self._find_costs(expected)
+        new_costs = now._find_costs(current)
+        if current is None or len(old_costs) != 1 or old_costs.keys() != new_costs.keys():
+            return False
+        payments = (*old_costs.values(), *new_costs.values())
+        if payments == (expected.change, current.change):
+            return True
+        return not current.is_update and payments == (expected.value, current.value)
+
+    def _find_costs(self, apart_from: Written | None) -> dict[object, int]:
+        """Return what the sender pays: tokens, and amounts from their balances in maps."""
+        costs: dict[object, int] = {key: -units for key, units in self.own.items() if units < 0}
+        for name, write in self.written.items():
+            if write is not apart_from and write.is_own and write.change and write.change < 0:
+                costs[name] = -write.change
+        return costs
 
     def check_all(
         self, now: Quoted, action: str, slippage: int, cause: str = CAUSE_OTHERS_FASTER
@@ -274,19 +322,25 @@ class Quoted:
                     {key: units - savings}, {key: current.taken.get(key, 0)}, action, slippage
                 )
 
-    def _align_writes(self, current: Quoted) -> dict[str, Written]:
+    def _align_writes(
+        self, current: Quoted, *, follow_counters: bool = False
+    ) -> dict[str, Written]:
         """Return the writes of `current`. A key with a new coin's serial gets its quoted name.
 
-        That serial changes whenever somebody else opens a coin first.
+        That serial changes whenever somebody else opens a coin first. `follow_counters` does the
+        same for an id that the app counts, and for the height.
         """
+
+        def has_moved(expected: Written, write: Written) -> bool:
+            if expected.serial != write.serial and expected.has_moved_to(write):
+                return True
+            blocks = current.height - self.height
+            return follow_counters and expected.has_next_key(write, self.height, blocks)
+
         unmatched = dict(current.written)
         aligned = {}
         for name, expected in self.written.items():
-            moved_names = (
-                n
-                for n, write in unmatched.items()
-                if expected.serial != write.serial and expected.has_moved_to(write)
-            )
+            moved_names = (n for n, write in unmatched.items() if has_moved(expected, write))
             if (match := name if name in unmatched else next(moved_names, None)) is not None:
                 aligned[name] = unmatched.pop(match)
         return unmatched | aligned
@@ -300,6 +354,10 @@ class Quoted:
         """
         if expected.change is None or current.change is None:
             return bool(expected.value == current.value)
+        if expected.value is None or current.value is None:
+            return expected.value is current.value
+        if current.is_update_assumed and expected.value == current.value:
+            return True
         if self._is_within_tolerance(expected.change, current.change, slippage, blocks):
             return True
         if expected.serial != current.serial and (expected.value, current.value) == (
@@ -353,6 +411,7 @@ def quote_app_changes(
 ) -> Quoted:
     """Return what one app's part of a call does to its coins and maps, on any network.
 
+    `changes` comes from `flatten_coins`.
     `uses_others` says that the app calls or deploys another. `passed_on` is None for the app that
     the user calls. For a callee, it has its payments, and what it mints with a minus sign.
     """
@@ -377,8 +436,11 @@ def quote_app_changes(
         for token, change in diff_holdings(old_holdings or {}, coin.holds).items():
             (own if old_holdings is None else others)[label, token] = change
         fields |= {(label, name): v for name, v in coin.fields.items() if name != "serial"}
-    if new_serials:
-        written = {name: replace(write, serial=new_serials[0]) for name, write in written.items()}
+    serial = new_serials[0] if new_serials else None
+    counters = _find_counters(changes, written)
+    written = {
+        name: replace(write, serial=serial, counters=counters) for name, write in written.items()
+    }
     quote = Quoted(height, own, others, fields, written)
     if passed_on is not None:
         taken = Counter[tuple[str, str]]()
@@ -400,6 +462,30 @@ def quote_app_changes(
     return replace(quote, closed=closed)
 
 
+def flatten_coins(
+    coins: Sequence[CoinView],
+    stored_fields: Iterable[Sequence[int]],
+    classes: Sequence[CoinClass],
+    names: Names,
+) -> list[CoinView]:
+    """Return views whose fields are the leaves of each coin's `stored_fields`."""
+    flat_coins = []
+    for coin, numbers in zip(coins, stored_fields, strict=True):
+        kind, _ = serial_of(coin)
+        flat_coins.append(replace(coin, fields=decode_field_leaves(classes[kind], numbers, names)))
+    return flat_coins
+
+
+def _find_counters(changes: CoinChanges, written: Mapping[str, Written]) -> dict[str, int]:
+    """Return the new value of each number that the action raises by one, such as `next_id`."""
+    counters = {name: write.value or 0 for name, write in written.items() if write.change == 1}
+    old_fields = changes.before[0].fields if changes.before else {}
+    for name, old in old_fields.items():
+        if _is_quantity(old) and changes.after[0].fields[name] == old + 1:
+            counters[name] = old + 1
+    return counters
+
+
 def _has_owner_field(coin: CoinView, owner: int) -> bool:
     return any(isinstance(v, OwnerName) and v.number == owner for v in coin.fields.values())
 
@@ -412,12 +498,29 @@ def _quote_call_changes(call: Planned | Called, views: CoinViews, sender: bytes)
         minted = {call.app.shown(call.app.contract.token): -call.outcome.minted}
         passed_on = [minted, *views.paid(call.outcome, ()).values()]
     return quote_app_changes(
-        CoinChanges.from_call(call, views),
+        _flatten_call_changes(call, views),
         dict(_iter_writes(call, views, sender)),
         height=call.app.height,
         sender=script_fe(sender),
         uses_others=bool(links.calls or links.requests),
         passed_on=passed_on,
+    )
+
+
+def _flatten_call_changes(call: Planned | Called, views: CoinViews) -> CoinChanges:
+    app = call.app
+    classes = app.description.coins
+    spent = () if app.pool is None else (app.pool, *call.asked.coins)
+    states = [coin.charms[app.contract.nft] for coin in spent]
+    fields_before = [read_state_fields(classes[state[0]], state) for state in states]
+    fields_after = [
+        join_field_pieces(classes[coin.kind].means, map(call.outcome.value, coin.fields))
+        for coin in call.outcome.way.coins
+    ]
+    changes = CoinChanges.from_call(call, views)
+    return CoinChanges(
+        flatten_coins(changes.before, fields_before, classes, views),
+        flatten_coins(changes.after, fields_after, classes, views),
     )
 
 
@@ -484,32 +587,77 @@ def format_missed_limit_hint(
 ) -> str:
     """Return the hint for a missed limit: the `advice`, and how to allow the result.
 
-    By default, that is the slippage with which `check` passes, if there is one.
+    By default, that is the slippage with which `check` passes, or else a preview.
     """
     if not override_hint and (slippage := find_min_slippage(check)) is not None:
         override_hint = f"allow this result with slippage={slippage} or --slippage {slippage}"
+    elif not override_hint and advice == NEXT_BLOCK_HINT:
+        override_hint = (
+            "allow this result by passing its preview: alice.use(app.preview(alice, ..))"
+        )
     return f"{advice}; or {override_hint}" if override_hint else advice
 
 
 def _iter_writes(
     call: Planned | Called, views: CoinViews, user: bytes
 ) -> Iterator[tuple[str, Written]]:
-    sender = OWNER, script_fe(user)
     relative_writes = find_relative_writes(call.outcome, call.app.description.maps)
     for write in call.outcome.writes:
-        shape = write.shape
-        name = entry_name(write.shape, write.key, views.part)
-        is_own = sender in zip((c.abi for c in shape.keys), write.key, strict=True)
-        parts = zip(shape.values, write.old or shape.zeros, write.new or shape.zeros, strict=True)
-        for i, (column, old, new) in enumerate(parts):
-            change = new - old if column.is_number else None
-            label = f"{name}.{column.name}" if len(shape.values) > 1 else name
-            is_update = (shape.name, write.key, i) in relative_writes
-            place = call.app.contract, shape.name, column.name
-            yield (
-                label,
-                Written(views.part(column, new), change, is_own, is_update, place, write.key),
-            )
+        yield from iter_written_leaves(
+            write.shape,
+            write.key,
+            write.old,
+            write.new,
+            app=call.app.contract,
+            sender=script_fe(user),
+            names=views,
+            updated_paths=relative_writes.get((write.shape.name, write.key), ()),
+        )
+
+
+def iter_written_leaves(
+    shape: MapShape,
+    key: Numbers,
+    old_row: Numbers | None,
+    new_row: Numbers | None,
+    *,
+    app: object,
+    sender: int,
+    names: Names,
+    updated_paths: Container[str] | None,
+) -> Iterator[tuple[str, Written]]:
+    """Yield each leaf of one write with its name, such as `accounts[bob].stake.units`.
+
+    `updated_paths` has the leaves that depend on stored values. It is None if that is unknown.
+    """
+    entry = entry_name(shape, key, lambda column, number: column.abi.to_python(number, names))
+    key_leaves = list(iter_row_leaves(shape.keys, key))
+    is_own = sender in collect_numbers(key_leaves, OWNER)
+    old_leaves = iter_row_leaves(shape.values, old_row or shape.zeros)
+    old_values = {leaf.path: decode_leaf(leaf, names) for leaf in old_leaves}
+    new_leaves = iter_row_leaves(shape.values, new_row or shape.zeros)
+    # With the flags last, a message about the first difference names the value itself.
+    for leaf in sorted(new_leaves, key=lambda leaf: leaf.is_presence_flag):
+        value = decode_leaf(leaf, names)
+        change = None
+        if leaf.type.kind == "number":
+            change = (value or 0) - (old_values[leaf.path] or 0)
+        is_update = bool(old_row) if updated_paths is None else leaf.path in updated_paths
+        written = Written(
+            value,
+            change,
+            is_own,
+            is_update,
+            place=(app, shape.name, leaf.path),
+            key=[key_leaf.number for key_leaf in key_leaves],
+            is_update_assumed=updated_paths is None,
+        )
+        suffix = f".{leaf.path}"
+        if len(shape.values) == 1 and leaf.path == shape.values[0].name:
+            suffix = ""
+        elif [column.name for column in shape.values] == ["value"]:
+            suffix = leaf.path.removeprefix("value")
+        yield entry + suffix, written
 
 
 def _check_amounts(expected: Units, current: Units, action: str, slippage: int) -> None:

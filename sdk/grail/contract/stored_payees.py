@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from grail.contract.abi.defined import Compound, OptionalType, count_words
+from grail.contract.abi.defined import count_words
 from grail.contract.abi.scalars import OWNER
 from grail.contract.abi.types import Scalar
 from grail.contract.bytes32.halves import HIGH, PIECE_BITS, count_elements, list_high_piece_fields
@@ -90,15 +90,13 @@ def list_owner_slots(app: Description) -> Iterator[OwnerSlot]:
                 )
 
 
-def _find_owners(name: str, type_: Scalar, word: int = 0) -> Iterator[tuple[str, int]]:
+def _find_owners(name: str, type_: Scalar) -> Iterator[tuple[str, int]]:
     """Yield the name of each owner in a value, and the number of words below it."""
-    if type_ is OWNER:
-        yield name, word
-    elif isinstance(type_, Compound):
-        for part, part_type in reversed(list(type_.parts.items())):
-            part_name = name if isinstance(type_, OptionalType) else f"{name}.{part}"
-            yield from _find_owners(part_name, part_type, word)
-            word += count_words(part_type)
+    word = 0
+    for leaf in reversed(list(type_.leaves(None, name))):
+        if leaf.type is OWNER:
+            yield leaf.path, word
+        word += count_words(leaf.type)
 
 
 def _list_paths(app: Description) -> Iterator[tuple[str, ExecutionPath]]:

@@ -9,12 +9,18 @@ from weakref import WeakKeyDictionary
 from grail.calls.user_warnings import warn
 from grail.client.app_escrows import LIMIT
 from grail.client.exchanges.sizes import check_order
+from grail.client.leaf_values import (
+    collect_numbers,
+    iter_field_leaves,
+)
 from grail.client.maps import privacy
+from grail.contract.abi.composites import NoteType
+from grail.contract.abi.scalars import SEAL
+from grail.contract.abi.types import AbiType
 from grail.contract.escrow import escrows_of
 from grail.contract.maps.hashes import Note
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import get_map_reads, get_map_writes
-from grail.contract.values import Seal
 from grail.errors import Unsatisfied
 from grail.simulation.arguments import Coins
 from grail.simulation.history import is_sender_hidden
@@ -77,8 +83,13 @@ def warn_of_order_limit(world: World, state: AppState, order: Order) -> None:
 
 def can_leak_secret(app: Deployed, action: str) -> bool:
     """Whether an action takes a note or a seal. No other action needs `warn_of_leaks`."""
-    hints = app.plain.methods[action].types.values()
-    return any(isinstance(hint, type) and issubclass(hint, Note | Seal) for hint in hints)
+    return any(map(_has_secret, app.outline.method(action).types.values()))
+
+
+def _has_secret(type_: AbiType) -> bool:
+    if type_ is SEAL or isinstance(type_, NoteType):
+        return True
+    return any(map(_has_secret, type_.children.values()))
 
 
 def warn_of_leaks(plan: Plan, *user_values: object) -> None:
@@ -91,14 +102,13 @@ def warn_of_leaks(plan: Plan, *user_values: object) -> None:
         for value in user_values
     ):
         privacy.warn_of_foreign_note(plan.what())
-    types = state.app.plain.methods[plan.name].types
-    if seals := {
-        argument
-        for name, argument in zip(types, plan.arguments, strict=True)
-        if types[name] is Seal
-    }:
-        coins = state.pool, *(position.coin for position in state.coins.values())
-        for kind in sorted({coin.kind for coin in coins if not seals.isdisjoint(coin.fields)}):
+    if seals := set(collect_numbers(plan.iter_argument_leaves(), SEAL)):
+        kinds = set()
+        for coin in (state.pool, *(position.coin for position in state.coins.values())):
+            leaves = iter_field_leaves(state.app.outline.coins[coin.kind], coin.fields)
+            if not seals.isdisjoint(collect_numbers(leaves, SEAL)):
+                kinds.add(coin.kind)
+        for kind in sorted(kinds):
             privacy.warn_of_reused_seal(plan.what(), state.app.outline.coins[kind].name)
     if plan.is_private:
         privacy.warn_of_leak(plan.what(), _describe_leak(plan))

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from typing import Any
 
 from grail.client.apps.payees import (
     find_collected_fields,
     reject_payment_to_app,
     report_lost_payment,
 )
-from grail.contract.declarations.list_parameters import Items
+from grail.client.leaf_values import (
+    collect_numbers,
+    iter_field_leaves,
+    iter_row_leaves,
+)
+from grail.contract.abi.types import Leaf
 from grail.contract.held import get_own_tokens
 from grail.contract.own_tokens import identity
 from grail.contract.plain.around import iter_reachable_apps
@@ -19,7 +23,7 @@ from grail.contract.pooled_compiler import describe
 from grail.display import amount
 from grail.errors import GrailError
 from grail.simulation.compiling import is_edited
-from grail.simulation.other_apps import build_call_context
+from grail.simulation.other_apps import build_call_context, find_state_by_token
 from grail.simulation.plans import Plan
 from grail.simulation.world import SATS_NUMBER, AppState, Deployed
 
@@ -34,9 +38,7 @@ def check_payments_to_apps(plan: Plan) -> None:
                 _check_can_receive(payee.app, plan)
             if units and payee is not None and not _can_collect_token(payee, token):
                 amount_text = amount(units, world.shown(token))
-                is_argument = owner in _flatten_arguments(plan.arguments) and not _is_owner_stored(
-                    owner, plan
-                )
+                is_argument = _is_in_arguments(owner, plan) and not _is_owner_stored(owner, plan)
                 report_lost_payment(
                     plan.what(), world.app_name(payee.app), amount_text, is_user_chosen=is_argument
                 )
@@ -51,25 +53,29 @@ def _check_can_receive(payee: Deployed, plan: Plan) -> None:
         reject_payment_to_app(plan.what(), plan.world.app_name(payee))
 
 
-def _flatten_arguments(arguments: Sequence[Any]) -> Iterator[Any]:
-    """Yield the arguments, and the numbers in those that are lists or messages."""
-    for argument in arguments:
-        if isinstance(argument, Items):
-            yield from (cell for row in argument.rows for cell in row)
-        else:
-            yield from argument.values() if isinstance(argument, Mapping) else (argument,)
+def _is_in_arguments(owner: int, plan: Plan) -> bool:
+    messages = (argument for argument in plan.arguments if isinstance(argument, Mapping))
+    is_in_message = any(owner in message.values() for message in messages)
+    return is_in_message or owner in collect_numbers(plan.iter_argument_leaves())
 
 
 def _is_owner_stored(owner: int, plan: Plan) -> bool:
     """Whether an owner is in a coin that the call takes, or in the state of an app that it uses."""
-    apps: list[Any] = [plan.state, *iter_reachable_apps(build_call_context(plan.world, plan.state))]
-    coins = [app.pool for app in apps] + [
-        coin for call in (plan, *plan.called) for coin in call.tx.before
-    ]
-    entries = (entry for app in apps for stored in app.maps for entry in stored.items())
-    return any(owner in coin.fields for coin in coins) or any(
-        owner in key or owner in value for key, value in entries
-    )
+    return any(leaf.number == owner for leaf in _iter_stored_leaves(plan))
+
+
+def _iter_stored_leaves(plan: Plan) -> Iterator[Leaf]:
+    for call in (plan, *plan.called):
+        for coin in call.tx.before:
+            yield from iter_field_leaves(call.state.app.outline.coins[coin.kind], coin.fields)
+    world = plan.world
+    reachable = iter_reachable_apps(build_call_context(world, plan.state))
+    others = [find_state_by_token(world, other.app.own_token) for other in reachable]
+    for state in (plan.state, *filter(None, others)):
+        yield from iter_field_leaves(state.app.outline.coins[0], state.pool.fields)
+        for declared_map, entries in zip(state.app.plain.maps, state.maps, strict=True):
+            for key, value in entries.items():
+                yield from iter_row_leaves(declared_map.shape.columns, (*key, *value))
 
 
 def _can_collect_token(state: AppState, token: int) -> bool:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from grail.contract.abi.types import Leaf
 from grail.contract.any_token.amounts import insert_before_sats
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.held import CARRIER
@@ -302,6 +303,14 @@ class Plan:
         header = self.height, self.name, self.sender, journal
         row = (*header, *main_utxo.fields, *main_utxo.holds, *gets, *arguments)
         return self._apply_to_state, (state.actions, row)
+
+    def iter_argument_leaves(self) -> Iterator[Leaf]:
+        """Yield the leaves of the arguments, except those given as numbers by name."""
+        app = self.state.app
+        types = app.outline.method(self.name).types
+        for name, argument in zip(app.plain.methods[self.name].types, self.arguments, strict=True):
+            if not isinstance(argument, Mapping):
+                yield from types[name].leaves(argument, name)
 
     @property
     def is_private(self) -> bool:

@@ -15,10 +15,19 @@ from grail.client.app_results import ActionResult, AppReceipt, CalledApp
 from grail.client.apps.changes import CoinChanges
 from grail.client.async_app import Preview
 from grail.client.exchanges.sizes import format_large_trade_warning
-from grail.client.maps.views import Event, FieldChanges, entry_name
+from grail.client.leaf_values import (
+    flatten_inputs,
+    replace_input_leaves,
+)
+from grail.client.maps.views import Event, FieldChanges
 from grail.client.together.receipts import flow_told
-from grail.client.trade_limits import Quoted, Written, quote_app_changes
-from grail.contract.abi.scalars import OWNER
+from grail.client.trade_limits import (
+    Quoted,
+    Written,
+    flatten_coins,
+    iter_written_leaves,
+    quote_app_changes,
+)
 from grail.contract.call import DEPLOY
 from grail.contract.plain.maps import get_map_reads, get_map_writes
 from grail.contract.plain.stored import Snapshot
@@ -350,16 +359,20 @@ def format_size_warning(plan: Plan) -> str:
     named_arguments = dict(
         zip(plan.state.app.plain.methods[plan.name].types, plan.arguments, strict=True)
     )
+    numbers = {name: value for name, value in named_arguments.items() if type(value) is int}
+    types = plan.state.app.outline.method(plan.name).types
 
     def quote_trade(smaller_amounts: dict[str, int]) -> Mapping[str, int]:
-        arguments = [*{**named_arguments, **smaller_amounts}.values()]
+        smaller_numbers = replace_input_leaves(types, numbers, smaller_amounts)
+        arguments = list({**named_arguments, **smaller_numbers}.values())
         trial = QuotePlan(
             plan.world, plan.state, plan.name, arguments, plan.sender, show_prints=False
         )
         return SimulatedReceipt(trial).gets
 
-    numbers = {name: value for name, value in named_arguments.items() if type(value) is int}
-    return format_large_trade_warning(numbers, SimulatedReceipt(plan).gets, quote_trade)
+    return format_large_trade_warning(
+        flatten_inputs(types, numbers), SimulatedReceipt(plan).gets, quote_trade
+    )
 
 
 def quote_plan(plan: Plan) -> Quoted:
@@ -385,30 +398,32 @@ def _quote_state_changes(plan: Plan, sender: int) -> Quoted:
     """Return what a call, or the part of a callee, does to its app's coins and maps."""
     views = Views(plan.world, plan.state)
     tx = plan.tx
-    written = {}
+    written: dict[str, Written] = {}
     for declared_map, entries in zip(plan.state.app.plain.maps, tx.maps, strict=True):
-        shape = declared_map.shape
-        for key, numbers in get_map_writes(entries).items():
-            old_numbers = get_map_reads(entries)[key]
-            name = entry_name(shape, key, views.part)
-            is_own = (OWNER, sender) in zip((column.abi for column in shape.keys), key, strict=True)
-            new_numbers = numbers or shape.zeros
-            for column, old_value, new_value in zip(
-                shape.values, old_numbers or shape.zeros, new_numbers, strict=True
-            ):
-                change = new_value - old_value if column.is_number else None
-                label = f"{name}.{column.name}" if len(new_numbers) > 1 else name
-                value = views.part(column, new_value)
-                location = (plan.state.app.contract, shape.name, column.name)
-                written[label] = Written(
-                    value, change, is_own, old_numbers is not None, location, key
-                )
+        for key, new_row in get_map_writes(entries).items():
+            written |= iter_written_leaves(
+                declared_map.shape,
+                key,
+                get_map_reads(entries)[key],
+                new_row,
+                app=plan.state.app.contract,
+                sender=sender,
+                names=views,
+                updated_paths=None,
+            )
+    changes = _build_coin_changes(plan)
+    classes = plan.state.app.outline.coins
+    spent = tx.before if changes.before else ()
+    flat_changes = CoinChanges(
+        flatten_coins(changes.before, [coin.fields for coin in spent], classes, views),
+        flatten_coins(changes.after, [coin.fields for coin in tx.after], classes, views),
+    )
     passed_on = None
     if plan.sender != sender:  # a callee
         passed_on = [{views.format_token_name(token): units} for _, token, units in plan.payments()]
         passed_on.append({views.name: int(tx.burned) - int(tx.minted)})
     return quote_app_changes(
-        _build_coin_changes(plan),
+        flat_changes,
         written,
         height=plan.height,
         sender=sender,

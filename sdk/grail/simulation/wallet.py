@@ -6,7 +6,7 @@ import secrets
 from collections.abc import Mapping, Sequence
 from copy import deepcopy
 from dataclasses import replace
-from functools import wraps
+from functools import partial, wraps
 from hashlib import sha256
 from typing import Any, TypeVar
 
@@ -22,7 +22,11 @@ from grail.client.holdings import Holdings
 from grail.client.maps.first_entries import read_lists, read_maps, report_entries
 from grail.client.name_clashes import warn_of_hidden_event_values, warn_of_hidden_names
 from grail.client.together.block import read_total_limits
-from grail.client.trade_limits import CAUSE_OTHERS_FASTER
+from grail.client.trade_limits import (
+    CAUSE_OTHERS_FASTER,
+    NEW_PREVIEW_HINT,
+    format_missed_limit_hint,
+)
 from grail.connection.blocking_wallet import Wallet
 from grail.contract.call import DEPLOY
 from grail.contract.guarded import PooledApp
@@ -35,7 +39,7 @@ from grail.contract.plain.maps import Stored
 from grail.display import Cell, amount
 from grail.display.user_input import as_given, parse_payment, whole
 from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, check_delay
-from grail.errors import InvalidInput
+from grail.errors import InvalidInput, Refused
 from grail.keeper.keeper import Keeper
 from grail.payments.operation import parse_idempotency_key
 from grail.payments.receipt import Receipt, Receipts
@@ -513,9 +517,13 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             cause = (
                 CAUSE_OTHERS_FASTER if plan.sender == action.plan.sender else CAUSE_FOREIGN_PREVIEW
             )
-            quote_plan(action.plan).check_all(
-                quote_plan(plan), f"{plan.app_name}: {name}", slippage, cause
-            )
+            compare = quote_plan(action.plan).check_all
+            check = partial(compare, quote_plan(plan), f"{plan.app_name}: {name}", cause=cause)
+            try:
+                check(slippage)
+            except Refused as exc:
+                exc.hint = format_missed_limit_hint(NEW_PREVIEW_HINT, check)
+                raise
             warn_of_leaks(plan)
             return _execute_plan(plan)
 

@@ -9,8 +9,13 @@ from __future__ import annotations
 from weakref import WeakKeyDictionary
 
 from grail.calls.user_warnings import warn
+from grail.client.leaf_values import (
+    collect_numbers,
+    iter_field_leaves,
+)
 from grail.client.name_clashes import AppWarning
 from grail.contract.abi.scalars import OWNER
+from grail.contract.bytes32.halves import join_field_pieces
 from grail.draft.app_call import Planned
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
@@ -29,11 +34,10 @@ def warn_of_child_ids(session: Session, planned: Planned, label: str) -> None:
     for call in (callee for callee in planned.called if callee.app.pool is None):
         child = call.app
         outcome = call.outcome
-        fields = zip(child.description.coins[0].types, outcome.way.coins[0].fields, strict=True)
-        terms = (
-            planned.app.contract,
-            [outcome.value(value) for type_, value in fields if type_ is OWNER],
-        )
+        main_class = child.description.coins[0]
+        pieces = map(outcome.value, outcome.way.coins[0].fields)
+        leaves = iter_field_leaves(main_class, join_field_pieces(main_class.means, pieces))
+        terms = (planned.app.contract, collect_numbers(leaves, OWNER))
         planned_children = _planned_children.setdefault(session, Bounded(1_024))
         name = child.description.name
         if planned.built.spends[0].guarded is not None:

@@ -5,12 +5,19 @@ A stranger may choose the payee: in a signed message, or as an owner in a coin t
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import NoReturn
 
 from grail.bitcoin.script import is_payable
 from grail.calls.user_warnings import warn
+from grail.client.leaf_values import (
+    collect_numbers,
+    iter_field_leaves,
+    iter_row_leaves,
+    read_state_fields,
+)
 from grail.client.name_clashes import AppWarning
+from grail.contract.abi.types import Leaf
 from grail.contract.own_tokens import identity
 from grail.display import amount
 from grail.draft.app_call import AppOnChain, Called, Planned
@@ -24,6 +31,7 @@ from grail.protocol.charms.fact_list import OWN, ZKBTC, AppRef, FieldRef, Name
 from grail.protocol.charms.state import kind_of
 from grail.types import TxOut
 from grail.wallet.app_addresses import find_payable_apps
+from grail.wallet.coins import Coin
 from grail.wallet.ledger import Ledger
 from grail.wallet.payee import owner_here
 
@@ -67,7 +75,7 @@ def check_payments_collectable(
 ) -> None:
     """Reject, or warn of, a payment to an app that never collects its token.
 
-    `arguments` has the numbers of the call's arguments.
+    `arguments` has the numbers of the leaves of the call's arguments.
     """
     calls: list[Planned | Called] = [planned, *planned.called]
     paying_calls = [call for call in calls if call.outcome.way.payments]
@@ -123,17 +131,28 @@ def reject_payment_to_app(label: str, app_name: str) -> NoReturn:
 
 def _is_stored_owner(owner: int, app: AppOnChain, calls: Sequence[Planned | Called]) -> bool:
     """Whether an owner is in a coin that the call takes, or in the state of an app that it uses."""
-    states = (coin.charms[call.app.contract.nft] for call in calls for coin in call.asked.coins)
-    return any(owner.to_bytes(32) in state for state in states) or _has_owner_in_state(app, owner)
+    for call in calls:
+        for coin in call.asked.coins:
+            if owner in collect_numbers(_iter_coin_leaves(call.app, coin)):
+                return True
+    return any(leaf.number == owner for leaf in _iter_state_leaves(app))
 
 
-def _has_owner_in_state(app: AppOnChain, owner: int) -> bool:
-    entries = (entry for tree in app.trees_at(app.pool) for entry in tree.entries.items())
-    return (
-        owner in app.pool_fields
-        or any(owner in key or owner in value for key, value in entries)
-        or any(_has_owner_in_state(peer, owner) for peer in app.peers.values())
-    )
+def _iter_coin_leaves(app: AppOnChain, coin: Coin) -> Iterator[Leaf]:
+    state = coin.charms[app.contract.nft]
+    coin_class = app.description.coins[state[0]]
+    return iter_field_leaves(coin_class, read_state_fields(coin_class, state))
+
+
+def _iter_state_leaves(app: AppOnChain) -> Iterator[Leaf]:
+    """Yield the leaves of an app's main UTXO and maps, and those of the apps that it names."""
+    if app.pool is not None:
+        yield from _iter_coin_leaves(app, app.pool)
+    for tree in app.trees_at(app.pool):
+        for key, value in tree.entries.items():
+            yield from iter_row_leaves(tree.shape.columns, (*key, *value))
+    for peer in app.peers.values():
+        yield from _iter_state_leaves(peer)
 
 
 def check_plain_payment(session: Session, script: bytes, token: App | None, units: int) -> None:

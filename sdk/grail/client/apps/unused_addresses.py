@@ -11,6 +11,11 @@ from typing import NamedTuple
 
 from grail.bitcoin.addresses import to_address
 from grail.calls.user_warnings import warn
+from grail.client.leaf_values import (
+    collect_numbers,
+    flatten_inputs,
+    iter_row_leaves,
+)
 from grail.client.name_clashes import AppWarning
 from grail.contract.bytes32.halves import join_field_pieces
 from grail.contract.stored_payees import (
@@ -116,12 +121,13 @@ def _read_map(call: Planned | Called, slot: OwnerSlot, sender: int) -> Iterator[
     writes = {
         each.key: each.new for each in call.outcome.writes if each.shape.name == tree.shape.name
     }
-    arguments = {sender, *call.asked.private.values()}
+    arguments = {sender, *flatten_inputs(call.asked.method.types, call.asked.private).values()}
     for key, row in {**tree.entries, **writes}.items():
         if not row:  # the call removes this key
             continue
         owner = slot.read_owner(row)
         old_row = tree.entries.get(key)
         is_new = is_deploy or old_row is None or slot.read_owner(old_row) != owner
-        is_selected = is_new or key in writes or arguments.issuperset(key)
+        key_numbers = collect_numbers(iter_row_leaves(tree.shape.keys, key))
+        is_selected = is_new or key in writes or arguments.issuperset(key_numbers)
         yield _StoredOwner(owner, is_new, is_selected)

@@ -14,6 +14,10 @@ from os import PathLike
 
 from grail.bitcoin.script import ScriptType, classify
 from grail.calls.user_warnings import warn
+from grail.client.leaf_values import (
+    collect_numbers,
+    iter_row_leaves,
+)
 from grail.client.list_arguments import find_deploy_lists
 from grail.client.lists.defaults import find_item_defaults, find_map_defaults
 from grail.client.lists.entries import ParsedEntries, read_entries, read_list_field
@@ -100,13 +104,11 @@ def report_entries(
 
 
 def _iter_non_sender_warnings(parsed: ParsedEntries, find_script: ScriptLookup) -> Iterator[str]:
-    owner_columns = [index for index, column in enumerate(parsed.shape.keys) if column.abi is OWNER]
     locations = [
         entry.location
         for entry in parsed.entries
-        for index in owner_columns
-        if (script := find_script(entry.key[index]))
-        and classify(script) not in _SENDER_SCRIPT_TYPES
+        for owner in collect_numbers(iter_row_leaves(parsed.shape.keys, entry.key), OWNER)
+        if (script := find_script(owner)) and classify(script) not in _SENDER_SCRIPT_TYPES
     ]
     if locations:
         more_note = f" and {len(locations) - 1:,} more" * (len(locations) > 1)
@@ -122,7 +124,9 @@ def store_owner_scripts(
     """Store the addresses among these entries and numbers. The app has only their hashes."""
     numbers = {*extra_numbers}
     for parsed in parsed_maps:
-        numbers.update(n for entry in parsed.entries for n in (*entry.key, *entry.values))
+        for entry in parsed.entries:
+            leaves = iter_row_leaves(parsed.shape.columns, (*entry.key, *entry.values))
+            numbers.update(collect_numbers(leaves, OWNER))
     scripts = (session.ledger.owner_script(number) for number in numbers if number >> 128)
     session.known_apps.save_owners(vk, filter(None, scripts))
 

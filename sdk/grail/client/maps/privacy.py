@@ -5,6 +5,9 @@ from __future__ import annotations
 from grail.bitcoin.tx import Tx
 from grail.calls.user_warnings import PrivacyWarning as PrivacyWarning  # noqa: PLC0414 -- exports it
 from grail.calls.user_warnings import warn
+from grail.client.leaf_values import (
+    flatten_inputs,
+)
 from grail.client.maps.reads import reads_existing_hash_key
 from grail.draft.app_call import Planned
 from grail.payments.block_state import charms_at
@@ -94,7 +97,8 @@ def warn_if_named(session: Session, planned: Planned, what: str) -> None:
 
 def _find_caller_chosen_payees(planned: Planned) -> set[bytes]:
     """Return the scripts that a call pays, and that its caller chose: not the app's own payees."""
-    caller_values = {script_fe(planned.sender), *planned.asked.private.values()}
+    arguments = flatten_inputs(planned.asked.method.types, planned.asked.private)
+    caller_values = {script_fe(planned.sender), *arguments.values()}
     return {
         out.script for out in planned.built.tx.outputs if script_fe(out.script) in caller_values
     }

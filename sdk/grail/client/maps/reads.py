@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import islice
 
+from grail.client.leaf_values import (
+    collect_numbers,
+    iter_row_leaves,
+)
+from grail.contract.abi.defined import count_words
 from grail.contract.abi.scalars import HASH
 from grail.contract.bytes32.halves import count_elements, join_row
 from grail.contract.description import Outcome
@@ -29,7 +35,7 @@ def reads_existing_hash_key(outcome: Outcome, maps: Sequence[MapShape]) -> bool:
     written_keys = {(write.shape.name, write.key) for write in outcome.writes}
     return any(
         (maps[access.map].name, key) not in written_keys
-        and any(column.abi is HASH for column in maps[access.map].keys)
+        and collect_numbers(iter_row_leaves(maps[access.map].keys, key), HASH)
         and outcome.private.get(make_access_input_name(index, _RANK_INPUT))
         == compute_rank(maps[access.map], key)
         for index, access, key in _iter_accesses(outcome, maps)
@@ -38,14 +44,14 @@ def reads_existing_hash_key(outcome: Outcome, maps: Sequence[MapShape]) -> bool:
 
 def find_relative_writes(
     outcome: Outcome, maps: Sequence[MapShape]
-) -> set[tuple[str, Numbers, int]]:
-    """Return the written parts that depend on stored values, as `+=` does and `= price` does not.
+) -> dict[tuple[str, Numbers], set[str]]:
+    """Return the leaves that depend on stored values, as `+=` does and `= price` does not.
 
-    A part is its map's name, its key and its position in the value. To find them, the path's sketch
-    runs once more with other stored values.
+    The result has their paths for each map's name and key. To find them, the execution path's
+    sketch runs once more with other stored values.
     """
     if not outcome.writes:
-        return set()
+        return {}
     path = outcome.way
     private = dict(outcome.private)
     stored_inputs = [
@@ -58,20 +64,25 @@ def find_relative_writes(
         private[name] = private.get(name, 0) + step
     perturbed = Outcome(path, path.sketch.run_once(outcome.facts, private)[0])
 
-    def get_written_values(run: Outcome, access: Access) -> Numbers:
-        shape = maps[access.map]
-        return join_row(shape.columns, map(run.value, access.numbers))[len(shape.keys) :]
+    relative_paths: dict[tuple[str, Numbers], set[str]] = {}
+    for _, access, key in _iter_accesses(outcome, maps):
+        if access.is_write:
+            shape = maps[access.map]
+            elements = access.numbers[count_elements(shape.keys) :]
+            differs = (perturbed.value(terms) != outcome.value(terms) for terms in elements)
+            paths = relative_paths.setdefault((shape.name, key), set())
+            paths.update(_iter_marked_paths(shape, differs))
+    return relative_paths
 
-    return {
-        (maps[access.map].name, key, i)
-        for _, access, key in _iter_accesses(outcome, maps)
-        if access.is_write
-        for i, (perturbed_value, actual_value) in enumerate(
-            zip(
-                get_written_values(perturbed, access),
-                get_written_values(outcome, access),
-                strict=True,
-            )
-        )
-        if perturbed_value != actual_value
-    }
+
+def _iter_marked_paths(shape: MapShape, marks: Iterator[bool]) -> Iterator[str]:
+    """Yield the leaves of a map's value that have a marked field element.
+
+    A perturbed value need not be valid, so it cannot be decoded.
+    """
+    for column in shape.values:
+        for leaf in column.abi.leaves(None, column.name):
+            count = count_words(leaf.type) if column.abi.children else column.elements
+            leaf_marks = list(islice(marks, count))
+            if any(leaf_marks):
+                yield leaf.path
