@@ -74,7 +74,7 @@ class KmsServer(ThreadingHTTPServer):
         super().__init__((LOOPBACK, port), _Handler)
 
     def load_key(self, name_or_arn: str) -> KmsKey:
-        """Return a key. Raises `Complaint` if there is none."""
+        """Return a key. Raises `KmsError` if there is none."""
         return KmsKey.load(self.folder, name_or_arn)
 
     def get_request(self) -> tuple[Any, Any]:
@@ -104,9 +104,9 @@ class InProcessKms(BaseServer):
         self._context = _create_tls_context(issue_server(authority.zone, now()))
 
     def load_key(self, name_or_arn: str) -> KmsKey:
-        """Return the key. Raises `Complaint` for another name."""
+        """Return the key. Raises `KmsError` for another name."""
         if name_or_arn not in (self._key.id, self._key.arn):
-            raise Complaint("NotFoundException", f"Key {name_or_arn[:200]!r} does not exist")
+            raise KmsError("NotFoundException", f"Key {name_or_arn[:200]!r} does not exist")
         return self._key
 
     def connect(self, timeout: float) -> socket.socket:
