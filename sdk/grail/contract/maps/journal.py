@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from itertools import accumulate, groupby, pairwise
 from typing import ClassVar
 
-from grail.contract.abi.defined import Defined
 from grail.contract.abi.scalars import BOOL, I64, U64, get_scalar
 from grail.contract.abi.types import Scalar
 from grail.errors import DecodeError
@@ -58,11 +57,6 @@ class Column:
     def abi(self) -> Scalar:
         """The type that `means` names."""
         return get_scalar(self.means)
-
-    @property
-    def is_number(self) -> bool:
-        """Whether this part is a number. An enum or a record is only stored as one."""
-        return self.type in {"u64", "u128"} and not isinstance(self.abi, Defined)
 
     @property
     def words(self) -> int:
