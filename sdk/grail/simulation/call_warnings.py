@@ -9,10 +9,7 @@ from weakref import WeakKeyDictionary
 from grail.calls.user_warnings import warn
 from grail.client.app_escrows import LIMIT
 from grail.client.exchanges.sizes import check_order
-from grail.client.leaf_values import (
-    collect_numbers,
-    iter_field_leaves,
-)
+from grail.client.leaf_values import collect_numbers, iter_field_leaves
 from grail.client.maps import privacy
 from grail.contract.abi.composites import NoteType
 from grail.contract.abi.scalars import SEAL

@@ -10,11 +10,7 @@ from grail.client.apps.payees import (
     reject_payment_to_app,
     report_lost_payment,
 )
-from grail.client.leaf_values import (
-    collect_numbers,
-    iter_field_leaves,
-    iter_row_leaves,
-)
+from grail.client.leaf_values import collect_numbers, iter_field_leaves, iter_row_leaves
 from grail.contract.abi.types import Leaf
 from grail.contract.held import get_own_tokens
 from grail.contract.own_tokens import identity

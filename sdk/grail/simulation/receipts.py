@@ -15,10 +15,7 @@ from grail.client.app_results import ActionResult, AppReceipt, CalledApp
 from grail.client.apps.changes import CoinChanges
 from grail.client.async_app import Preview
 from grail.client.exchanges.sizes import format_large_trade_warning
-from grail.client.leaf_values import (
-    flatten_inputs,
-    replace_input_leaves,
-)
+from grail.client.leaf_values import flatten_inputs, replace_input_leaves
 from grail.client.maps.views import Event, FieldChanges
 from grail.client.together.receipts import flow_told
 from grail.client.trade_limits import (

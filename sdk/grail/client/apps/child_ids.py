@@ -9,10 +9,7 @@ from __future__ import annotations
 from weakref import WeakKeyDictionary
 
 from grail.calls.user_warnings import warn
-from grail.client.leaf_values import (
-    collect_numbers,
-    iter_field_leaves,
-)
+from grail.client.leaf_values import collect_numbers, iter_field_leaves
 from grail.client.name_clashes import AppWarning
 from grail.contract.abi.scalars import OWNER
 from grail.contract.bytes32.halves import join_field_pieces

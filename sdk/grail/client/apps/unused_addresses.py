@@ -11,11 +11,7 @@ from typing import NamedTuple
 
 from grail.bitcoin.addresses import to_address
 from grail.calls.user_warnings import warn
-from grail.client.leaf_values import (
-    collect_numbers,
-    flatten_inputs,
-    iter_row_leaves,
-)
+from grail.client.leaf_values import collect_numbers, flatten_inputs, iter_row_leaves
 from grail.client.name_clashes import AppWarning
 from grail.contract.bytes32.halves import join_field_pieces
 from grail.contract.stored_payees import (

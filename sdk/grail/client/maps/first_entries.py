@@ -14,10 +14,7 @@ from os import PathLike
 
 from grail.bitcoin.script import ScriptType, classify
 from grail.calls.user_warnings import warn
-from grail.client.leaf_values import (
-    collect_numbers,
-    iter_row_leaves,
-)
+from grail.client.leaf_values import collect_numbers, iter_row_leaves
 from grail.client.list_arguments import find_deploy_lists
 from grail.client.lists.defaults import find_item_defaults, find_map_defaults
 from grail.client.lists.entries import ParsedEntries, read_entries, read_list_field

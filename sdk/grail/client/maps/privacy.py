@@ -5,9 +5,7 @@ from __future__ import annotations
 from grail.bitcoin.tx import Tx
 from grail.calls.user_warnings import PrivacyWarning as PrivacyWarning  # noqa: PLC0414 -- exports it
 from grail.calls.user_warnings import warn
-from grail.client.leaf_values import (
-    flatten_inputs,
-)
+from grail.client.leaf_values import flatten_inputs
 from grail.client.maps.reads import reads_existing_hash_key
 from grail.draft.app_call import Planned
 from grail.payments.block_state import charms_at

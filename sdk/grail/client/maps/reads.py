@@ -5,10 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import islice
 
-from grail.client.leaf_values import (
-    collect_numbers,
-    iter_row_leaves,
-)
+from grail.client.leaf_values import collect_numbers, iter_row_leaves
 from grail.contract.abi.defined import count_words
 from grail.contract.abi.scalars import HASH
 from grail.contract.bytes32.halves import count_elements, join_row
