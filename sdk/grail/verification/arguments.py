@@ -7,12 +7,11 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Protocol
 
 from grail.contract.audit.messages import MessageArgument
-from grail.contract.audit.named_values import NamedValue, NumberedNote
+from grail.contract.audit.named_values import NumberedNote
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import CoinRef, PriceArgument
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
-from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed, find_mutable_record, iter_nested_types
 from grail.contract.held import FIELD_CLASSES, coins_of
 from grail.contract.maps.hashes import Hash, Note
@@ -39,16 +38,6 @@ class CallContext(Protocol):
 
     def coin_at(self, kind: int, serial: Terms) -> SymbolicCoin:
         """Return a coin that the call takes."""
-
-
-def to_step_argument(chain: AuditChain, type_: Any, number: int) -> Any:
-    """Convert a stored number to the argument of a concrete step."""
-    decoded = chain.decode_value(type_, number)
-    if not issubclass(type_, Choice | Packed):
-        return decoded
-    value = NamedValue(number, repr(decoded))
-    value.decoded = decoded
-    return value
 
 
 def _decode_argument(type_: Any, row: Terms) -> Any:
@@ -99,7 +88,7 @@ class SymbolicParameter:
 
     def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
         """Return a `StepInput`'s argument from its stored numbers."""
-        return to_step_argument(self.chain, self.types[0], numbers[0])
+        return self.chain.make_argument(self.types[0], numbers[0])
 
 
 class ListParameter(SymbolicParameter):
@@ -128,9 +117,7 @@ class ListParameter(SymbolicParameter):
 
     def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
         count = numbers[0] if numbers[0] in self.hint.lengths else self.hint.most
-        return self.hint.build_list(
-            self._split_items(numbers, count), lambda *pair: to_step_argument(self.chain, *pair)
-        )
+        return self.hint.build_list(self._split_items(numbers, count), self.chain.make_argument)
 
 
 class CoinParameter(SymbolicParameter):
@@ -223,7 +210,7 @@ class MessageParameter(SymbolicParameter):
         return list(map(self.chain.encode_value, self.types, (*argument.values, argument.key)))
 
     def from_numbers(self, numbers: Sequence[int], height: int) -> Any:
-        *fields, key = map(self.chain.decode_value, self.types, numbers)
+        *fields, key = map(self.chain.make_argument, self.types, numbers)
         return MessageArgument(self.hint.shape, tuple(fields), key)
 
 

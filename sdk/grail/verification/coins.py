@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
+from grail.contract.audit.leaves import get_leaf_classes
 from grail.contract.forms.packed import find_mutable_record
 from grail.contract.values import Number
 from grail.verification import loops, numbers, stored
@@ -64,7 +65,7 @@ class SymbolicListField(Modelled):
         return len(self.rows)
 
     def do_index(self, value: object) -> Num | int:
-        if len(stored.leaves(self.type)) > 1 or hasattr(self.type, "ENUM"):
+        if len(get_leaf_classes(self.type)) > 1 or hasattr(self.type, "ENUM"):
             self.raise_unsupported("`.index`")
         index = SymbolicSequence(list(self.stream())).do_index(value)
         if isinstance(self.item(index), SymbolicId) and len(self.rows) > 1:

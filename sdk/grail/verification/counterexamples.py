@@ -11,6 +11,7 @@ from typing import Any, cast
 
 from grail.contract import source
 from grail.contract.audit import invariant
+from grail.contract.audit.leaves import get_leaf_classes
 from grail.contract.audit.named_values import KEYS, OWNERS
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
@@ -26,7 +27,7 @@ from grail.contract.values import OracleKey, Owner, Token
 from grail.errors import InvalidInput
 from grail.verification import model as modelled
 from grail.verification import stored
-from grail.verification.arguments import PriceParameter, to_step_argument
+from grail.verification.arguments import PriceParameter
 from grail.verification.calls import TermCall
 from grail.verification.induction import WAITING, Induction
 from grail.verification.model import GOT
@@ -89,7 +90,7 @@ def shrink_counterexample(
 
 def _restrict_to_known_ids(chain: AuditChain, type_: Any, row: Terms) -> None:
     ids = {Owner: OWNERS, Token: chain.tokens, OracleKey: chain.keys, PublicKey: KEYS}
-    for leaf, term in zip(stored.leaves(type_).values(), row, strict=True):
+    for leaf, term in zip(get_leaf_classes(type_).values(), row, strict=True):
         if ids.get(leaf) and term.op == "variable":
             require_fact(t.or_(*(t.equal(term, t.integer(known_id)) for known_id in ids[leaf])))
 
@@ -149,7 +150,7 @@ def concretize_call(tx: TermCall, example: Mapping[Term, int], height: int) -> S
         for name, type_ in model.types[0].items():
             if name not in model.defaults(0):
                 number = read_stored_number(type_, tx.was.pool.fields[name], example)
-                arguments[name] = to_step_argument(chain, type_, number)
+                arguments[name] = chain.make_argument(type_, number)
         for name, declaration in model.maps.items():
             if declaration.is_given:
                 arguments[name] = InitialEntries({}, "{}")

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from grail.contract.audit.leaves import get_leaf_classes
 from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.maps.declared import Declared
 from grail.contract.values import Number
@@ -113,7 +114,7 @@ class SymbolicMap(Modelled):
             self.do_discard(key)
 
     def contains(self, value: object) -> Term:
-        if value is None and all(len(stored.leaves(type_)) == 1 for type_ in self._types):
+        if value is None and all(len(get_leaf_classes(type_)) == 1 for type_ in self._types):
             self._check_can_iterate()
             return t.FALSE
         return self._has(self._encode_key(value))
@@ -169,7 +170,7 @@ class SymbolicMap(Modelled):
         sorts = [
             get_stored_type_name(leaf)
             for type_ in self._types
-            for leaf in stored.leaves(type_).values()
+            for leaf in get_leaf_classes(type_).values()
         ]
         outer = self._outer
         return loops.Bag(

@@ -8,6 +8,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from grail.contract.audit.leaves import get_leaf_classes
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.vacuity.names import UsedNames
 from grail.contract.held import SATS
@@ -150,12 +151,14 @@ class Model:
 
 
 def _compute_ranges(types: Mapping[str, Any]) -> dict[str, range]:
-    parts = (stored.leaves(type_, name) for name, type_ in types.items())
+    parts = (get_leaf_classes(type_, name) for name, type_ in types.items())
     return {name: stored.range_of(leaf) for leaves in parts for name, leaf in leaves.items()}
 
 
 def _build_empty_table(declaration: Declared) -> SymbolicTable:
-    keys = tuple(leaf for key_type in declaration.keys for leaf in stored.leaves(key_type).values())
+    keys = tuple(
+        leaf for key_type in declaration.keys for leaf in get_leaf_classes(key_type).values()
+    )
     names = [f".{column.name}" if declaration.record else "" for column in declaration.shape.values]
     missing = tuple(map(t.integer, stored.flatten(declaration.values, declaration.shape.zeros)))
     ranges = _compute_ranges(dict(zip(names, declaration.values, strict=True)))

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import keyword
+import re
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from grail.contract import values
-from grail.contract.audit.named_values import KEYS, OWNERS
+from grail.contract.audit.named_values import KEYS, OWNERS, PEOPLE
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput
 from grail.contract.bytes32.traced import Bytes32
@@ -67,6 +69,14 @@ Counterexample = Story
 """The standard name of `Story`. Pickles store the class under its earlier name."""
 
 
+_VARIABLES = re.compile(rf"grail|net|app|bank|bytes|{'|'.join(PEOPLE)}|(user|token|oracle)\d+")
+"""The names that a program may use for something other than a class of the app."""
+
+
+def _is_python_name(name: str) -> bool:
+    return name.isidentifier() and not keyword.iskeyword(name)
+
+
 class _ProgramWriter:
     def __init__(self, chain: AuditChain) -> None:
         self.chain = chain
@@ -74,10 +84,14 @@ class _ProgramWriter:
         self.setup: dict[str, None] = {}
 
     def _format_class(self, kind: type) -> str:
-        if getattr(self.chain.app, kind.__name__, None) is kind:
+        """Return a name for a class that no other class or variable of the program has."""
+        if _is_python_name(kind.__name__) and getattr(self.chain.app, kind.__name__, None) is kind:
             return f"{self._format_class(self.chain.app)}.{kind.__name__}"
-        name = kind.__name__ if kind.__name__.isidentifier() else "App"
-        self.classes[name] = kind
+        name = kind.__name__ if _is_python_name(kind.__name__) else "App"
+        while _VARIABLES.fullmatch(name) or self.classes.setdefault(name, kind) is not kind:
+            name += "_"
+        if name != kind.__name__:
+            self.setup[f"# {name} is the class {kind.__qualname__!r}"] = None
         return name
 
     def _define(self, name: str, value: str) -> str:
@@ -117,9 +131,12 @@ class _ProgramWriter:
             )
         decoded = chain.decode_value(type_, number)
         if issubclass(type_, Choice):
-            has_name = decoded.name in type_.ENUM.__members__
             enum_name = self._format_class(type_.ENUM)
-            return f"{enum_name}.{decoded.name}" if has_name else f"{enum_name}({number})"
+            if decoded.name not in type_.ENUM.__members__:  # several flags, or none
+                return f"{enum_name}({number})"
+            if _is_python_name(decoded.name):
+                return f"{enum_name}.{decoded.name}"
+            return f"{enum_name}[{decoded.name!r}]"
         is_literal = issubclass(type_, values.Text | values.Condition | Bytes32)
         return repr(decoded) if is_literal else f"{int(decoded):_}"
 

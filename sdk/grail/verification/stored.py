@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from grail.contract import values
+from grail.contract.audit.leaves import build_stored, flatten_row, get_leaf_classes
 from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed, find_mutable_record
@@ -31,14 +32,6 @@ HEIGHTS = range(1 << 32)
 IDS = range(1 << 256)
 
 
-def leaves(type_: Any, name: str = "") -> dict[str, Any]:
-    """Return the name and the type of each term of a value."""
-    if not issubclass(type_, Packed):
-        return {name: type_}
-    parts = (leaves(inner, f"{name}.{part}") for part, inner in type_.PARTS.items())
-    return {path: leaf for part_leaves in parts for path, leaf in part_leaves.items()}
-
-
 def range_of(leaf: Any) -> range:
     """Return a range with all values of a type."""
     if issubclass(leaf, Choice):
@@ -50,24 +43,20 @@ def range_of(leaf: Any) -> range:
 
 def make_variables(type_: Any, name: str) -> Terms:
     """Return the solver variables that stand for an arbitrary value of a type."""
-    return tuple(t.variable(path, range_of(leaf)) for path, leaf in leaves(type_, name).items())
+    return tuple(
+        t.variable(path, range_of(leaf)) for path, leaf in get_leaf_classes(type_, name).items()
+    )
 
 
 def flatten(types: Iterable[Any], stored: Iterable[int]) -> Iterator[int]:
     """Convert the numbers that a chain stores to the values of their terms."""
-    for type_, number in zip(types, stored, strict=True):
-        if issubclass(type_, Packed):
-            yield from flatten(type_.PARTS.values(), type_.ABI.numbers(number))
-        else:
-            yield int(number) + range_of(type_).start
+    for leaf, number in flatten_row(types, stored):
+        yield int(number) + range_of(leaf).start
 
 
 def unflatten(type_: Any, row: Iterator[int]) -> int:
     """The reverse of `flatten`, for one value."""
-    if not issubclass(type_, Packed):
-        return next(row) - range_of(type_).start
-    parts = [unflatten(part_type, row) for part_type in type_.PARTS.values()]
-    return int(type_.ABI.joined(parts)) if type_.RECORD or parts[0] else 0
+    return build_stored(type_, "", lambda _, leaf: next(row) - range_of(leaf).start)
 
 
 def constant(type_: Any, stored: int) -> Terms:
@@ -78,7 +67,7 @@ def constant(type_: Any, stored: int) -> Terms:
 def split(types: Iterable[Any], row: Iterable[Term]) -> list[Terms]:
     """Return the terms of each value in a row."""
     rest = iter(row)
-    return [tuple(next(rest) for _ in leaves(type_)) for type_ in types]
+    return [tuple(next(rest) for _ in get_leaf_classes(type_)) for type_ in types]
 
 
 def build_record(kind: Any, parts: dict[str, Any]) -> Any:

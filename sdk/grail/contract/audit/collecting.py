@@ -7,9 +7,9 @@ has it collected, and leaves at a price with it, all in one block.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
 from typing import NamedTuple
 
+from grail.contract.audit.leaves import replace_arguments
 from grail.contract.audit.other_apps import ChainOfApps, omit_waiting_payments
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, SearchNode, StepInput, list_escrows
@@ -113,10 +113,11 @@ class _Skimmer(PriceThief):
         for sample in self._sample_moves(now, self.generator.actions, tries=12):
             if sample.gets[token_index] > 0:
                 yield self._optimize_move(now, sample, lambda move: move.gets[token_index])
-                arguments = sample.step.args
                 names = self._list_amount_names(sample.step)
                 steps = (
-                    replace(sample.step, args={**arguments, a: n}) for a in names for n in amounts
+                    replace_arguments(self.chain, sample.step, {name: n})
+                    for name in names
+                    for n in amounts
                 )
                 yield from filter(None, (self._try_step(step, now) for step in steps))
 

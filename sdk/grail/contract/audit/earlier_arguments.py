@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from grail.contract.audit.leaves import get_amounts, replace_arguments
 from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, StepInput
@@ -40,10 +41,9 @@ def make_reverse_trade(
 ) -> StepInput:
     """Return a call by a trade's sender, with the received amount as an argument."""
     call = generator.choose_call(generator.random.choice(list(generator.actions)), state)
-    types = generator.chain.types_of(call.action)
-    names = [n for n, value in call.args.items() if type(value) is int and types[n] is not bool]
+    names = list(get_amounts(generator.chain, call))
     arguments = {generator.random.choice(names): amount} if names else {}
-    return replace(call, sender=trade.sender, args={**call.args, **arguments})
+    return replace_arguments(generator.chain, replace(call, sender=trade.sender), arguments)
 
 
 def find_similar_actions(chain: AuditChain, action: str, candidates: Sequence[str]) -> list[str]:

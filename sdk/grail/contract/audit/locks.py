@@ -15,7 +15,9 @@ from random import Random
 from typing import Any
 
 from grail.contract.audit.invariant import NO_LOCK, Invariant, Step
+from grail.contract.audit.leaves import get_amounts, replace_arguments
 from grail.contract.audit.messages import MessageArgument
+from grail.contract.audit.named_values import NamedValue
 from grail.contract.audit.random_steps import WAITS, StepGenerator
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, StepInput, StepRejected
@@ -43,7 +45,7 @@ def make_no_lock_invariant(
     `accepted` are calls of the action that have worked in some state.
     """
     chain = generator.chain
-    known_calls = refused, _cap_arguments(refused, 1), *accepted[:CALLS]
+    known_calls = refused, _cap_arguments(chain, refused, 1), *accepted[:CALLS]
 
     def is_action_allowed(state: AuditState) -> bool:
         """Return whether the app allows the action, with these arguments or with others."""
@@ -58,10 +60,11 @@ def make_no_lock_invariant(
         if _find_overflow(chain, refused, state) is None or is_action_allowed(state):
             return True
         if not any(
-            _find_overflow(chain, _cap_arguments(refused, cap), state) for cap in ARGUMENT_CAPS
+            _find_overflow(chain, _cap_arguments(chain, refused, cap), state)
+            for cap in ARGUMENT_CAPS
         ):
             return True  # only a huge argument overflows, and another rule refuses the others
-        later = _list_later_states(state)
+        later = _list_later_states(chain, state)
         others = list(_generate_next_states(generator, state)) or _find_states_after_wait(
             generator, state
         )
@@ -80,16 +83,21 @@ def make_no_lock_invariant(
     return Invariant(NO_LOCK, "No overflow locks the app", holds, explain=explain)
 
 
-def _list_later_states(state: AuditState) -> list[AuditState]:
+def _list_later_states(chain: AuditChain, state: AuditState) -> list[AuditState]:
     """Return the state after some waits, and after each height that the app stores."""
-    ends = {n + 1 for coin in (state.pool, *state.coins) for n in coin.fields if n < LAST_HEIGHT}
+    ends = {
+        n + 1
+        for coin in (state.pool, *state.coins)
+        for n in chain.flatten_fields(coin)
+        if n < LAST_HEIGHT
+    }
     heights = {*ends, *(state.height + blocks for blocks in WAITS)}
     return [state.at(height) for height in sorted(heights) if height > state.height]
 
 
 def _find_states_after_wait(generator: StepGenerator, state: AuditState) -> list[AuditState]:
     """Return the next states at the first later height at which some action works."""
-    for later in _list_later_states(state):
+    for later in _list_later_states(generator.chain, state):
         if next_states := list(_generate_next_states(generator, later)):
             return next_states
     return []
@@ -103,12 +111,17 @@ def _find_overflow(chain: AuditChain, step: StepInput, state: AuditState) -> Ste
     return None
 
 
-def _cap_arguments(step: StepInput, cap: int) -> StepInput:
-    """Return a call whose numbers are at most `cap` in size, also in lists and messages."""
+def _cap_arguments(chain: AuditChain, step: StepInput, cap: int) -> StepInput:
+    """Return a call whose numbers are at most `cap` in size, at any depth."""
 
     def cap_value(value: Any) -> Any:
         if isinstance(value, MessageArgument):
             return replace(value, values=cap_value(value.values))
+        if isinstance(value, NamedValue):
+            holder = replace(step, args={"": value})
+            amounts = get_amounts(chain, holder)
+            capped = {path: cap_value(amount) for path, amount in amounts.items()}
+            return replace_arguments(chain, holder, capped).args[""]
         if type(value) in {list, tuple}:
             return type(value)(map(cap_value, value))
         return cap if type(value) is int and (cap == 1 or abs(value) > cap) else value

@@ -67,7 +67,7 @@ class MutantSearch:
         ]
         allowed = [call for name in names for call in self.search.accepted[name]]
         for node, step in self._sample_calls(rejected):
-            for tried in generate_boundary_steps(chain, node, step):
+            for tried in generate_boundary_steps(chain, node.state, step):
                 with suppress(StepRejected):
                     if violation := self.checker.run_and_check(chain, node, tried):
                         return violation
@@ -111,7 +111,8 @@ class MutantSearch:
             steps = vary_steps(generator, [*node.list_steps(), step], node.list_states())
             if not (last_call := self._replay_until_last(steps)):
                 continue
-            refusal = find_rejection(self.chain, *last_call)
+            node, step = last_call
+            refusal = find_rejection(self.chain, node.state, step)
             calls_by_line.setdefault(refusal.line if refusal else -1, []).append(last_call)
             with suppress(StepRejected):
                 if violation := self.checker.run_and_check(chain, *last_call):
@@ -206,7 +207,7 @@ class MutantSearch:
         for _ in range(FOLLOW_UP_GAMES if used else 0):
             node = self.search.random.choice(near)
             step = self.search.generator.choose_call(self.search.random.choice(used), node.state)
-            for tried in generate_boundary_steps(chain, node, step):
+            for tried in generate_boundary_steps(chain, node.state, step):
                 with suppress(StepRejected):
                     if violation := self.checker.run_and_check(chain, node, tried):
                         return violation

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator
-from typing import Self
+from typing import Any, Self
 
 from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.contract.maps.hashes import Note
@@ -38,8 +38,9 @@ class NamedId(int):
 
 
 class NamedValue(NamedId):
-    """The stored number of a member, a record or an `X | None`. Invariants see `decoded`."""
+    """A stored enum, record, tuple or `X | None`. Invariants see `decoded`."""
 
+    type: Any
     decoded: object
 
 
@@ -113,8 +114,15 @@ def decode_named_bytes(number: int) -> NamedBytes:
 
 OWNERS = tuple(NamedId(101 + i, name) for i, name in enumerate(PEOPLE))
 
+ZOE = NamedId(OWNERS[-1] + 1, "zoe")
+"""The thief. She has no role, no shares and no coins of the app."""
+
 KEYS = tuple(NamedId(401 + i, f"{name}'s key") for i, name in enumerate(PEOPLE))
 """The key with which each of `OWNERS` signs messages."""
+
+
+FIRST_FOREIGN_TOKEN = 501
+"""The first number for tokens that only the apps in fields have. No key or user may share one."""
 
 
 def get_owner_name(number: int) -> str:

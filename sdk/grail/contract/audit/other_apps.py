@@ -12,7 +12,13 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, cast
 
-from grail.contract.audit.named_values import APP, OTHER_TOKENS, OWN_TOKEN, NamedId
+from grail.contract.audit.named_values import (
+    APP,
+    FIRST_FOREIGN_TOKEN,
+    OTHER_TOKENS,
+    OWN_TOKEN,
+    NamedId,
+)
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
     AuditState,
@@ -84,7 +90,7 @@ class ChainOfApps(AuditChain):
         self.plain.divisions.with_other_apps = compile_dependencies
         self._all_tokens = own, *self.tokens, 0
         self.shares = None if own is OWN_TOKEN else own
-        numbers = numbers or count(401)
+        numbers = numbers or count(FIRST_FOREIGN_TOKEN)
         self.others = (
             original.others
             if original

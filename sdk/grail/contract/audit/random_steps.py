@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 import typing
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import count
 from random import Random
@@ -17,6 +17,13 @@ from types import FunctionType
 from typing import Any, cast
 
 from grail.contract import source
+from grail.contract.audit.leaves import (
+    NUMBER_TYPES,
+    build_stored,
+    clamp_to_type,
+    flatten_row,
+    get_leaf_name,
+)
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import (
     APP,
@@ -27,7 +34,6 @@ from grail.contract.audit.named_values import (
     UNTRUSTED_KEY,
     NamedId,
     NamedText,
-    NamedValue,
     NumberedNote,
     decode_named_bytes,
 )
@@ -87,7 +93,6 @@ from grail.contract.values import (
     Wide,
     stored,
 )
-from grail.display import text_of
 from grail.errors import InvalidInput
 
 SECRETS = tuple(Secret(*each) for each in ((0, 1), (1, 0), (2, 0), (3, 0), (5, 4), (100, 0)))
@@ -157,7 +162,7 @@ class StepGenerator:
             Text: self.texts,
             str: self.texts,
             Owner: OWNERS,
-            Token: (*chain.tokens, *[chain.token] * chain.layout.holds_own),
+            Token: (*chain.tokens, *[chain.token] * chain.layout.holds_own) or (chain.token,),
             OracleKey: (*chain.keys, UNTRUSTED_KEY),
             Note: NOTES,
         }
@@ -170,7 +175,7 @@ class StepGenerator:
             for name, parameters in self.actions.items()
         }
         """For each action its coins and prices: the name, the kinds, and whether it is a tuple."""
-        self._last_records: dict[type, int] = {}
+        self._last_records: dict[type, Value] = {}
         self._last_maps: tuple[object, dict[type, list[int]]] = (), {}
 
     def choose_deployment(self, *, any_owners: bool = False) -> StepInput:
@@ -189,9 +194,13 @@ class StepGenerator:
         ids = {Token: iter(chain.tokens), OracleKey: iter(chain.keys), Owner: self._iter_owners()}
         if any_owners:
             del ids[Owner]
+
+        def choose_leaf(path: str, type_: Any) -> Value:
+            unused_id = next(ids[type_], None) if type_ in ids else None
+            return unused_id or self._choose_time(path, type_) or self._choose_value(type_)
+
         arguments = {
-            n: next(ids[t]) if t in ids else self._choose_time(n) or self._choose_value(t)
-            for n, t in types.items()
+            name: self._build_value(name, type_, choose_leaf) for name, type_ in types.items()
         }
         arguments |= {name: self._choose_first_entries(app_map) for name, app_map in maps.items()}
         for field, chains in chain.others.items():
@@ -203,6 +212,19 @@ class StepGenerator:
                     deployment.step, args={"owner": getattr(chain, "owner", APP)}
                 )
         return StepInput(OWNERS[0], DEPLOY, arguments)
+
+    def _build_value(
+        self, path: str, type_: Any, choose_leaf: Callable[[str, Any], Value]
+    ) -> Value:
+        """Return a value, given a function that chooses one for a leaf's path and type."""
+        if not _is_packed(type_):
+            return choose_leaf(path, type_)
+
+        def choose_stored(leaf_path: str, class_: Any) -> int:
+            return self.chain.encode_value(class_, choose_leaf(leaf_path, class_))
+
+        value: Value = self.chain.make_argument(type_, build_stored(type_, path, choose_stored))
+        return value
 
     def _choose_other_deployment(
         self, token: NamedId, chains: Sequence[AuditChain]
@@ -272,12 +294,13 @@ class StepGenerator:
         if state.maps is not self._last_maps[0]:
             by_type: dict[type, list[int]] = {}
             for app_map, content in zip(self.chain.plain.maps, state.maps, strict=True):
-                rows = [key + values for key, values in content.items()]
-                columns = zip(*rows, strict=True)
-                for type_, column in zip(
-                    (*app_map.of.keys, *app_map.of.values), columns, strict=False
-                ):
+                types = (*app_map.of.keys, *app_map.of.values)
+                columns = zip(*(key + values for key, values in content.items()), strict=True)
+                for type_, column in zip(types, columns, strict=False):
                     by_type.setdefault(type_, []).extend(column)
+                    if _is_packed(type_):
+                        for class_, number in flatten_row([type_] * len(column), column):
+                            by_type.setdefault(class_, []).append(number)
             if Signed in by_type:
                 by_type[Signed] = [self.chain.decode_value(Signed, n) for n in by_type[Signed]]
             self._last_maps = state.maps, by_type
@@ -297,7 +320,7 @@ class StepGenerator:
         )
 
     def _choose_price(self, state: AuditState | None) -> int:
-        fields = () if state is None else state.pool.fields
+        fields = () if state is None else self.chain.flatten_fields(state.pool)
         near = [n for n in fields if 1_000 <= n <= 10**12]
         if near and self.random.random() < 0.7:
             return self.random.choice(near) * self.random.choice(PRICE_MOVES) // 100
@@ -344,14 +367,10 @@ class StepGenerator:
                 sender = self.random.choice(owners)
         ordered: dict[str, Value] = {}
         for parameter, type_ in self.actions[name].items():
-            length = self.indexes.get(parameter) if type_ is Number or type_ is int else None
             if parameter in arguments:
                 ordered[parameter] = arguments[parameter]
-            elif length and self.random.random() < 0.7:
-                ordered[parameter] = self.random.randrange(length)
             else:
-                time = parameter in self._times and self._choose_time(parameter, state)
-                ordered[parameter] = time or self._choose_value(type_, sender, state, taken)
+                ordered[parameter] = self._choose_value(type_, sender, state, taken, parameter)
         return StepInput(sender, name, ordered)
 
     def _choose_coins(
@@ -369,7 +388,9 @@ class StepGenerator:
 
     def choose_wait(self, state: AuditState) -> StepInput:
         """Let prices change and time pass. Some waits end near a deadline that the app stores."""
-        numbers = [n for coin in (state.pool, *state.coins) for n in coin.fields]
+        numbers = [
+            n for coin in (state.pool, *state.coins) for n in self.chain.flatten_fields(coin)
+        ]
         numbers += self._index_map_numbers(state).get(Number, ())
         ahead = [n - state.height for n in numbers if 0 < n - state.height <= WAITS[-1]]
         blocks = self.random.choice(ahead if ahead and self.random.random() < 0.5 else WAITS)
@@ -406,8 +427,17 @@ class StepGenerator:
         sender: NamedId = OWNERS[0],
         state: AuditState | None = None,
         taken: Sequence[Coin] = (),
+        path: str = "",
     ) -> Value:
-        """Return a random argument of this type. Raises `InvalidInput` for an unsupported type."""
+        """Return a random argument of this type. Raises `InvalidInput` for an unsupported type.
+
+        The last name in `path` tells whether the app uses a number as an index or as a time.
+        """
+        length = self.indexes.get(get_leaf_name(path)) if type_ in (Number, int) else None
+        if length and self.random.random() < 0.7:
+            return self.random.randrange(length)
+        if time := self._choose_time(path, type_, state):
+            return time
         if type_ is Number or type_ is int:
             return self._choose_number(sender, state, taken)
         if type_ in self._choices:
@@ -416,12 +446,17 @@ class StepGenerator:
             length = self.random.choice(self.random.choice((type_.lengths[:3], type_.lengths)))
             rows = [type_.parts] * length
             return type_.build_list(
-                rows, lambda part, _: self._choose_value(part, sender, state, taken)
+                rows, lambda part, _: self._choose_value(part, sender, state, taken, path)
             )
         if isinstance(type_, MessageType):
             return self._choose_message(type_, sender, state, taken)
-        if isinstance(type_, type) and issubclass(type_, Choice | Packed):
-            return self._choose_enum_or_record(type_, sender, state, taken)
+        if _is_packed(type_):
+            return self._choose_record(type_, sender, state, taken, path)
+        if isinstance(type_, type) and issubclass(type_, Choice):
+            return self._choose_member(type_)
+        if _is_price(type_):  # of `start`, before the oracles have a current price
+            key = self.random.choice(self.chain.keys or (UNTRUSTED_KEY,))
+            return PriceArgument(self._choose_price(state), 0, key)
         if type_ is PublicKey:  # usually the sender's own
             is_own = sender in OWNERS and self.random.random() < 0.8
             return KEYS[OWNERS.index(sender)] if is_own else self.random.choice(KEYS)
@@ -458,35 +493,36 @@ class StepGenerator:
             secret = self.random.choice(SECRETS)
             return NamedId(secret.seal, f"the seal of {secret.number}")
         if type_ is Secret:  # usually a secret whose seal (commitment) is in one of the coins
-            sealed = {n for coin in taken for n in coin.fields}
+            sealed = {n for coin in taken for n in self.chain.flatten_fields(coin)}
             fit = [candidate for candidate in SECRETS if candidate.seal in sealed]
             return self.random.choice(fit if fit and self.random.random() < 0.8 else SECRETS)
         if type_ is Wide or type_ is Signed:
             return self._choose_wide_number(type_, sender, state, taken)
         raise InvalidInput(f"audit cannot generate a random {getattr(type_, '__name__', type_)}")
 
-    def _choose_enum_or_record(
-        self, type_: Any, sender: NamedId, state: AuditState | None, taken: Sequence[Coin]
-    ) -> NamedId:
-        """Return a member, a record or an `X | None`. A record is often the last one again."""
-        random = self.random
-        chain = self.chain
+    def _choose_member(self, type_: Any) -> Any:
         if issubclass(type_, Flags):
-            number = sum(flag.value for flag in type_.ENUM if random.random() < 0.6)
-        elif issubclass(type_, Choice):
-            number = random.choice(type_.stored_numbers())
-        elif type_ in self._last_records and random.random() < 0.5:
-            number = self._last_records[type_]
+            number = sum(flag.value for flag in type_.ENUM if self.random.random() < 0.6)
         else:
-            parts = [
-                chain.encode_value(t, self._choose_value(t, sender, state, taken))
-                for t in type_.PARTS.values()
-            ]
-            number = type_.ABI.joined(parts) if type_.RECORD or parts[0] else 0
-            self._last_records[type_] = number
-        value = NamedValue(number, text_of(decoded := chain.decode_value(type_, number)) or "None")
-        value.decoded = decoded
-        return value
+            number = self.random.choice(type_.stored_numbers())
+        return self.chain.make_argument(type_, number)
+
+    def _choose_record(
+        self,
+        type_: Any,
+        sender: NamedId,
+        state: AuditState | None,
+        taken: Sequence[Coin],
+        path: str,
+    ) -> Value:
+        """Return a record, a tuple or an `X | None`: often the last one, which may be a key."""
+
+        def choose_leaf(leaf_path: str, class_: Any) -> Value:
+            return self._choose_value(class_, sender, state, taken, leaf_path)
+
+        if type_ not in self._last_records or self.random.random() >= 0.5:
+            self._last_records[type_] = self._build_value(path, type_, choose_leaf)
+        return self._last_records[type_]
 
     def _choose_message(
         self,
@@ -506,15 +542,28 @@ class StepGenerator:
         if earlier and random.random() < 0.3:
             return random.choice(earlier)
         # A serial number or a nonce must be exact, so numbers are often those that the app stores.
-        stored = [n for coin in (*taken, *([state.pool] if state else ())) for n in coin.fields]
+        stored = [
+            n
+            for coin in (*taken, *([state.pool] if state else ()))
+            for n in self.chain.flatten_fields(coin)
+        ]
         serials = list(map(self.chain.get_serial, taken))
         exact = [0, *serials * 4, *(n for n in (*stored, *in_maps.get(Number, ())) if n < 100)]
-        values = tuple(
-            random.choice(exact)
-            if part is Number and random.random() < 0.5
-            else self._choose_value(part, sender, state, taken)
-            for part in message_type.parts
-        )
+
+        def choose_leaf(path: str, class_: Any) -> int:
+            if (
+                class_ is Number
+                and get_leaf_name(path) not in self._times
+                and random.random() < 0.5
+            ):
+                return random.choice(exact)
+            value = self._choose_value(class_, sender, state, taken, path)
+            return self.chain.encode_value(class_, value)
+
+        # Packing clears the leaves inside a None, so that equal messages have equal values.
+        record = build_stored(message_type.form, "", choose_leaf)
+        leaves = flatten_row([message_type.form], [record])
+        values = tuple(self.chain.make_argument(class_, number) for class_, number in leaves)
         stored_keys = [key for key in KEYS if key in (*stored, *in_maps.get(PublicKey, ()))]
         keys = random.choices((stored_keys or KEYS, KEYS, (UNTRUSTED_KEY,)), (8, 1, 1))[0]
         return MessageArgument(message_type.shape, values, random.choice(keys))
@@ -523,9 +572,11 @@ class StepGenerator:
         """Return 32 bytes: often a value that the app has stored, or a preimage of one."""
         stored_values = list(self._index_map_numbers(state).get(Bytes32, ()))
         for coin in () if state is None else (state.pool, *taken):
-            types = self.chain.types[coin.kind].values()
+            types = self.chain.leaf_types[coin.kind].values()
             stored_values += [
-                n for n, type_ in zip(coin.fields, types, strict=True) if type_ is Bytes32
+                n
+                for n, type_ in zip(self.chain.flatten_fields(coin), types, strict=True)
+                if type_ is Bytes32
             ]
         preimages = [
             p
@@ -556,13 +607,13 @@ class StepGenerator:
             )
         return clamp_to_type(type_, n * random.choice((1, -1)) if type_ is Signed else n)
 
-    def _choose_time(self, name: str, state: AuditState | None = None) -> int:
-        """Return a random height, or number of blocks, for the parameter or field called `name`.
+    def _choose_time(self, path: str, type_: object, state: AuditState | None = None) -> int:
+        """Return a random height, or number of blocks, for a number that the app uses as one.
 
-        Returns 0 if the app uses `name` neither as a height nor as a duration, and at random in a
-        fifth of the other cases. After a 0, `_choose_value` chooses the argument instead.
+        Returns 0 for any other value, and at random in a fifth of the cases.
         """
-        if name not in self._times or self.random.random() < 0.2:
+        name = get_leaf_name(path)
+        if name not in self._times or type_ not in NUMBER_TYPES or self.random.random() < 0.2:
             return 0
         now = self.chain.first_block if state is None else state.height
         return self.random.choice(WAITS[:-1]) + (now if name in self.deadline_names else 0)
@@ -574,10 +625,10 @@ class StepGenerator:
         random = self.random
         owner = self.random.choice((sender, *OWNERS))
         holds = [0] * len(self.chain.units)
-        for _ in range(random.choice((1, 1, 1, 1, 2))):
-            holds[random.randrange(1, self.chain.plain.amounts.width - 1)] = self._choose_number(
-                owner, state, ()
-            )
+        token_indexes = range(1, self.chain.plain.amounts.width - 1)
+        for _ in range(random.choice((1, 1, 1, 1, 2)) if token_indexes else 0):
+            units = self._choose_number(owner, state, ())
+            holds[random.choice(token_indexes)] = units
         holds[-1] = random.choice((0, 0, 700))
         wants = (
             random.choice((0, 1, self._choose_number(owner, state, ()))) for _ in range(numbers)
@@ -621,9 +672,8 @@ class StepGenerator:
         return min(max(n, 0), MAX_AMOUNT)
 
 
-def clamp_to_type(type_: type[Number], number: int) -> int:
-    """Return the nearest number that this type has."""
-    return min(max(number, type_.RANGE[0]), type_.RANGE[-1])
+def _is_packed(type_: object) -> bool:
+    return isinstance(type_, type) and issubclass(type_, Packed)
 
 
 def _is_price(type_: object) -> bool:

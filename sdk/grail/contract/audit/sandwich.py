@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
 from functools import partial
 from itertools import accumulate
 
+from grail.contract.audit.leaves import replace_arguments
 from grail.contract.audit.named_values import APP
 from grail.contract.audit.other_apps import ChainOfApps
 from grail.contract.audit.steps import (
@@ -149,7 +149,7 @@ class SandwichThief(PriceThief):
             now = _get_final_state(state, moves)
             shares = sum(move.gets[0] for move in moves)
             steps = (
-                replace(move.step, args={**move.step.args, name: shares})
+                replace_arguments(self.chain, move.step, {name: shares})
                 for move in self._sample_moves(now, self.generator.actions)
                 for name in self._list_amount_names(move.step)
                 if move.gets[0] < 0
@@ -224,8 +224,8 @@ class SandwichThief(PriceThief):
         for step in samples:
             amounts = self._list_amount_names(step)
             for name in amounts:  # the others may be limits
-                arguments = {**step.args, **dict.fromkeys(amounts, 1), name: units}
-                move = self._try_step(replace(step, args=arguments), state)
+                arguments = {**dict.fromkeys(amounts, 1), name: units}
+                move = self._try_step(replace_arguments(self.chain, step, arguments), state)
                 if move and move.trade == direction and move.gets[direction[0]] == -units:
                     return move
 

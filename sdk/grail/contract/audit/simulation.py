@@ -7,7 +7,7 @@ the app.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from operator import add
 from typing import Any
@@ -15,6 +15,7 @@ from typing import Any
 from grail.contract import source
 from grail.contract.abi.scalars import get_scalar
 from grail.contract.audit.argument_readers import make_reader
+from grail.contract.audit.leaves import flatten_row, flatten_types
 from grail.contract.audit.messages import SimulatedSigned
 from grail.contract.audit.named_values import (
     APP,
@@ -22,6 +23,7 @@ from grail.contract.audit.named_values import (
     OTHER_TOKENS,
     OWN_TOKEN,
     OWNERS,
+    ZOE,
     AppOwner,
     NamedId,
     NamedText,
@@ -72,8 +74,8 @@ from grail.contract.values import (
     Signed,
     Text,
     Token,
-    Wide,
 )
+from grail.display import text_of
 from grail.errors import InvalidInput
 
 
@@ -106,6 +108,7 @@ class AuditChain:
         """If the app is a copy that lacks a rule, `original` is the chain of the original."""
         trace_if_needed(app)
         self.app = app
+        self._is_mutant = original is not None
         self.plain = PlainApp(app, prices=_SimulatedPrice, messages=SimulatedSigned)
         if original is not None:  # it would be slow to trace each copy
             self.plain.divisions = original.plain.divisions
@@ -118,6 +121,8 @@ class AuditChain:
         self.plain.own_address = int(self.owner)
         self.types = [fields_of(each) for each in self.layout.classes]
         self.names = [list(each) for each in self.types]
+        self.leaf_types = [flatten_types(fields) for fields in self.types]
+        """As `types`, with the leaves of each record in place of that record."""
         own = [name for name, type_ in self.types[0].items() if type_ is Token]
         count = len(own)
         own += [name for name in OTHER_TOKENS if self.layout.any_token]
@@ -127,8 +132,8 @@ class AuditChain:
         self.plain.more_tokens = tuple(map(int, self.tokens[count:]))
         self.units = ("shares", *(token.name for token in self.tokens), "sats")
         """What each number of `Coin.holds` counts."""
-        keys = [name for name, type_ in self.types[0].items() if type_ is OracleKey]
-        if not keys and any(OracleKey in each.values() for each in self.types):
+        keys = [name for name, type_ in self.leaf_types[0].items() if type_ is OracleKey]
+        if not keys and any(OracleKey in each.values() for each in self.leaf_types):
             keys = ["an oracle", "another oracle"]  # each coin names its own
         self.keys = tuple(NamedId(301 + i, name) for i, name in enumerate(keys))
         ids = {Owner: OWNERS, Token: self.tokens, OracleKey: self.keys, PublicKey: KEYS}
@@ -140,7 +145,7 @@ class AuditChain:
         self.views: dict[int, Any] = {}
         """The subclass of `View` for each kind of coin."""
         self.named = {each: each for each in self.id_types}
-        self.named |= {self.owner: self.owner, self.token: self.token}
+        self.named |= {self.owner: self.owner, self.token: self.token, ZOE: ZOE}
         self._place_of = {token: at for at, token in enumerate([self.token, *self.tokens, SATS])}
         self._serials = [each.index("serial") if "serial" in each else 0 for each in self.names]
         self._owners = self._find_field_indexes(Owner)
@@ -154,7 +159,7 @@ class AuditChain:
     def _find_field_indexes(self, type_: type) -> list[list[int]]:
         return [
             [index for index, t in enumerate(fields.values()) if t is type_]
-            for fields in self.types
+            for fields in self.leaf_types
         ]
 
     @cached_property
@@ -177,14 +182,15 @@ class AuditChain:
         """Return what the app finds beside its own coins."""
         return None
 
-    def get_number_type(self, step: StepInput, name: str) -> type[Number]:
-        """Return the type of a step's argument if it is `U128` or `I64`, else `Number`."""
-        type_ = self.types_of(step.action).get(name) or self.types[0].get(name)
-        return type_ if type_ is Wide or type_ is Signed else Number
+    def flatten_fields(self, coin: Coin) -> Sequence[int]:
+        """Return the stored number of each of a coin's `leaf_types`."""
+        if not self.layout.forms:
+            return coin.fields
+        return [number for _, number in flatten_row(self.types[coin.kind].values(), coin.fields)]
 
     def decode_fields(self, coin: Coin) -> list[int]:
-        """Return a coin's fields as the app's methods see them: an `I64` may be negative."""
-        fields = list(coin.fields)
+        """As `flatten_fields`, but an `I64` may be negative, as the app's methods see it."""
+        fields = list(self.flatten_fields(coin))
         for index in self._signed[coin.kind]:
             fields[index] -= BIAS
         return fields
@@ -204,12 +210,9 @@ class AuditChain:
 
     def list_owners(self, coin: Coin) -> list[NamedId]:
         """Return the users who are in a coin's fields of type `Owner`."""
-        if self.layout.forms:
-            numbers = list(_find_owners(self.types[coin.kind].values(), coin.fields))
-            return list(filter(numbers.__contains__, OWNERS))
         if not (places := self._owners[coin.kind]):
             return []
-        numbers = list(map(coin.fields.__getitem__, places))
+        numbers = list(map(self.flatten_fields(coin).__getitem__, places))
         return list(filter(numbers.__contains__, OWNERS))
 
     def get_visible_state(self, state: AuditState) -> AuditState:
@@ -225,6 +228,10 @@ class AuditChain:
                 )
             except (refusal.Refusal, InvalidInput):
                 return state  # nobody can use the app now: show the stored state
+            except Exception:
+                if not self._is_mutant:
+                    raise
+                return state
             seen = state.at(state.height)
             seen.pool = tx.after[0]
             seen.maps = state.maps and _apply_map_writes(state.maps, tx)
@@ -270,6 +277,16 @@ class AuditChain:
             else 0
         )
 
+    def make_argument(self, type_: Any, number: int) -> Any:
+        """Convert a stored number to the argument of a step."""
+        decoded = self.decode_value(type_, number)
+        if not issubclass(type_, Choice | Packed):
+            return decoded
+        value = NamedValue(number, text_of(decoded) or repr(decoded))
+        value.type = type_
+        value.decoded = decoded
+        return value
+
     # ---- one step
 
     def execute(self, step: StepInput, state: AuditState | None) -> StepResult:
@@ -296,10 +313,12 @@ class AuditChain:
             raise StepRejected(exc.message, *exc.place, list(map(int, sides))) from None
         except InvalidInput as exc:  # a misuse
             raise StepRejected(str(exc)) from exc
-        except (AttributeError, TypeError) as exc:
-            if "None" not in str(exc):
+        except Exception as exc:
+            # Without a rule, such as a test for None or a base case, code may raise anything.
+            is_about_none = isinstance(exc, AttributeError | TypeError) and "None" in str(exc)
+            if not (self._is_mutant or is_about_none):
                 raise
-            raise StepRejected(str(exc)) from exc  # the rule that is left out was a test for None
+            raise StepRejected(str(exc)) from None
         return self._settle_call(step, step.sender, state, tx)
 
     def build_initial_state(self, step: StepInput) -> AuditState:
@@ -413,11 +432,3 @@ def _apply_map_writes(maps: Sequence[Content], tx: PlainCall) -> Sequence[Conten
     return [
         apply_map_writes(old, new) if new else old for old, new in zip(maps, writes, strict=True)
     ]
-
-
-def _find_owners(types: Iterable[Any], numbers: Iterable[int]) -> Iterator[int]:
-    for type_, number in zip(types, numbers, strict=True):
-        if type_ is Owner:
-            yield number
-        elif issubclass(type_, Packed):
-            yield from _find_owners(type_.PARTS.values(), type_.ABI.numbers(number))

@@ -177,11 +177,17 @@ class SearchNode:
 
     def list_steps(self) -> list[StepInput]:
         """Return all steps, beginning with the deployment."""
-        return [*(self.before.list_steps() if self.before else ()), self.step]
+        return [node.step for node in self._list_path()]
 
     def list_states(self) -> list[AuditState]:
         """Return the state after each step."""
-        return [*(self.before.list_states() if self.before else ()), self.state]
+        return [node.state for node in self._list_path()]
+
+    def _list_path(self) -> list[SearchNode]:
+        nodes = [self]
+        while parent := nodes[-1].before:
+            nodes.append(parent)
+        return nodes[::-1]
 
 
 def iter_coin_refs(step: StepInput) -> Iterator[CoinRef]:

@@ -5,13 +5,23 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from itertools import accumulate
-from typing import cast
+from itertools import accumulate, starmap
+from typing import Any, cast
 
-from grail.contract.abi.scalars import BOOL
+from grail.contract.abi.flat_fields import nest_value
+from grail.contract.abi.record import Record
+from grail.contract.audit.leaves import flatten_row
 from grail.contract.audit.messages import MessageArgument
-from grail.contract.audit.named_values import KEYS, OWNERS, NamedBytes, NamedId
-from grail.contract.audit.random_steps import TEXTS, StepGenerator
+from grail.contract.audit.named_values import (
+    KEYS,
+    OWNERS,
+    ZOE,
+    NamedBytes,
+    NamedId,
+    NamedText,
+    NamedValue,
+)
+from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
     CoinRef,
@@ -20,12 +30,13 @@ from grail.contract.audit.steps import (
     OtherDeployment,
     PriceArgument,
     StepInput,
-    Value,
 )
-from grail.contract.audit.thief import FLAGS, ZOE, ExecutedStep, PriceTheft
+from grail.contract.audit.thief import ExecutedStep, PriceTheft
+from grail.contract.declarations.list_parameters import ListType
 from grail.contract.held import several_of
 from grail.contract.price import Price
 from grail.contract.secret import Secret
+from grail.contract.values import Condition
 
 DEPTH = 200
 """The pool beside the app holds at least this multiple of the thief's largest swap."""
@@ -102,6 +113,10 @@ def _format_ticker(token: str) -> str:
     return re.sub(r"[^A-Z0-9]", "", token.upper())
 
 
+def _format_signer(key: NamedId) -> str:
+    return re.sub(r"\W", "_", key.name) + "_signer"
+
+
 def _format_variable(path: str) -> str:
     """Return the variable for the app in a field, such as `vault.pair`, or for the app itself."""
     return f"the_{path.replace('.', '_')}" if path else "app"
@@ -146,7 +161,8 @@ class TheftScript:
         has_map = any(isinstance(v, InitialEntries) for v in plan.theft.setup[0].step.args.values())
         values = [v for m in (*plan.theft.setup, *plan.theft.moves) for v in m.step.args.values()]
         has_list = any(
-            type(v) in (list, MessageArgument) or (type(v) is NamedId and v in KEYS) for v in values
+            type(v) in (list, MessageArgument, NamedValue) or (type(v) is NamedId and v in KEYS)
+            for v in values
         )
         has_all = has_map or has_list or self._others
         people = [*(person for person in OWNERS if has_all or person in participants), ZOE]
@@ -171,7 +187,7 @@ class TheftScript:
         )
         types = [type_ for action in self.generator.actions.values() for type_ in action.values()]
         for key in self.chain.keys:
-            yield f"{key}_signer = grail.{'Oracle' if Price in types else 'OracleGroup'}()"
+            yield f"{_format_signer(key)} = grail.{'Oracle' if Price in types else 'OracleGroup'}()"
 
     def _format_funding(self) -> Iterator[str]:
         plan = self.plan
@@ -243,13 +259,27 @@ class TheftScript:
 
     def _format_argument(self, chain: AuditChain, step: StepInput, name: str) -> str:
         type_ = chain.types_of(step.action).get(name) or chain.types[0].get(name)
-        value = step.args[name]
-        return str(bool(value)) if type_ in FLAGS else self._format_value(value)
+        value: Any = step.args[name]
+        if isinstance(type_, ListType):
+            value = type_.build_list(map(type_.split_item, value), _restore_flag)
+        return self._format_value(_restore_flag(type_, value))
 
-    def _format_value(self, value: Value) -> str:
+    def _format_value(self, value: Any) -> str:
+        """Return code for an argument. Records are dicts, which need no import."""
         chain = self.chain
         match value:
-            case NamedBytes():
+            case None | bool():
+                return repr(value)
+            case NamedValue() if not value.type.ABI.children:  # an enum, by its member's name
+                return repr(value.type.ABI.to_json(int(value)))
+            case NamedValue():
+                leaves = starmap(chain.make_argument, flatten_row([value.type], [int(value)]))
+                return self._format_value(nest_value(value.type.ABI, leaves, lambda _, leaf: leaf))
+            case Record():
+                fields = vars(value).items()
+                items = (f"{name!r}: {self._format_value(item)}" for name, item in fields)
+                return f"{{{', '.join(items)}}}"
+            case NamedBytes() | NamedText():
                 return value.name
             case OtherDeployment():
                 return self._shares[value].removesuffix(".token")
@@ -260,15 +290,15 @@ class TheftScript:
             case NamedId() if value in KEYS:
                 return f"{OWNERS[KEYS.index(value)]}.public_key({chain.app.__name__})"
             case MessageArgument(shape=shape, values=values, key=key):
-                fields = ", ".join(
-                    f"{name}={bool(n) if type_ is BOOL else self._format_value(n)}"
-                    for (name, type_), n in zip(shape.types.items(), values, strict=True)
+                nested = shape.nest_values(values, lambda _, leaf: leaf)
+                keywords = ", ".join(
+                    f"{name}={self._format_value(item)}" for name, item in nested.items()
                 )
                 signer = dict(zip(KEYS, OWNERS, strict=True)).get(cast(NamedId, key), ZOE)
-                return f"{signer}.sign(app, {shape.name!r}, {fields})"
+                return f"{signer}.sign(app, {shape.name!r}, {keywords})"
             case NamedId() if value in chain.keys:
-                return f"{value}_signer"
-            case NamedId() if value in (*OWNERS, ZOE, *TEXTS):
+                return _format_signer(value)
+            case NamedId() if value in (*OWNERS, ZOE):
                 return value.name
             case NamedId() if value.name.startswith("owner "):
                 return f"net.wallet({value.name.replace(' ', '')!r})"
@@ -279,7 +309,8 @@ class TheftScript:
             case list():
                 return f"[{', '.join(map(self._format_value, value))}]"
             case tuple():
-                return f"({', '.join(map(self._format_value, value))})"
+                comma = "," if len(value) == 1 else ""
+                return f"({', '.join(map(self._format_value, value))}{comma})"
             case InitialEntries(text=text):
                 return text
             case Secret():
@@ -287,3 +318,8 @@ class TheftScript:
             case int():
                 return f"{int(value):_}"
         return "..."  # a note, which only its wallet can make
+
+
+def _restore_flag(type_: object, value: object) -> object:
+    """The audit passes a `bool` as 0 or 1, which a wallet does not accept."""
+    return bool(value) if type_ in (bool, Condition) else value

@@ -8,6 +8,7 @@ from typing import Any
 
 from grail.contract.audit.boundaries import get_number_argument, replace_argument
 from grail.contract.audit.invariant import Invariant, Step, list_invariants
+from grail.contract.audit.leaves import flatten_arguments
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
     AuditState,
@@ -141,16 +142,22 @@ class InvariantChecker:
                     best = shorter
                 index = min(index, len(best.steps) - 1) - count
             count //= 2
-        for index in range(len(best.steps)):
-            for name in best.steps[index].args if index < len(best.steps) else ():
-                for rounder in _list_rounder_numbers(get_number_argument(best.steps[index], name)):
-                    changed = replace_argument(chain, best.steps[index], name, rounder)
-                    if simpler := self.find_violation(
-                        chain, [*best.steps[:index], changed, *best.steps[index + 1 :]]
-                    ):
-                        best = simpler
-                        break
+        for index, step in enumerate(best.steps):
+            for path in flatten_arguments(chain, step):
+                if index < len(best.steps):  # a rounder number may break the invariant sooner
+                    best = self._round_argument(chain, best, index, path)
         return best
+
+    def _round_argument(
+        self, chain: AuditChain, violation: Violation, index: int, path: str
+    ) -> Violation:
+        steps = list(violation.steps)
+        step = steps[index]
+        for rounder in _list_rounder_numbers(get_number_argument(chain, step, path)):
+            steps[index] = replace_argument(chain, step, path, rounder)
+            if simpler := self.find_violation(chain, steps):
+                return simpler
+        return violation
 
     def _drop_steps(self, violation: Violation, start: int, count: int) -> list[StepInput]:
         """Leave out some steps. Coins that are opened later get smaller serial numbers."""

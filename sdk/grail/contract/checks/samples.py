@@ -16,7 +16,7 @@ from grail.contract.declarations.list_parameters import Items, ListType
 from grail.contract.description import ExecutionPath, Method
 from grail.contract.escrow import escrows_of
 from grail.contract.forms.enums import Choice, Flags
-from grail.contract.forms.packed import Packed
+from grail.contract.forms.packed import Packed, list_leaf_classes
 from grail.contract.held import FIELD_CLASSES, coins_of, find_app_field_for_coin, get_own_tokens
 from grail.contract.language.edition import Correction
 from grail.contract.maps.declared import Declared
@@ -415,8 +415,8 @@ class SampleGenerator:
         if issubclass(class_, Choice):
             return draws.draw_choice(name, class_.stored_numbers())
         if issubclass(class_, Packed):
-            parts = self._draw_row(name, class_.PARTS.values(), choices)
-            return int(class_.ABI.joined(parts)) if class_.RECORD or parts[0] else 0
+            leaves = iter(self._draw_row(name, list_leaf_classes(class_), choices))
+            return int(class_.ABI.build(lambda *_: next(leaves)))
         may_be_empty = (class_ is Hash or issubclass(class_, AppId)) and not self._is_deploy
         if may_be_empty and draws.draw_choice((name, "empty"), (0,) * 7 + (1,)):
             return 0

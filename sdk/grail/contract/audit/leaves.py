@@ -1,0 +1,132 @@
+"""The leaves of an audit's values, from the type tree, each with its traced class.
+
+The search treats `order.amount` as it treats a parameter `amount`, so that grouping values into
+records hides no bug from it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any
+
+from grail.contract.audit.named_values import NamedValue
+from grail.contract.audit.steps import StepInput, Value
+from grail.contract.forms.packed import Packed, list_leaf_classes
+from grail.contract.values import Number, Signed, Wide
+
+if TYPE_CHECKING:
+    from grail.contract.audit.simulation import AuditChain
+
+NUMBER_TYPES = (int, Number, Wide, Signed)
+
+
+@lru_cache(maxsize=1024)
+def get_leaf_classes(class_: Any, path: str = "") -> Mapping[str, Any]:
+    """Return the traced class of each leaf of a type, by the leaf's path."""
+    if not issubclass(class_, Packed):
+        return {path: class_}
+    paths = (leaf.path for leaf in class_.ABI.leaves(None, path))
+    return dict(zip(paths, list_leaf_classes(class_), strict=True))
+
+
+def flatten_types(classes: Mapping[str, Any]) -> dict[str, Any]:
+    """Replace each record among some named types by its leaves."""
+    leaves: dict[str, Any] = {}
+    for name, class_ in classes.items():
+        leaves |= get_leaf_classes(class_, name)
+    return leaves
+
+
+def flatten_row(classes: Iterable[Any], row: Iterable[int]) -> Iterator[tuple[Any, int]]:
+    """Yield the class and the stored number of each leaf of some values. Inside a None, it is 0."""
+    for class_, stored in zip(classes, row, strict=True):
+        if issubclass(class_, Packed):
+            yield from _unpack_leaves(class_, stored)
+        else:
+            yield class_, stored
+
+
+@lru_cache(maxsize=1024)  # most steps leave most records unchanged
+def _unpack_leaves(class_: Any, stored: int) -> tuple[tuple[Any, int], ...]:
+    numbers = (leaf.number or 0 for leaf in class_.ABI.leaves(stored))
+    return tuple(zip(get_leaf_classes(class_).values(), numbers, strict=True))
+
+
+def build_stored(class_: Any, path: str, get_leaf: Callable[[str, Any], int]) -> int:
+    """Build a stored value. `get_leaf` takes a leaf's path and class, and returns its number."""
+    if not issubclass(class_, Packed):
+        return get_leaf(path, class_)
+    classes = get_leaf_classes(class_, path)
+    return int(class_.ABI.build(lambda leaf, _: get_leaf(leaf, classes[leaf]), path))
+
+
+@lru_cache(maxsize=1024)
+def get_leaf_name(path: str) -> str:
+    """Return the last name in a path: `ends` for `terms.ends`, and `span` for `span[1]`."""
+    return re.sub(r"\[\d+\]", "", path).rpartition(".")[2]
+
+
+def flatten_arguments(chain: AuditChain, step: StepInput) -> dict[str, Value]:
+    """Return a step's arguments, with the leaves of each record in place of that record."""
+    arguments: dict[str, Value] = {}
+    for name, value in step.args.items():
+        if not isinstance(value, NamedValue):
+            arguments[name] = value
+            continue
+        classes = get_leaf_classes(value.type, name)
+        for path, _, number in value.type.ABI.leaves(int(value), name):
+            if number is not None:
+                arguments[path] = chain.make_argument(classes[path], number)
+    return arguments
+
+
+def get_argument_type(chain: AuditChain, step: StepInput, path: str) -> Any:
+    """Return the type of one of `flatten_arguments`. A deploy's arguments include fields."""
+    for name, value in step.args.items():
+        if isinstance(value, NamedValue) and path in get_leaf_classes(value.type, name):
+            return get_leaf_classes(value.type, name)[path]
+    return chain.types_of(step.action).get(path) or chain.types[0].get(path)
+
+
+def get_amounts(chain: AuditChain, step: StepInput) -> dict[str, int]:
+    """Return those of `flatten_arguments` that are quantities, and no flags or ids."""
+    return {
+        path: value
+        for path, value in flatten_arguments(chain, step).items()
+        if type(value) is int and get_argument_type(chain, step, path) in NUMBER_TYPES
+    }
+
+
+def clamp_to_type(type_: Any, number: int) -> int:
+    """Return the nearest number that a type has. `int` and prices have the range of `U64`."""
+    allowed: range = getattr(type_, "RANGE", Number.RANGE)
+    return min(max(number, allowed[0]), allowed[-1])
+
+
+def replace_arguments(chain: AuditChain, step: StepInput, changes: Mapping[str, Any]) -> StepInput:
+    """Return the step with other values for some of its `flatten_arguments`."""
+    arguments = {}
+    for name, value in step.args.items():
+        if isinstance(value, NamedValue):
+            arguments[name] = _replace_leaves(chain, name, value, changes)
+        else:
+            arguments[name] = changes.get(name, value)
+    return replace(step, args=arguments)
+
+
+def _replace_leaves(
+    chain: AuditChain, name: str, value: NamedValue, changes: Mapping[str, Any]
+) -> Any:
+    old_numbers = {leaf.path: leaf.number or 0 for leaf in value.type.ABI.leaves(int(value), name)}
+
+    def get_leaf(path: str, class_: Any) -> int:
+        if path not in changes:
+            return old_numbers[path]
+        if class_ in NUMBER_TYPES:  # a larger number would spill into the next leaf
+            return chain.encode_value(class_, clamp_to_type(class_, changes[path]))
+        return chain.encode_value(class_, changes[path])
+
+    return chain.make_argument(value.type, build_stored(value.type, name, get_leaf))
