@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 
 import pytest
 from peers_in_memory import InMemory, reach
 from rosters_world import Rosters, fresh_key
 
-from grail.errors import Unavailable
+from grail.errors import GrailError, Unavailable
 from grail.protocol.requests.frames import STATUS, Frame, Reply
 from grail.protocol.requests.key_frames import DEALINGS_EACH
 from grail.quorum.transport import Host
@@ -210,9 +211,9 @@ def look_alone(world: Rosters, key: XOnlyKey, away: XOnlyKey) -> None:
 
     async def main() -> None:
         watcher = watchers(world, [away])[key]
-        task = asyncio.create_task(watcher.run())
-        await asyncio.sleep(0.3)
-        task.cancel()
+        for _ in range(2):
+            with suppress(GrailError):
+                await watcher.hand_over_if_due()
 
     asyncio.run(main())
 
