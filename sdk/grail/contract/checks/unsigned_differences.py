@@ -28,6 +28,17 @@ def record_subtractions(app: type, circuits: Iterable[Circuit]) -> None:
     }
 
 
+def get_subtraction_lines(app: type) -> set[tuple[str, int]] | None:
+    """Return what `record_subtractions` has recorded, or None if the class was not traced."""
+    return _subtraction_lines.get(app)
+
+
+def format_signed_difference(left: ast.expr, right: ast.expr) -> str:
+    """Return the text `I64(left) - right`."""
+    signed_left = ast.Call(ast.Name(Signed.__name__), [left], [])
+    return ast.unparse(ast.BinOp(signed_left, ast.Sub(), right))
+
+
 def find_underflowing_sign_tests(code: AppCode) -> Iterator[Doubt]:
     """Yield a warning for each unsigned difference whose use expects a negative result."""
     lines = _subtraction_lines.get(code.app, set())
@@ -49,9 +60,8 @@ def find_underflowing_sign_tests(code: AppCode) -> Iterator[Doubt]:
 def _build_warning(source_line: tuple[str, int], sign_test: str, difference: ast.BinOp) -> Doubt:
     """Suggest the same sign test, with a signed left operand."""
     difference_text = ast.unparse(difference)
-    signed_left = ast.Call(ast.Name(Signed.__name__), [difference.left], [])
-    signed_difference = ast.BinOp(signed_left, ast.Sub(), difference.right)
-    suggestion = sign_test.replace(difference_text, ast.unparse(signed_difference), 1)
+    signed_text = format_signed_difference(difference.left, difference.right)
+    suggestion = sign_test.replace(difference_text, signed_text, 1)
     problem = f"`{difference_text}` is unsigned, so it refuses the call if it is below zero"
     return Doubt(source_line, problem, f"write `{suggestion}`")
 
