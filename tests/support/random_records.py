@@ -14,12 +14,14 @@ from collections import Counter, defaultdict
 from dataclasses import astuple, replace
 from random import Random
 from types import ModuleType, SimpleNamespace
+from unittest.mock import patch
 
 import unique_apps
 
 from grail.contract import branches, pooled_compiler
 from grail.contract.checks import sample_runs
 from grail.contract.checks.samples import MockAppResolver, Sample, SampledApp
+from grail.contract.merging.plan import plans_by_layout
 from grail.contract.plain.around import CallContext
 from grail.contract.plain.outline import describe_without_circuits
 from grail.contract.traced.other_apps import CompiledClass
@@ -27,13 +29,20 @@ from grail.contract.traced_app import describe_view_paths
 from grail.errors import InvalidInput
 
 SOURCE = """
-from dataclasses import dataclass, replace
+import copy
+from dataclasses import dataclass, field, replace
 from enum import Enum, Flag, IntEnum
 from grail import Map, PooledApp, action
 
 Tone = Enum("Tone", "RED GREEN BLUE")
 Size = IntEnum("Size", dict(S=1, M=2, L=5))
 Role = Flag("Role", dict(A=1, B=2, C=8))
+
+@dataclass(frozen=True, order=True)
+class Bid:
+    price: int
+    size: int = field(default_factory=lambda: 1)
+    tag: int = field(default=0, compare=False)
 
 @dataclass(slots={slots})
 class Rec:
@@ -129,9 +138,12 @@ class Writer:
         return textwrap.indent("\n".join(lines), "    ")
 
 
-def module_of(seed, has_enums):
+def module_of(seed, has_enums, body=None):
     writer, module = Writer(seed, has_enums), ModuleType(f"records_{seed}")
     parts = {"first": writer["place"], "second": writer["place"], "body": writer.block(4)}
+    if body is not None:
+        body = textwrap.indent(textwrap.dedent(body), "    ")
+        parts = {"first": "self.one", "second": "self.row[0]", "body": body}
     module.text = SOURCE.format(
         slots=seed % 7 == 4, **parts, **{n: v * has_enums for n, v in WITH_ENUMS.items()}
     )
@@ -188,10 +200,10 @@ def stored(state):
     return {name: number(value) for name, value in fields.items()}, [*maps, deep]
 
 
-def judge(seed, *, calls=12, unique=False):
-    """Compare one method. Returns how it was compiled, or that it is beyond a limit."""
+def judge(seed, *, calls=12, unique=False, body=None):
+    """Compare a random method, or `body`. Returns how it compiled, or the limit that it exceeds."""
     has_enums, merged = seed % 3 == 2, seed % 3 == 1
-    module, random = module_of(seed, has_enums), Random(seed)
+    module, random = module_of(seed, has_enums, body), Random(seed)
     if merged:
         branches._merging_all.add(module.App)
     try:
@@ -249,6 +261,19 @@ def judge(seed, *, calls=12, unique=False):
     if unique:
         assert unique_apps.choices(module.App, merged=merged) == [], module.text
     return "enums" if has_enums else "merged" if traced.runs["act"][0].plan else "forked"
+
+
+def judge_with_fallback(seed):
+    """As `judge`, with the plan that a method otherwise gets only if it fails to compile."""
+    trace = branches.find_execution_paths
+
+    def trace_with_fallback(layout, name, **options):
+        fallback = branches._make_fallback_plan(layout)
+        plans_by_layout.setdefault(layout, {}).setdefault(name, fallback)
+        return trace(layout, name, **options)
+
+    with patch.object(branches, "find_execution_paths", trace_with_fallback):
+        return judge(seed, unique=seed % 10 == 0)
 
 
 if __name__ == "__main__":

@@ -28,7 +28,8 @@ from grail.contract.declarations.list_parameters import ListType
 from grail.contract.description import FailingPath, Input
 from grail.contract.escrow import escrows_of
 from grail.contract.held import Pooled, elements_of, get_stored_types, is_action, place, units_of
-from grail.contract.language.edition import Correction
+from grail.contract.language.decision_diagrams import TooComplex
+from grail.contract.language.edition import Correction, Edition, get_active_edition
 from grail.contract.language.running import NeedsValue
 from grail.contract.language.texts import clean_message
 from grail.contract.layout import Layout
@@ -137,7 +138,60 @@ def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> T
     """Find every execution path of a method. Raises `InvalidInput` with the line that cannot work.
 
     Branches merge only if the paths would be too many, so every other method keeps its circuits.
+    For the same reason, only a method that fails otherwise gets `Plan.is_fallback`.
     """
+    try:
+        return _trace_with_needed_values(layout, name, trial=trial)
+    except (ChangedOutside, LoopTooLong, TooLarge):
+        raise
+    except InvalidInput as error:
+        if not _may_fallback_help(layout, name):
+            raise
+        failure = error
+    plans = plan.plans_by_layout.setdefault(layout, {})
+    failed_plan = plans.get(name)
+    plans[name] = _make_fallback_plan(layout)
+    try:
+        return _trace_with_needed_values(layout, name, trial=trial)
+    except InvalidInput as error:
+        if failed_plan is None:
+            del plans[name]
+        else:
+            plans[name] = failed_plan
+            if not isinstance(error, TooComplex):
+                raise  # the first error may come from a side that no call takes
+    raise failure
+
+
+def _may_fallback_help(layout: Layout, name: str) -> bool:
+    """Return whether a method that does not compile should be tried with `Plan.is_fallback`."""
+    failed_plan = _get_plan(layout, name)
+    if failed_plan.is_fallback or get_active_edition() < Edition.CURRENT:
+        return False
+    method: Any = _get_method(layout, name)
+    has_source = source.parse_function(method) is not None
+    has_cases = bool(layout.forms) or layout.code.has_enums
+    return has_source and (has_cases or failed_plan.fallback_may_help)
+
+
+def _get_plan(layout: Layout, name: str) -> Plan:
+    return plan.plans_by_layout.get(layout, {}).get(name, Plan())
+
+
+def _make_fallback_plan(layout: Layout) -> Plan:
+    return Plan(
+        exact=set(plan.ExactOption),
+        by_value=True,
+        enums=layout.enums,
+        raises_in_try=True,
+        merges_enum_tests=True,
+        computes_builtins=True,
+        is_fallback=True,
+    )
+
+
+def _trace_with_needed_values(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
+    """Trace a method, and again with further options if Python needs one of its values."""
     if layout.enums:  # only the rewrite of merged methods can answer `is`
         enable_merging(layout, name)
     try:
@@ -146,7 +200,8 @@ def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> T
         failure = error
     method: Any = _get_method(layout, name)
     can_rewrite = Correction.EXACT_MERGING.applies and source.parse_function(method)
-    for retry_plan in _list_retry_plans(layout, failure) if can_rewrite else []:
+    can_retry = can_rewrite and not _get_plan(layout, name).is_fallback  # that has all options
+    for retry_plan in _list_retry_plans(layout, failure) if can_retry else []:
         plan.plans_by_layout.setdefault(layout, {})[name] = retry_plan
         try:
             return _trace_forked_or_merged(layout, name, trial=trial)

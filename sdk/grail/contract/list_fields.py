@@ -17,6 +17,7 @@ from typing import Any, NoReturn, Self, cast
 
 from grail.contract.bytes32.traced import Split
 from grail.contract.language.edition import Correction
+from grail.contract.language.running import get_path_condition
 from grail.contract.values import (
     Condition,
     Id,
@@ -310,6 +311,8 @@ class Cells(MutableSequence[Any]):
         if isinstance(index, Signed):  # as in Python, a negative index counts from the end
             state_that(index >= -len(self), message)
             return [(index == i) | (index == i - len(self)) for i in range(len(self))]
+        if path_condition := get_path_condition():
+            path_condition.assume_one_of(index.element, range(len(self)))
         return [index == i for i in range(len(self))]
 
     def __eq__(self, _: object) -> NoReturn:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import ClassVar, Protocol, Self, cast
 
+from grail.contract.language.copying import SharedByCopies
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import require_fork
 from grail.contract.maps.hashes import Hash
@@ -38,7 +39,7 @@ ORACLES_DISAGREE = f"two oracles differ by more than {APART} %"
 WRONG_SCOPE = "a price that was signed for another app, or for another token"
 
 
-class Price:
+class Price(SharedByCopies):
     """An action's parameter: the signed price of 10^8 units of one token in another token."""
 
     PARTS: ClassVar[tuple[str, ...]] = ("value", "at", "x", "y", "rx", "ry", "s")

@@ -11,6 +11,7 @@ import secrets
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar, Self, cast
 
+from grail.contract.language.copying import SharedByCopies
 from grail.contract.language.running import require_fork
 from grail.contract.values import U64, Condition, Number, Seal
 from grail.crypto.poseidon import poseidon as hashed
@@ -78,7 +79,7 @@ class Secret(Mapping[str, int]):
         return "a sealed number"
 
 
-class ShownSecret(Secret):
+class ShownSecret(Secret, SharedByCopies):
     """A secret inside a traced action: its number and salt are private inputs."""
 
     _number: Number

@@ -110,6 +110,7 @@ _FORBIDDEN_BUILTINS: Mapping[str, str] = {
 _PURE_MODULES = frozenset(
     {"", "builtins", "collections", "dataclasses", "functools", "itertools", "math", "operator"}
     | {"typing", "types", "abc", "enum", "__main__", "_operator", "_functools", "_collections"}
+    | {"copy"}
 )
 """Standard modules whose functions only compute."""
 

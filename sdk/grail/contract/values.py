@@ -26,6 +26,7 @@ from grail.contract.language.formulas import format_formula, name_condition
 from grail.contract.language.public_names import described, mistyped, type_name
 from grail.contract.language.running import (
     as_owner,
+    assume_condition,
     current_any_tokens,
     find_kind_dispatcher,
     get_branch_guard,
@@ -679,6 +680,7 @@ def state_that(condition: object, message: str) -> None:
         return
     symbolic = as_condition(condition)
     enforce_zero(symbolic.yes.field - 1, message, **symbolic.compared)
+    assume_condition(symbolic.element)
 
 
 def divide(left: object, right: object, bits: int = MAX_BITS) -> tuple[Number, Number]:

@@ -28,7 +28,7 @@ from dataclasses import dataclass
 from functools import cache
 from itertools import chain
 from types import TracebackType
-from typing import Any, NoReturn, cast
+from typing import Any, NamedTuple, NoReturn, cast
 
 from grail.errors import InvalidInput, Unsatisfied
 from grail.zk.blocks import Block, Constraints, R1csFile, Template
@@ -341,6 +341,13 @@ class Comparison:
     statement: Statement
 
 
+class Definition(NamedTuple):
+    """How a wire is computed. `EQ` compares its one operand with 0, and `ADD` copies one sum."""
+
+    op: Op
+    operands: tuple[Terms, ...]
+
+
 class Gadget:
     """A computation that was traced once, and that `Circuit.apply` adds to a circuit as a block.
 
@@ -388,6 +395,7 @@ class Circuit:
         self._check_size = size_check.get()
         self._in_typing = False
         self._open: Statement | None = None
+        self._definitions: dict[int, Definition] | None = None
         self.guard: Field | None = None
         """A boolean. Where it is 0, new constraints always hold, and new hints must be 0."""
 
@@ -438,6 +446,21 @@ class Circuit:
         field = Field({len(self._registers) - 1: 1}, self, name=name, secret=secret)
         field.register = register
         return field
+
+    def record_definitions(self) -> Mapping[int, Definition]:
+        """Keep what `define_wire` is told from now on, and return that growing table."""
+        if self._definitions is None:
+            self._definitions = {}
+        return self._definitions
+
+    def define_wire(self, wire: Field, op: Op, *operands: Field) -> None:
+        """Record how a new wire is computed, for an analysis. This adds no constraint.
+
+        Wires inside another gadget's statement stay unknown, since a trial run may skip it.
+        """
+        if self._definitions is not None and self._open is None:
+            [index] = wire.terms
+            self._definitions[index] = Definition(op, tuple(operand.terms for operand in operands))
 
     # ------------------------------------------------------------------ the witness program
 
@@ -598,6 +621,7 @@ class Circuit:
             with self.guarded(None):
                 return self.multiply(a, b)
         product = self.hint(Op.MUL, a, b)
+        self.define_wire(product, Op.MUL, a, b)
         with self.statement("is not the product", left=a, right=b):
             self.enforce(a, b, product)
         return product
@@ -611,6 +635,7 @@ class Circuit:
     def materialise(self, value: Field) -> Field:
         """Return a new wire that equals a combination. Later constraints need only this wire."""
         wire = self.allocate(self.register(value), name=value.name, secret=value.secret)
+        self.define_wire(wire, Op.ADD, value)
         with self.guarded(None), self.statement("is not the sum", value=value):
             self.enforce(value, Field.constant(1), wire)
         return wire

@@ -15,6 +15,7 @@ from grail.contract.forms import runs
 from grail.contract.forms.app_list import AppListField
 from grail.contract.forms.packed import Packed, find_mutable_record, unpack_value
 from grail.contract.forms.references import Value, get_record_tracker
+from grail.contract.language.edition import Correction
 from grail.contract.language.running import current_plain_call, current_traced_call
 from grail.contract.list_fields import Cells
 from grail.contract.maps import methods
@@ -218,6 +219,9 @@ class PackedList(MutableSequence[Any]):
     def copy(self) -> list[Any]:
         """Return a new list with the same items."""
         return list(self)
+
+    def __copy__(self) -> Sequence[Any]:
+        return self.copy() if Correction.LIST_COPIES.applies else PackedList(self._of, self._items)
 
     def __add__(self, other: Sequence[Any]) -> list[Any]:
         return [*self, *other]

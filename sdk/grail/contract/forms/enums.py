@@ -22,7 +22,7 @@ from grail.contract.abi.defined import MAX_MEMBERS, EnumType, FlagType
 from grail.contract.action_spec import FieldType
 from grail.contract.forms import runs
 from grail.contract.language.public_names import described
-from grail.contract.language.running import current_flow, get_branch_guard
+from grail.contract.language.running import current_flow, get_branch_guard, get_path_condition
 from grail.contract.language.texts import format_symbolic
 from grail.contract.values import Condition, Id, Number, as_number, mark_used, misused, state_that
 from grail.errors import InvalidInput
@@ -113,6 +113,9 @@ class Choice(Id):
         return cls(sum((test * n for n, test in tests.items()), _ZERO))
 
     def _has_number(self, number: Field | int) -> Condition:
+        path_condition = get_path_condition()
+        if path_condition and not issubclass(self.ENUM, Flag):  # flags also have combinations
+            path_condition.assume_one_of(self.field, self.stored_numbers())
         test = Condition(equal(self.field, number))
         mark_used(test.element)
         return test

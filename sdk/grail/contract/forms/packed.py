@@ -40,6 +40,7 @@ from grail.contract.language.running import (
     current_plain_call,
     current_traced_call,
     get_branch_guard,
+    resolve_condition,
 )
 from grail.contract.maps.hashes import to_checked_elements
 from grail.contract.maps.journal import ID_BITS
@@ -132,6 +133,9 @@ class Packed(Split):
     def is_none(self) -> bool:
         """Branch on whether an `X | None` is None; once on an execution path."""
         is_set = Condition(Bool(self.pieces[0]))
+        known_result = resolve_condition(is_set.element)
+        if known_result is not None:
+            return not known_result  # not cached, since it may hold only under this guard
         flow = current_flow.get()
         if flow is None or is_set.element.is_constant:
             return not compute_once(is_set.element, "is set", lambda: bool(is_set))

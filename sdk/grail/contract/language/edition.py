@@ -72,6 +72,7 @@ class Correction(Enum):
     EXACT_MERGING = Edition.SIXTH, "a branch merges only where that keeps Python's meaning"
     CAUGHT_ERRORS = Edition.CURRENT, "no rule is lost to code that catches a compile error"
     ALL_PRINTS = Edition.CURRENT, "a `print` behind `super()` or an object is no part of the app"
+    LIST_COPIES = Edition.CURRENT, "`copy.copy` of a list field of records is a new list"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Any, NoReturn
 
+from grail.contract.language.path_condition import PathCondition
 from grail.errors import InvalidInput
 from grail.zk import location
 from grail.zk.circuit import Field
@@ -84,6 +85,26 @@ def get_branch_guard() -> Field | None:
     """Return the value that is 1 if the call reaches the running line, or None if all calls do."""
     flow = current_flow.get()
     return None if flow is None else flow.circuit.guard
+
+
+def get_path_condition() -> PathCondition | None:
+    """Return what is known in the traced method, if it skips the sides that no call takes."""
+    call = current_traced_call.get(None)
+    return None if call is None else call.path_condition
+
+
+def assume_condition(condition: Field) -> None:
+    """Record a boolean that a constraint has required to be 1 under the current guard."""
+    if path_condition := get_path_condition():
+        path_condition.assume(condition)
+
+
+def resolve_condition(condition: Field) -> bool | None:
+    """Return a boolean's value if it is known under the current guard, and else None."""
+    if condition.is_constant:
+        return bool(condition.value)
+    path_condition = get_path_condition()
+    return None if path_condition is None else path_condition.resolve(condition)
 
 
 def find_kind_dispatcher(*operands: Any) -> Callable[..., Any] | None:

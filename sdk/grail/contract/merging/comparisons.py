@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import dataclasses
 import operator
 from collections.abc import Callable, Mapping, Sequence
 from enum import Enum, EnumType, Flag
 from functools import partial, reduce
+from types import FunctionType
 from typing import Any
 
-from grail.contract.forms.containers import FormedMap
+from grail.contract import source
+from grail.contract.forms.containers import FormedMap, PackedList
 from grail.contract.forms.enums import Choice, Flags
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
@@ -26,8 +29,10 @@ from grail.contract.merging.conditions import (
 from grail.contract.merging.flow import Block
 from grail.contract.merging.numbers import Kind, split_by_kind, unmask_operands
 from grail.contract.merging.plan import CannotMerge, ExactOption, get_merge_origins
+from grail.contract.merging.states import MaybeNone
 from grail.contract.other_apps.reads import OtherMap
 from grail.contract.values import Condition, Id, Number, Text
+from grail.zk.gadgets.bits import Bool
 
 
 def evaluate_contains(item: Any, container: Any) -> Any:
@@ -49,6 +54,11 @@ def evaluate_contains(item: Any, container: Any) -> Any:
     if is_sequence and isinstance(item, Number | Id | Condition | int | str | tuple):
         if isinstance(container, range) and not isinstance(item, Number):
             return item in container
+        return evaluate_any(compare_items_equal(candidate, item) for candidate in container)
+    searches_records = isinstance(container, PackedList) or (
+        is_sequence and dataclasses.is_dataclass(item)
+    )
+    if searches_records and get_flow().plan.request_fallback():
         return evaluate_any(compare_items_equal(candidate, item) for candidate in container)
     if type(container) is dict and is_symbolic_lookup(container, item):
         return by_value.look_up_symbolic_key(
@@ -76,6 +86,37 @@ def _are_compared_itemwise(a: object, b: object, name: str) -> bool:
         for sequence_type in (tuple, list)
         if getattr(type(a), name) is getattr(type(b), name) is getattr(sequence_type, name)
     )
+
+
+def _list_compared_fields(a: object, b: object, op_name: str) -> list[str] | None:
+    """Return the fields of two records that `dataclass` compares, unless other code decides."""
+    record_class: Any = a.__class__  # `type` gives a subclass for a stored record
+    if b.__class__ is not record_class:
+        return None
+    method_name = f"__{_OPERATORS[op_name].__name__}__"
+    if getattr(record_class, method_name) is object.__ne__:
+        method_name = "__eq__"
+    owner = next(base for base in record_class.__mro__ if method_name in vars(base))
+    method = vars(owner)[method_name]
+    is_generated = isinstance(method, FunctionType) and source.is_generated(method)
+    if not (is_generated and dataclasses.is_dataclass(owner)):
+        return None
+    return [part.name for part in dataclasses.fields(owner) if part.compare]
+
+
+def _to_comparable_sequences(a: Any, b: Any, op_name: str) -> tuple[Any, Any]:
+    """Replace two records by tuples, and list fields by lists, whose comparisons merge."""
+    plan = get_flow().plan
+    names = _list_compared_fields(a, b, op_name)
+    if names is not None and plan.request_fallback():
+        left_parts = tuple(getattr(a, name) for name in names)
+        right_parts = tuple(getattr(b, name) for name in names)
+        return left_parts, right_parts
+    types = {type(a), type(b)}
+    has_list_field = types <= {list, PackedList} and types != {list}
+    if has_list_field and op_name in {"Eq", "NotEq"} and plan.request_fallback():
+        return list(a), list(b)
+    return a, b
 
 
 def compare_items_equal(a: Any, b: Any) -> Any:
@@ -118,6 +159,9 @@ def evaluate_comparison(op_name: str, a: Any, b: Any) -> Any:
     if op_name in {"In", "NotIn"}:
         is_contained = evaluate_contains(a, b)
         return is_contained if op_name == "In" else boolean(negated(truth(is_contained)))
+    if isinstance(a, MaybeNone):  # only `is None` and `is not None` get one
+        is_set = truth(Condition(Bool(a.is_set)))
+        return boolean(negated(is_set) if op_name == "Is" else is_set)
     if isinstance(a, Choice) or isinstance(b, Choice):
         return _compare_enum_members(op_name, a, b)
     op = _OPERATORS[op_name]
@@ -125,6 +169,7 @@ def evaluate_comparison(op_name: str, a: Any, b: Any) -> Any:
         if (isinstance(a, Enum) or isinstance(b, Enum)) and (origins := get_merge_origins(a, b)):
             raise CannotMerge(origins, "`is` with a member of an enum that no field has")
         return op(a, b)
+    a, b = _to_comparable_sequences(a, b, op_name)
     if not _are_compared_itemwise(a, b, f"__{op.__name__}__"):
         return _compare_scalars(op, *unmask_operands(a, b))
     flow = get_flow()

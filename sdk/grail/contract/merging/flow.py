@@ -23,7 +23,7 @@ from grail.contract.debug.messages import is_raised_by_author
 from grail.contract.description import OPPOSITE
 from grail.contract.held import Held, several_of
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import branch_decider
+from grail.contract.language.running import assume_condition, branch_decider, resolve_condition
 from grail.contract.merging import guards, states
 from grail.contract.merging.copies import FrozenLists, ListSnapshot, MergedList
 from grail.contract.merging.guards import Guard
@@ -320,6 +320,9 @@ class MergedFlow:
 
     def branch(self, test: Condition, then: Block, otherwise: Block) -> Any:
         """Run both blocks, and return the result of the one that the call takes."""
+        known_result = resolve_condition(test.element) if self.plan.is_fallback else None
+        if known_result is not None:
+            return then() if known_result else otherwise()
         site = self._get_current_site()
         self._blocks.append((then, otherwise))
         try:
@@ -440,6 +443,7 @@ class MergedFlow:
         self.log.refusing.update(guard_side.number for guard_side in guard.sides)
         with self.circuit.guarded(None), location.attribute_to_line(source_line):
             enforce_zero(guard.field, message, **operands)
+            assume_condition(1 - guard.field)
 
     def _join_states(
         self, end_states: list[SuspendedState], site: Site, dead_ids: set[int] | None = None

@@ -77,6 +77,9 @@ def split_guard(
         with circuit.statement(BRANCH_MESSAGE, true=true_field, false=false_field):
             circuit.enforce(outer_field, test.element, true_field)
             circuit.enforce(outer_field - true_field, Field.constant(1), false_field)
+    zero = Field.constant(0)
+    circuit.define_wire(true_field, Op.SELECT, test.element, outer_field, zero)
+    circuit.define_wire(false_field, Op.SELECT, test.element, zero, outer_field)
     sides = (
         BranchSide(2 * branch_index, true_field, outer, test, site),
         BranchSide(2 * branch_index + 1, false_field, outer, test, site),

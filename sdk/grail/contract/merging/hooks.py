@@ -16,7 +16,7 @@ from grail.contract.debug.recompile import read_file_source, recompile_function
 from grail.contract.forms.containers import PackedList
 from grail.contract.functions.text_length import length
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import NO_ITEM
+from grail.contract.language.running import NO_ITEM, resolve_condition
 from grail.contract.language.texts import clean_message
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
@@ -65,6 +65,7 @@ from grail.contract.values import Condition, Id, Number, misused, state_that
 from grail.contract.watching import set_order
 from grail.zk import location
 from grail.zk.circuit import enforce_zero
+from grail.zk.gadgets.bits import Bool
 
 MAX_ROUNDS = 256
 """Maximum number of rounds of a `while` loop whose test is unknown when the app is compiled."""
@@ -323,6 +324,17 @@ class Hooks:
     @staticmethod
     def read(value: Any) -> Any:
         """Return the value of a name."""
+        value = Hooks.read_optional(value)
+        if not isinstance(value, states.MaybeNone):
+            return value
+        is_set = resolve_condition(value.is_set)
+        if is_set is None:
+            is_set = get_flow().decide(Condition(Bool(value.is_set)), "a variable that may be None")
+        return Hooks.read(value.value) if is_set else None
+
+    @staticmethod
+    def read_optional(value: Any) -> Any:
+        """Return the value of a name for `is None`, which takes a `MaybeNone` without a fork."""
         flow = get_flow()
         flow.frozen.check_unchanged()
         if isinstance(value, states.MaybeAssigned):

@@ -73,6 +73,14 @@ class Plan:
     """Whether a run has forked for `value in SomeEnum`."""
     merges_enum_tests: bool = False
     """Whether those tests merge. They do only if their paths would be too many."""
+    is_fallback: bool = False
+    """Whether the method did not compile otherwise, and so has no released id to keep.
+
+    It then skips the sides that no call takes (`language.path_condition`). It also merges
+    comparisons of records, choices between frozen records, and variables that may be None.
+    """
+    fallback_may_help: bool = False
+    """Whether a run has met an operation that only the fallback merges."""
     leaks: set[Site] = field(default_factory=set)
     """The sites of which a side has changed what no state saves."""
     constants: set[Site] = field(default_factory=set)
@@ -86,6 +94,11 @@ class Plan:
         self.exact |= {site for site in new_sites if isinstance(site, ExactOption)}
         self.forks |= dict.fromkeys(new_sites - self.exact, reason)
         return bool(new_sites)
+
+    def request_fallback(self) -> bool:
+        """Note an operation that only the fallback merges, and return whether this is it."""
+        self.fallback_may_help = True
+        return self.is_fallback
 
     def require_option(self, option: ExactOption) -> None:
         """Start again with this option, unless the method has it."""

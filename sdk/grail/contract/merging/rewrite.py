@@ -342,6 +342,13 @@ class _BlockRewriter(ast.NodeTransformer):
 
     def visit_Compare(self, node: ast.Compare) -> ast.AST:
         self.generic_visit(node)
+        match node:
+            case ast.Compare(
+                ast.Call(ast.Attribute(attr="read"), [name]),
+                [ast.Is() | ast.IsNot()],
+                [ast.Constant(None)],
+            ) if is_hook_call(node.left):
+                node.left = build_hook_call("read_optional", name, anchor=name)
         ops = ast.Constant(tuple(type(op).__name__ for op in node.ops))  # type: ignore[arg-type]
         right, *rest = node.comparators
         return build_hook_call(

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from types import CellType
 from typing import Any
 
@@ -30,6 +31,7 @@ from grail.contract.merging.states import (
     Contents,
     Heap,
     MaybeAssigned,
+    MaybeNone,
     TrackedAttributes,
     Unmergeable,
 )
@@ -108,7 +110,7 @@ class HeapMerger:
         )
         self._merges_lists = (self._site, LISTS) in self._plan.forks
         try:
-            value = self.value(first, *second) if second else first
+            value = self._merge_optional(first, *second) if second else first
         except Differs:
             # Nothing may read this variable. If something does, merge its lists first, then fork.
             site = self._site if self._merges_lists else (self._site, LISTS)
@@ -117,6 +119,21 @@ class HeapMerger:
             self._merges_lists = True
         is_set = self._select_field(_is_assigned(a), _is_assigned(b))
         return {0: value if is_set.is_constant else MaybeAssigned(value, is_set)}
+
+    def _merge_optional(self, a: Any, b: Any) -> Any:
+        """Merge two values of a variable, which unlike other places can hold a `MaybeNone`."""
+        may_be_none = any(side is None or isinstance(side, MaybeNone) for side in (a, b))
+        if a is b or not (may_be_none and self._plan.request_fallback()):
+            return self.value(a, b)
+        true_side = _to_maybe_none(a)
+        false_side = _to_maybe_none(b)
+        if a is None:
+            value = false_side.value
+        elif b is None:
+            value = true_side.value
+        else:
+            value = self.value(true_side.value, false_side.value)
+        return MaybeNone(value, self._select_field(true_side.is_set, false_side.is_set))
 
     def _merge_holdings(self, a: Contents, b: Contents) -> Contents:
         def get_amount(contents: Contents, token: Any) -> Number:
@@ -197,8 +214,19 @@ class HeapMerger:
             return tuple.__new__(type(a), list(map(self.value, a, b)))
         if type(a) is type(b) and type(a) in {list, Cells} and self._merges_lists:
             return self._merge_lists(a, b)
+        if type(a) is type(b) and _is_frozen_record(a) and self._plan.request_fallback():
+            return self._merge_frozen_records(a, b)
         names = " and ".join(sorted(set(map(_describe_type, (a, b)))))
         raise Differs(f"a choice between {names}")
+
+    def _merge_frozen_records(self, a: Any, b: Any) -> Any:
+        names = [part.name for part in dataclasses.fields(a)]
+        if any(getattr(side, "__dict__", {}).keys() - names for side in (a, b)):
+            raise Differs("a choice between records that have attributes beside their fields")
+        record = object.__new__(type(a))
+        for name in names:
+            object.__setattr__(record, name, self.value(getattr(a, name), getattr(b, name)))
+        return record
 
     def _merge_enum_members(self, *sides: Any) -> Choice:
         enum, other = (n.ENUM if isinstance(n, Choice) else type(n) for n in sides)
@@ -324,6 +352,19 @@ class HeapMerger:
         if rounded_value is not None:
             return rounded_value, ZERO
         return uint, ZERO if remainder is None else remainder
+
+
+def _to_maybe_none(value: object) -> MaybeNone:
+    if isinstance(value, MaybeNone):
+        return value
+    return MaybeNone(value, ZERO if value is None else ONE)
+
+
+def _is_frozen_record(value: object) -> bool:
+    options = getattr(type(value), "__dataclass_params__", None)
+    if options is None or states.belongs_to_sdk(value):
+        return False
+    return bool(options.frozen and options.eq)  # without `eq`, a copy would not equal its original
 
 
 def _is_assigned(variable: Contents) -> Field:

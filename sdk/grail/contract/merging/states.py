@@ -63,6 +63,14 @@ class MaybeAssigned:
 
 
 @dataclass(frozen=True, eq=False)
+class MaybeNone:
+    """The value of a variable that is None unless `is_set` is 1."""
+
+    value: Any
+    is_set: Field
+
+
+@dataclass(frozen=True, eq=False)
 class Unmergeable:
     """Replaces a variable's values that cannot merge. Using it makes these sites fork."""
 
@@ -198,7 +206,7 @@ def _get_immutable_referents(value: Any) -> Iterable[object] | None:
         return [value._number]
     if isinstance(value, Mixed):
         return [part.number for part in value._parts.values()]
-    if isinstance(value, MaybeAssigned):
+    if isinstance(value, MaybeAssigned | MaybeNone):
         return [value.value]
     if isinstance(value, Unmergeable):
         return value.unwrap_value()[:1]
@@ -259,7 +267,7 @@ class HeapSnapshot:
         self.has_nested_opaque = False
         self.unsaved: list[object] = []
         one_sided_types = (
-            (MaybeAssigned, Unmergeable, Mixed)
+            (MaybeAssigned, MaybeNone, Unmergeable, Mixed)
             if Correction.EXACT_MERGING.applies
             else MaybeAssigned
         )
@@ -278,7 +286,7 @@ class HeapSnapshot:
                 self.has_nested_opaque |= not is_variable
             elif id(obj) not in seen:
                 seen[id(obj)] = obj
-                is_variable = isinstance(obj, CellType | MaybeAssigned)
+                is_variable = isinstance(obj, CellType | MaybeAssigned | MaybeNone)
                 is_one_sided |= isinstance(obj, one_sided_types)
                 pending += [(value, is_variable, is_one_sided) for value in self._save_object(obj)]
 

@@ -262,6 +262,9 @@ class PlainHeld:
 
     __copy__ = Held.__copy__
 
+    def __deepcopy__(self, _memo: object) -> None:
+        self.__copy__()  # type: ignore[misc]  # raises
+
     def __repr__(self) -> str:
         kind = self._kind
         names = dict.fromkeys([*vars(self), *kind.lists])

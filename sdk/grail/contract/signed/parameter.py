@@ -23,6 +23,7 @@ from grail.contract.forms.packed import (
     make_packed_class,
     read_record_annotations,
 )
+from grail.contract.language.copying import SharedByCopies
 from grail.contract.language.running import require_fork
 from grail.contract.signed.keys import PublicKey, constrain_signatures
 from grail.contract.values import misused
@@ -39,7 +40,7 @@ WRONG_KEY = "a message that another key has signed"
 WRONG_SCOPE = "a message that was signed for another app or network"
 
 
-class Signed(Generic[M]):
+class Signed(SharedByCopies, Generic[M]):
     """An action's parameter: a `NamedTuple` or a frozen dataclass, signed with `wallet.sign`.
 
     It has the record's fields and methods. A signature stays valid for ever, so the app itself must

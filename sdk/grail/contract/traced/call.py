@@ -39,6 +39,7 @@ from grail.contract.held import (
     units_of,
 )
 from grail.contract.language import signs
+from grail.contract.language.path_condition import PathCondition
 from grail.contract.language.running import (
     current_any_tokens,
     current_flow,
@@ -89,7 +90,7 @@ from grail.contract.watching.outside import ExternalContainers
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import OUT, OWN, Fact, Name
 from grail.zk import location
-from grail.zk.circuit import Field, enforce_zero, existing_circuit
+from grail.zk.circuit import Circuit, Field, enforce_zero, existing_circuit
 from grail.zk.gadgets.integers import UInt
 
 MAX_QUESTIONS = 24
@@ -128,6 +129,8 @@ class TracedCall(TracedInputs):
         self.plan: plan.Plan | None = None
         """How the method merges, if it does."""
         self.merged = Log()
+        self.path_condition: PathCondition | None = None
+        """What the branches and rules so far imply, if the plan is the fallback."""
         self.moves: list[Move] = []
         """What the sender pays and gets, in the order of the method."""
         self.payees: list[tuple[Field, tuple[str, int]]] = []
@@ -223,6 +226,7 @@ class TracedCall(TracedInputs):
             self.pool = self._create_main_utxo(app)
             self._open_maps(name)
             self._open_apps()
+            self._start_path_condition(self.plan)  # reading the arguments may fork
             self.invoke(self.plan, self.pool.start, self, **self._bind_arguments(app.start))
             return
         self.pool = cast(Pooled, self._take(app))
@@ -271,16 +275,23 @@ class TracedCall(TracedInputs):
         tracked_attributes += [
             TrackedAttributes(b, ("_used_at",)) for b in self._brought if hasattr(b, "_used_at")
         ]
+        self._start_path_condition(merge_plan)
         flow = MergedFlow(
-            existing_circuit(
-                *(value for value in self._known.values() if isinstance(value, Field))
-            ),
+            self._get_circuit(),
             merge_plan,
             lambda: [*tracked_attributes, *self.ever, *self.live, *self.answered],
             self.merged,
             merges_tokens=not get_app_fields(self._layout.app),
         )
         return merged.call_app_function(flow, function, *args, **kwargs)
+
+    def _get_circuit(self) -> Circuit:
+        facts = (value for value in self._known.values() if isinstance(value, Field))
+        return existing_circuit(*facts)
+
+    def _start_path_condition(self, merge_plan: plan.Plan | None) -> None:
+        if merge_plan is not None and merge_plan.is_fallback and self.path_condition is None:
+            self.path_condition = PathCondition(self._get_circuit())
 
     def _open_apps(self) -> None:
         if self._layout.open_apps is not None:
@@ -479,6 +490,7 @@ class TracedCall(TracedInputs):
         if flow is not None:
             cause = flow.why or "a condition inside a function of Python or the SDK"
         require_fork(cause)
+        self._answer_if_implied(condition)
         if condition.answer is not None:
             return condition.answer
         index = len(self.went)
@@ -496,7 +508,18 @@ class TracedCall(TracedInputs):
         field = condition.yes.field
         self.questions.append(len(existing_circuit(field).constraints))
         enforce_zero(field - int(decision), WRONG_PATH_MESSAGE, **condition.compared)
+        self._assume_answer(condition)
         return decision
+
+    def _answer_if_implied(self, condition: Condition) -> None:
+        """Answer a condition that needs no fork on this execution path. No guard may be active."""
+        if condition.answer is None and self.path_condition is not None:
+            condition.answer = self.path_condition.resolve(condition.element)
+
+    def _assume_answer(self, condition: Condition) -> None:
+        if self.path_condition is not None:
+            element = condition.element
+            self.path_condition.assume(element if condition.answer else 1 - element)
 
     def outcome(self) -> Iterator[tuple[Fact, Field]]:
         """Yield everything that the guarded outputs hold: each field, each token and the sats."""

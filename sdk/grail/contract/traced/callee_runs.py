@@ -139,8 +139,10 @@ class CalleeRun(TracedCall):
     def _decide_branch(self, condition: Condition) -> bool:
         if condition.answer is None:
             require_fork("a condition inside a function of Python or the SDK")
+            self._answer_if_implied(condition)
         if condition.answer is None:
             self.went.append(self._outer._decide_branch(condition))
+            self._assume_answer(condition)
         return bool(condition.answer)
 
     def _read_list_argument(self, name: str, list_type: ListType) -> list[object]:

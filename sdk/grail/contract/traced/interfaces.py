@@ -42,7 +42,7 @@ from grail.contract.traced.protocols import Facts
 from grail.contract.traced.settling import ZERO, TokenFlow, credit_main_utxo, settle_nested_call
 from grail.contract.values import Number, Token, misused
 from grail.protocol.charms.fact_list import EXTERNAL_ARGS, Action, Fact, Name, width
-from grail.zk.circuit import Circuit, Field, existing_circuit
+from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets import wide
 from grail.zk.gadgets.poseidon import poseidon
 
@@ -138,7 +138,7 @@ class OpenApps(OtherApps):
 
     @property
     def _circuit(self) -> Circuit:
-        return existing_circuit(*(f for f in self._call._known.values() if isinstance(f, Field)))
+        return self._call._get_circuit()
 
     def _allocate_wires(self, typed_values: Mapping[str, tuple[Any, Any]]) -> dict[str, Field]:
         """Return a wire for each element of these values, converted to their declared types."""

@@ -113,6 +113,7 @@ def is_zero(value: Field) -> Bool:
         circuit.enforce(value, hint, 1 - answer)
         circuit.enforce(value, answer, Field.constant(0))
         circuit.compared(answer)
+    circuit.define_wire(answer, Op.EQ, value)
     return Bool(answer)
 
 
@@ -148,6 +149,7 @@ def select_as_wire(condition: Bool, if_true: Field, if_false: Field) -> Field:
     )
     register = circuit.compute(Op.SELECT, selector, *branches)
     output = circuit.allocate(register, secret=selector.secret or difference.secret)
+    circuit.define_wire(output, Op.SELECT, selector, if_true, if_false)
     with circuit.guarded(None), circuit.statement("is not the chosen value"):
         circuit.enforce(selector, difference, output - if_false)
     return output

@@ -1,0 +1,194 @@
+"""Everyday Python with enums, None and records means the same on plain objects and in an app."""
+
+import copy
+
+import pytest
+import random_records
+
+from grail import U64, PooledApp, Price, action
+from grail.contract.language.edition import Edition
+from grail.contract.pooled_compiler import check_without_keys, describe, describe_as_released
+from grail.errors import InvalidInput
+
+FORKED, MERGED, WITH_ENUMS = range(3)
+"""The seeds for which `random_records.judge` compiles in these ways."""
+
+EVERY_MEMBER = {
+    "match": """
+        def rate(tone):
+            match tone:
+                case Tone.RED: return a
+                case Tone.GREEN | Tone.BLUE: return 7
+        x += rate(t) + rate(p.t) + rate(self.full[a].t) + rate(t if b else Tone.RED)
+    """,
+    "if chain": """
+        rate = None
+        if t is Tone.RED: rate = 1
+        elif Tone.GREEN == t: rate = b
+        elif t in {Tone.BLUE}: rate = 9
+        x += rate
+    """,
+    "values and order": """
+        def rate():
+            if s < Size.M: return 4
+            if s.value == 2: return 5
+            if s.name == "L": return 6
+        x += rate()
+    """,
+    "pairs and guards": """
+        def rate():
+            match t, s:
+                case Tone.RED, _ if a > 1: return 1
+                case _, Size.S: return 2
+                case Tone.RED, _: return 3
+                case Tone.GREEN | Tone.BLUE, Size.M | Size.L: return 4
+        x += rate()
+    """,
+    "members that rules exclude": """
+        assert t is not Tone.RED
+        if t is Tone.BLUE: raise ValueError("blue")
+        x += b if t is Tone.GREEN else None
+    """,
+    "a field that a branch assigns": """
+        if p.t is Tone.RED: p.t = Tone.BLUE
+        x += {Tone.GREEN: 1, Tone.BLUE: 2}.get(p.t)
+    """,
+}
+
+NEVER_NONE = {
+    "field": """
+        if p.o is None or a > p.o: p.o = a
+        x += p.o
+    """,
+    "entry": """
+        if self.full[b].o is None or a > self.full[b].o: self.full[b].o = a
+        x += self.full[b].o
+    """,
+    "item": """
+        at = b % 2
+        if self.row[at].o is None or a > self.row[at].o: self.row[at].o = a
+        x += self.row[at].o
+    """,
+    "get": """
+        if b not in self.some or a > self.some[b].n: self.some[b] = Rec(a)
+        x += self.some.get(b).n
+    """,
+    "known on one side only": """
+        is_late = b > 0
+        if is_late: p.o = a
+        if is_late: x += p.o
+        x += 50 if p.o is None else p.o
+    """,
+    "field in a loop": """
+        for bid in a, b, c, p.n, q.n:
+            if p.o is None or bid > p.o: p.o = bid
+        x += p.o
+    """,
+    "variable in a loop": """
+        best = None
+        for bid in a, b, c, p.n, q.n:
+            if bid != 1 and (best is None or bid > best): best = bid
+        x += 50 if best is None else best
+        x += best or 100
+    """,
+    "record in a loop": """
+        best = None
+        for bid in Bid(a, 1), Bid(b, 2), Bid(c, 3), Bid(p.n, 4), Bid(q.n, 5):
+            if bid.price > 1 and (best is None or bid.price > best.price): best = bid
+        assert best is not None
+        x += best.size
+    """,
+}
+
+RECORDS = {
+    "equality": """
+        p.m = q.m
+        for other in q, replace(p, n=b), None, Bid(a):
+            x = 4 * x + (1 if p == other else 0) + (2 if other != p else 0)
+    """,
+    "order, and a field that does not count": """
+        for other in Bid(b, c, tag=5), Bid(c):
+            x = 4 * x + (1 if Bid(a, b) <= other else 0) + (2 if Bid(a, b) == other else 0)
+        x += max(Bid(a, b), Bid(b, c), Bid(c, a)).size
+    """,
+    "searches": """
+        bids = [Bid(a, b), Bid(b, c), Bid(c, a)]
+        x += bids.count(Bid(1)) + (10 if Bid(b, a) in bids else 0)
+        x += 100 if replace(q, n=a) in self.row else 0
+        x += 200 if self.row == [replace(q, n=b), self.row[1]] else 0
+    """,
+    "copy": """
+        q = copy.copy(p)
+        if a > b: p.n += 5
+        q.m += 1
+        self.full[a] = copy.deepcopy(q)
+        q.n += copy.copy(Bid(c)).size
+    """,
+    "copy of a list": """
+        shallow, deep = copy.copy(self.row), copy.deepcopy(self.row)
+        q.n += 5
+        self.row[1] = Rec(70)
+        deep[0].m += 1
+        x += shallow[0].n + shallow[1].n + 100 * deep[0].n
+    """,
+}
+
+
+@pytest.mark.parametrize("name", EVERY_MEMBER)
+def test_branches_that_cover_every_member_need_no_default(name):
+    assert random_records.judge(WITH_ENUMS, body=EVERY_MEMBER[name]) == "enums"
+
+
+@pytest.mark.parametrize("mode", [FORKED, MERGED])
+@pytest.mark.parametrize("name", NEVER_NONE)
+def test_a_value_that_cannot_be_none_is_usable(name, mode):
+    assert random_records.judge(mode, body=NEVER_NONE[name]) in {"forked", "merged"}
+
+
+@pytest.mark.parametrize("mode", [FORKED, MERGED])
+@pytest.mark.parametrize("name", RECORDS)
+def test_records_compare_and_copy_as_in_python(name, mode):
+    assert random_records.judge(mode, body=RECORDS[name]) in {"forked", "merged"}
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "x += 1 if t is Tone.RED else 2 if t is Tone.GREEN else None",
+        "x += 1 if t is not Tone.RED else 2 if p.t is Tone.RED else None",
+        "x += 1 if r in (Role.A, Role.B, Role.C) else None",
+        "if a: assert t is Tone.RED\nx += 1 if t is Tone.RED else None",
+        "if a: p.o = b\nx += p.o",
+        "best = None\nif a: best = b\nx += best",
+    ],
+)
+def test_a_none_that_a_call_can_reach_is_a_compile_error(body):
+    with pytest.raises(InvalidInput, match="None"):
+        random_records.judge(WITH_ENUMS, body=body, calls=0)
+
+
+def test_a_copy_of_a_price_must_be_signed_too():
+    class Unsigned(PooledApp):
+        @action
+        def read(self, _tx, price: Price):
+            return copy.copy(price).value + copy.deepcopy(price).value
+
+    with pytest.raises(InvalidInput, match="signed"):
+        check_without_keys(Unsigned)
+
+
+def test_the_release_that_shared_a_copied_list_is_still_recognized():
+    class Queue(PooledApp):
+        slots: list[U64 | None] = [0] * 1
+
+        @action
+        def swap(self, _tx, new: U64):
+            import copy  # that release accepted the module only in this form
+
+            old = copy.copy(self.slots)
+            self.slots[0] = new
+            return old[0] or 0
+
+    released = describe_as_released(Queue, Edition.SIXTH).compiled.vk
+    assert released.hex().startswith("d48bf08a35643962")
+    assert describe(Queue).compiled.vk != released
