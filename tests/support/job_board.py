@@ -82,7 +82,7 @@ class Board(grail.PooledApp):
         self.bids[word] = Terms(pay, False)
 
     @action
-    def start(self, tx):
+    def propose(self, tx):
         tx.open(self.Poll(votes=0))
 
     @action

@@ -38,19 +38,19 @@ def list_changes(receipt):
 
 def test_a_receipt_shows_only_the_fields_that_changed(deployed):
     alice, board = deployed
-    call = board.post(Job(terms=Terms(1_500)))
+    call = board.post(Job("x", Terms(1_500)))
     receipt = alice.use(call, once="post")
     alice.use(board.post(JOB))
     repeat = alice.use(call, once="post")
     for result in (receipt, repeat, pickle.loads(pickle.dumps(receipt))):
-        assert list_changes(result) == ["job.terms.pay 0 -> 1,500"]
+        assert list_changes(result) == ["job.title '' -> 'x'", "job.terms.pay 0 -> 1,500"]
     names = [*receipt.as_dict(), *(field.name for field in fields(receipt))]
     assert not [name for name in names if "changes" in name or "labels" in name]
 
 
 def test_a_step_shows_the_changed_fields_of_a_coin(deployed):
     alice, board = deployed
-    [poll] = alice.use(board.start()).opened
+    [poll] = alice.use(board.propose()).opened
     batch = alice.together()
     batch.use(board.vote(poll))
     assert list_changes(batch.send()) == [f"Poll {poll.serial}: votes 0 -> 1"]

@@ -59,7 +59,7 @@ class CoinChanges:
                 if not kind and name in INTERNAL_FIELDS:
                     continue
                 for path, old, new in iter_changed_parts(name, before.fields[name], value):
-                    text = f"{format_field_value(old)} -> {format_field_value(new)}"
+                    text = f"{_format_change(old)} -> {_format_change(new)}"
                     rows.append((prefix + path, text))
         return tuple(rows)
 
@@ -70,6 +70,11 @@ class CoinChanges:
         return Positions(
             coin for coin in self.before[1:] if serial_of(coin) not in remaining_serials
         )
+
+
+def _format_change(value: object) -> str:
+    """Format an old or a new value. A string has quotes, so that an empty one can be seen."""
+    return repr(value) if type(value) is str else format_field_value(value)
 
 
 def diff_holdings(before: Mapping[str, int], after: Mapping[str, int]) -> dict[str, int]:
