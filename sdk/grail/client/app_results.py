@@ -170,6 +170,7 @@ class CalledApp(Published, Renderable):
     ) -> CalledApp:
         """Return the result of an app's action. `published` has `wrote` and `events`."""
         main_utxo, *coins = changes.after
+        members = {**published, "_changes": changes.format_fields()}
         return cls(
             main_utxo.what,
             action,
@@ -178,8 +179,7 @@ class CalledApp(Published, Renderable):
             contract=contract,
             gains=changes.gains,
             state=None if changes.before else main_utxo,
-            _changes=changes.format_fields(),
-            **published,
+            **members,
         )
 
     def __setstate__(self, state: dict[str, Any]) -> None:

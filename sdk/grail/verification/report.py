@@ -141,10 +141,7 @@ class Verdicts(Renderable):
 
     def _render_parts(self) -> list[Html]:
         details = (part for each in self._list_unproved() for part in each._render_parts())  # noqa: SLF001
-        notes = (
-            tag("div", text.replace("no fault", "no bug"), class_="more footnote")
-            for text in self._format_assumptions()
-        )
+        notes = (tag("div", text, class_="more footnote") for text in self._format_assumptions())
         parts = super()._render_parts()
         if self.promises:
             rows = [

@@ -28,6 +28,7 @@ def test_a_report_says_what_it_assumes():
     report = grail.verify(Exchange)
     assert report.proved
     assert report.samples > 20
+    assert report._repr_html_().count('class="proved"') == len(report.invariants)
     for each in json.loads(json.dumps(report.as_dict()))["assumes"]:
         assert each in str(report)
         assert each in report._repr_html_()
