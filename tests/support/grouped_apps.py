@@ -108,6 +108,15 @@ class Sale(PooledApp):
         return units == self.{state.paths[total]}
 """
 
+ANYBODY_NAMES_THE_HEIR = """
+    @invariant
+    def owners_keep_their_role(self, step):
+        return True
+"""
+
+BUGS = [None, "wrong total", "unguarded owner"]
+"""The app's own invariant finds the first bug, and an invariant of every app the second."""
+
 
 class Till(PooledApp):
     """An app at which sats are lost."""
@@ -179,7 +188,7 @@ class Spelling:
     def __init__(self, seed, *, is_grouped):
         random = Random(seed)
         self.seed = seed
-        self.has_bug = seed % 2 == 1
+        self.bug = BUGS[seed % len(BUGS)]
         tag_type = random.choice(list(SAMPLES))
         self.tags = SAMPLES[tag_type]
         formula = random.choice(FORMULAS)
@@ -196,8 +205,10 @@ class Spelling:
         self.groups = {name: Group(name.title(), types[name], grouping) for name in types}
         records = "\n\n".join(text for group in self.groups.values() for text in group.records)
         self.source = SOURCE.format(
-            records=records, formula=formula, bug=int(self.has_bug), **self.groups
+            records=records, formula=formula, bug=int(self.bug == "wrong total"), **self.groups
         )
+        if self.bug != "unguarded owner":
+            self.source += ANYBODY_NAMES_THE_HEIR
         self.app = _load_module(f"sale_{seed}_{int(is_grouped)}", self.source).Sale
 
 
@@ -310,11 +321,11 @@ def compare_calls(net, seed, rounds, folder):
 
 def compare_audits(seed):
     """Assert that the audit reaches the same actions, and finds a bug only where there is one."""
-    unused_actions = []
+    verdicts = []
     for is_grouped in (False, True):
         spelling = Spelling(seed, is_grouped=is_grouped)
         audit = spelling.app.audit(progress=False)
         assert not audit.raised, f"{audit}\n{spelling.source}"
-        assert bool(audit) != spelling.has_bug, f"{audit}\n{spelling.source}"
-        unused_actions.append(audit.unused if audit else ())
-    assert unused_actions[0] == unused_actions[1], f"{unused_actions}\n{spelling.source}"
+        assert bool(audit) == (spelling.bug is None), f"{audit}\n{spelling.source}"
+        verdicts.append(audit.unused if audit else audit.promise)
+    assert verdicts[0] == verdicts[1], f"{verdicts}\n{spelling.source}"
