@@ -98,7 +98,7 @@ class InProcessKms(BaseServer):
     """Serves one key to callers in this process. It listens at no port."""
 
     def __init__(self, authority: Authority, key: KmsKey) -> None:
-        super().__init__("", _Handler)
+        super().__init__((LOOPBACK, 0), _Handler)  # `BaseServer` only stores the address
         self.root = Root.from_pem(authority.root_pem)
         self._key = key
         self._context = _create_tls_context(issue_server(authority.zone, now()))
