@@ -51,6 +51,7 @@ class Launcher:
     """Prepares a network's enclaves. A *node* is an operator's machine, with one enclave.
 
     An enclave runs `image`, unless `others` has an image under its node's or operator's name.
+    `modules_node` names the node whose process serves the enclaves' security modules.
     """
 
     folder: StateFolder
@@ -58,6 +59,7 @@ class Launcher:
     sandbox: Sandbox
     authority: Authority
     others: Mapping[str, Image] = field(default_factory=dict)
+    modules_node: str = NAME
 
     @classmethod
     def prepare(cls, folder: StateFolder, rogue: str | None = None) -> Self:

@@ -278,9 +278,9 @@ class RosterChange:
         startup = Started(plan, self.folder, self.backend, self.progress)
         startup.token = self.file.token
         indices = range(first_index, first_index + count)
-        launcher = Launcher.resume(self.folder)
+        launcher = replace(Launcher.resume(self.folder), modules_node=f"{NSM}-{first_index + 1}")
         nodes = [node for node in plan.nodes if operator_of(node) in plan.names[first_index:]]
-        self.backend.start(f"{NSM}-{first_index + 1}", {NSM: launcher.modules(nodes)})
+        self.backend.start(launcher.modules_node, {NSM: launcher.modules(nodes)})
         await startup.start_operators(self.node, hosts, indices, launcher)
         newcomers = []
         async with HttpTransport(hosts, timeout=READY_SECONDS) as transport:

@@ -334,7 +334,8 @@ async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: L
         deadline = time.monotonic() + READY_SECONDS
         missing_sockets = [launcher.folder.module_socket(node) for node in nodes]
         while missing_sockets := [path for path in missing_sockets if not path.is_socket()]:
-            backend.check_runs(f"{NSM}/{NSM}")
+            backend.check_runs(f"{launcher.modules_node}/{NSM}")
+            backend.check_runs(f"{NSM}/{NSM}")  # joiners need its key service too
             if time.monotonic() > deadline:
                 raise Unavailable(f"{len(missing_sockets)} security modules do not listen")
             await anyio.sleep(0.01)
