@@ -45,6 +45,7 @@ from grail.storage.network_file import (
     start_time,
 )
 from grail.types import BlockHash
+from grail.views.replicas import Replica
 from grail_devnet.backend import backends, bitcoind_process, systems
 from grail_devnet.backend.processes import Process, ProcessBackend
 from grail_devnet.bootstrap import genesis
@@ -309,6 +310,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         self._portal = Portal()
         self._nodes = []
         backend = backends.attach_backend(file.folder)
+        backend.follows_manager = True
         self._end = weakref.finalize(self, detach_from_network, backend, self._portal, self._nodes)
         self._open_network(file, backend)
 
@@ -341,6 +343,10 @@ class Devnet(Renderable, FaultControls, RosterControls):
             self.file, network.id, self.configuration.quorum, self.node.inner, self.processes()
         )
 
+    def replicas(self) -> dict[str, tuple[Replica, ...]]:
+        """Return each operator's replicas, by its name. `net.operators()` draws them."""
+        return status.read_replicas(self._read_operators(), self.processes())
+
     def policy(self) -> Policy:
         """Return this devnet's attestation policy: its root certificate and accepted builds.
 
@@ -358,7 +364,8 @@ class Devnet(Renderable, FaultControls, RosterControls):
 
         Raises `InvalidInput` for an unknown name.
         """
-        return self.backend.logs(name, lines)
+        nodes = self._resolve_node_names(name)
+        return "\n".join(self.backend.logs(node, lines) for node in nodes)
 
     def faucet(
         self, address: str, sats: int, *, confirm: bool = True, fee_rate: int | None = None

@@ -98,3 +98,15 @@ def test_what_the_manager_started_again_is_alive_for_who_asked_it(
     assert net.processes() == []
     net.restart("bitcoind")
     assert [(each.name, each.alive) for each in net.processes()] == [("bitcoind/bitcoind", True)]
+
+
+def test_an_attached_devnet_sees_what_another_program_restarted(net: Devnet) -> None:
+    log = str(private_folder(net.file.folder / "logs") / "operator.log")
+    for started, expected in ((0, "down"), (start_time(os.getpid()), "active")):
+        processes = [
+            {"name": f"operator-01/{part}", "pid": os.getpid(), "started": started, "log": log}
+            for part in ("enclave", "host")
+        ]
+        (net.file.folder / PROCESSES).write_text(json.dumps(processes))
+        [replica] = net.replicas()["operator-01"]
+        assert replica.state == expected

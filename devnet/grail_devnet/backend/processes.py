@@ -205,6 +205,8 @@ class ProcessBackend:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
+        self.follows_manager = False
+        """Whether to re-read the list of processes at each use, since the manager changes it."""
         self._processes: dict[str, Process] = {}
         self._children: dict[str, ChildProcess] = {}
         self._commands: dict[str, list[str] | Hosted] = {}
@@ -230,12 +232,15 @@ class ProcessBackend:
         manager.
         """
         backend = cls(folder)
+        backend._load_process_list()
+        return backend
+
+    def _load_process_list(self) -> None:
         try:
-            processes = [
-                Process(**item) for item in json.loads((folder / PROCESSES_FILE).read_text())
-            ]
-            logs = folder / "logs"
-            backend._processes = {
+            records = json.loads((self.folder / PROCESSES_FILE).read_text())
+            processes = [Process(**record) for record in records]
+            logs = self.folder / "logs"
+            self._processes = {
                 process.name: process
                 for process in processes
                 if _is_log_in_folder(logs, process.log)
@@ -243,8 +248,7 @@ class ProcessBackend:
         except FileNotFoundError:
             pass
         except (OSError, ValueError, TypeError, KeyError):
-            backend._processes = {}
-        return backend
+            self._processes = {}
 
     def node_binary(self, progress: Progress) -> Path:
         """Return a suitable bitcoind, which is downloaded or built if necessary.
@@ -464,6 +468,8 @@ class ProcessBackend:
 
     def processes(self) -> list[Process]:
         """Return all processes that were started, including dead ones."""
+        if self.follows_manager:
+            self._load_process_list()
         for child in (*self._children.values(), *self._forking):
             child.poll()  # reaps the child if it has ended
         with self._learning:

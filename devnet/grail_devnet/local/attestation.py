@@ -1,14 +1,18 @@
 """Emulated security modules, which sign attestation documents, for enclaves in this process.
 
-No files are hashed here: all enclaves attest to the same invented build. The modules are for
-testing how enclaves use attestation documents, links and heartbeats.
+PCR0 is a hash of the source files of `grail_enclave`. There is no image, so PCR1 and PCR2 are
+placeholders. The modules are for testing how enclaves use documents, links and heartbeats.
 """
 
 from __future__ import annotations
 
+import hashlib
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from pathlib import Path
 
+import grail_enclave
 from grail.protocol.attestation import pcr
 from grail.protocol.attestation.root import Root
 from grail.protocol.requests.attesting import Attesting
@@ -17,7 +21,26 @@ from grail_devnet.aws.nsm_authority import Authority
 from grail_devnet.aws.nsm_module import EmulatedModule
 from grail_enclave.system.nsm import Module
 
-IMAGE = (b"\x01" * 48, b"\x02" * 48, b"\x03" * 48)
+
+def read_enclave_sources() -> dict[str, bytes]:
+    """Return the source files of `grail_enclave`, by their paths in a devnet's image."""
+    package = Path(grail_enclave.__file__).parent
+    return {
+        f"app/{file.relative_to(package.parent).as_posix()}": file.read_bytes()
+        for file in package.rglob("*.py")
+    }
+
+
+def measure_sources(sources: Mapping[str, bytes]) -> bytes:
+    """Return PCR0 for these files. It covers the path and the content of each."""
+    entries = (
+        name.encode() + b"\0" + hashlib.sha384(content).digest()
+        for name, content in sorted(sources.items())
+    )
+    return pcr.measured(b"".join(entries))
+
+
+IMAGE = (measure_sources(read_enclave_sources()), b"\x02" * 48, b"\x03" * 48)
 """PCR0, PCR1 and PCR2 of the only build that a local network accepts."""
 
 

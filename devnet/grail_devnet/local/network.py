@@ -22,7 +22,7 @@ from grail.calls.open_payments import settle_ended_calls
 from grail.calls.sync_calls import Portal
 from grail.connection.network_kinds import CALLS, LOCAL, make_unsupported_call_error
 from grail.crypto.schnorr import KeyPair
-from grail.errors import InvalidInput
+from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.node.node import Node
 from grail.payments.session import Session
 from grail.protocol.attestation.document import PCR_BYTES
@@ -34,9 +34,11 @@ from grail.protocol.rounds.messages import Family
 from grail.storage.network_file import NetworkFile
 from grail.storage.network_file import Operator as Listed
 from grail.storage.store import FAUCET, WALLETS, MemoryStore
+from grail.views.replicas import Replica, ReplicaState
 from grail.wallet.account import Account
 from grail_devnet.bootstrap import genesis
 from grail_devnet.bootstrap.faucet import COINS, MATURITY, Faucet
+from grail_devnet.bootstrap.zones import ZONES, zones_of
 from grail_devnet.local.checks_trace import Traces
 from grail_devnet.local.enclave_store import EnclaveInputs, EnclaveStore, Rows, UnsealedStore
 from grail_devnet.local.node.bitcoin import Bitcoin
@@ -50,6 +52,7 @@ from grail_devnet.local.operators import (
 from grail_devnet.local.readiness import wait_until_ready
 from grail_devnet.local.rule_switches import SWITCHABLE_RULES, build_shared_rules
 from grail_devnet.local.sharing_enclave import AuditedParts, SharingEnclave, ShownHeaders
+from grail_devnet.network.impostor_link import CHANGED, TurnedAway
 from grail_enclave.enclave import Enclave
 from grail_enclave.rules.rule import RequestRule
 from grail_host.chain.follower import compute_frame_end_height
@@ -137,6 +140,7 @@ class LocalNetwork:
             from grail_devnet.local.attestation import Attestation
 
             attestation = Attestation()
+        self._attestation = attestation
         attestation_settings = None if attestation is None else attestation.terms()
         self.configuration = await genesis.configure(
             faucet, self.apps.zkbtc, operator_count, quorum, attestation_settings
@@ -453,6 +457,32 @@ class LocalNetwork:
     async def _pause_or_resume(self, name: str, *, going_on: bool) -> None:
         event = self.operators.named(name).going_on
         event.set() if going_on else event.clear()
+
+    def impostor(self, operator: str = "operator-01", changed: str = CHANGED) -> TurnedAway:
+        """Let an enclave with one added line of code connect to an operator. Returns the rejection.
+
+        The network must be attested. Raises `InvalidInput` for an unknown operator or file.
+        """
+        if self._attestation is None:
+            raise NotOnThisNetwork(
+                "net.network.impostor needs attested operators, and this network has none",
+                hint="use grail.local(attested=True), or a devnet",
+            )
+        from grail_devnet.local.impostor import run_impostor
+
+        target = self.operators.named(operator)
+        return self.portal.call(
+            run_impostor, self._attestation, self.configuration, target, changed
+        )
+
+    def replicas(self) -> dict[str, tuple[Replica, ...]]:
+        """Return each operator's only replica, by its name. `net.operators()` draws them."""
+        replicas: dict[str, tuple[Replica, ...]] = {}
+        for index, operator in enumerate(self.operators):
+            [zone] = zones_of(index, replicas=1, zones=ZONES)  # as in an attested roster
+            state = ReplicaState.ACTIVE if operator.is_running else ReplicaState.DOWN
+            replicas[operator.name] = (Replica(zone, state, operator.name),)
+        return replicas
 
     def logs(self, name: str, lines: int = 40) -> str:
         """Return the last lines that an operator wrote.

@@ -45,13 +45,18 @@ def sockets(operators: Iterable[Operator]) -> SocketTransport:
 
 
 def expanded(name: str, operators: Sequence[Operator]) -> list[str]:
-    """Return the nodes of the operator or zone with this name. Any other name gives `[name]`."""
-    nodes = {operator.name: nodes_of(operator.name, operator.zones) for operator in operators}
-    if name in nodes:
-        return list(nodes[name].values())
-    return [nodes_by_zone[name] for nodes_by_zone in nodes.values() if name in nodes_by_zone] or [
-        name
+    """Return the nodes of the operator or zone with this name. Any other name gives `[name]`.
+
+    A suffix such as `/host` selects that process on each of the nodes.
+    """
+    group, slash, process = name.partition("/")
+    matches = [
+        f"{node}{slash}{process}"
+        for operator in operators
+        for zone, node in nodes_of(operator.name, operator.zones).items()
+        if group in (operator.name, zone)
     ]
+    return matches or [name]
 
 
 def zones_in(operators: Iterable[Operator]) -> list[str]:

@@ -8,7 +8,8 @@ from grail.errors import InvalidInput
 from grail_devnet.network import clusters, partitions
 from grail_devnet.network.equivocator import Equivocated, equivocate
 from grail_devnet.network.handle import DevnetHandle
-from grail_devnet.network.impostor import CHANGED, TurnedAway, attempt
+from grail_devnet.network.impostor import attempt
+from grail_devnet.network.impostor_link import CHANGED, TurnedAway
 from grail_devnet.network.restart import restart
 
 

@@ -9,9 +9,9 @@ from grail.node.node import Node, NodeSync
 from grail.protocol.requests.configuration import Configuration
 from grail.storage.network_file import (
     NetworkFile,
+    Operator,
     load,
 )
-from grail_devnet.backend import backends
 from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.network import clusters
 from grail_devnet.network.manager_requests import SECONDS as ASKED_SECONDS
@@ -36,7 +36,12 @@ class DevnetHandle:
         self._nodes.append(self.node.inner)
 
     def _resolve_node_names(self, name: str) -> list[str]:
-        return clusters.expanded(name, self.file.operators)
+        return clusters.expanded(name, self._read_operators())
+
+    def _read_operators(self) -> tuple[Operator, ...]:
+        """Return the current operators. Another program may have added or retired some."""
+        file = self.file if self._is_manager else load(self.file.folder)
+        return file.operators
 
     @property
     def _is_manager(self) -> bool:
@@ -48,5 +53,3 @@ class DevnetHandle:
         """Ask the manager for an action, then read the network's file again."""
         ask_manager(self.folder, action, argument, timeout)
         self.file = load(self.file.folder)
-        self.backend.close()
-        self.backend = backends.attach_backend(self.file.folder)

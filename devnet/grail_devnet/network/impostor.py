@@ -10,14 +10,9 @@ from __future__ import annotations
 import contextlib
 import subprocess
 from collections.abc import AsyncIterator, Iterator
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
-from grail.errors import Incorrect, Refused, Unavailable
-from grail.protocol.requests.frames import LINK_ANSWER, LINK_DIAL, Frame
-from grail.protocol.requests.link_frames import Sealed, carry_frame, read_messages
-from grail.quorum.transport import Transport
+from grail.errors import Unavailable
 from grail.storage.network_file import Operator
 from grail.storage.private_files import private_folder
 from grail_devnet.aws.nsm_authority import Authority
@@ -29,42 +24,8 @@ from grail_devnet.image.launch import removed
 from grail_devnet.image.measure import Image
 from grail_devnet.network import clusters
 from grail_devnet.network.enclave_socket import SocketTransport
+from grail_devnet.network.impostor_link import ADDED_LINE, CHANGED, TurnedAway, dial_as_impostor
 from grail_devnet.network.state import StateFolder
-
-CHANGED = "app/grail_enclave/group/signer.py"
-"""The file that is changed by default."""
-
-ADDED_LINE = b"# an impostor\n"
-
-
-@dataclass(frozen=True, slots=True)
-class TurnedAway:
-    """An operator's rejection of an impostor.
-
-    `changed` is the changed file, and `pcr0` measures the impostor's image.
-    """
-
-    operator: str
-    changed: str
-    pcr0: bytes
-    rule: str
-    message: str
-
-    def as_dict(self) -> dict[str, Any]:
-        """Return the fields as values for JSON."""
-        return {
-            "operator": self.operator,
-            "changed": self.changed,
-            "pcr0": self.pcr0.hex(),
-            "rule": self.rule,
-            "message": self.message,
-        }
-
-    def __str__(self) -> str:
-        return (
-            f"turned away by {self.operator}: {self.rule}: {self.message}\n"
-            f"  a line was added to {self.changed}, so PCR0 is {self.pcr0.hex()[:24]}..."
-        )
 
 
 async def attempt(folder: StateFolder, operator: Operator, changed: str = CHANGED) -> TurnedAway:
@@ -79,17 +40,9 @@ async def attempt(folder: StateFolder, operator: Operator, changed: str = CHANGE
         image = copied(folder.image, work_dir / "image", changed, ADDED_LINE)
         async with _run_enclave(folder, image, work_dir) as socket:
             sockets = SocketTransport([socket, *clusters.sockets([operator]).sockets])
-            try:
-                await _link_enclaves(sockets)
-            except Refused as exc:
-                pcr0 = image.pcrs[0]
-                return TurnedAway(operator.name, changed, pcr0, exc.rule, exc.detail)
+            return await dial_as_impostor(sockets, operator.name, changed, image.pcrs[0])
     finally:
         removed(work_dir)
-    raise Incorrect(
-        f"an impostor was let in by {operator.name}",
-        hint="report this as a bug: an operator must refuse an image with a changed line",
-    )
 
 
 @contextlib.asynccontextmanager
@@ -140,20 +93,3 @@ def _run_background_process(
     finally:
         child.kill()
         child.communicate()
-
-
-async def _link_enclaves(sockets: Transport) -> None:
-    """Link the first enclave with the second one. Raises `Refused` if one of them refuses."""
-    dial = Sealed.from_fields((await sockets.ask(0, Frame(LINK_DIAL))).unwrap())
-    first_frame = Frame(LINK_ANSWER, dial.messages[0])
-    answer = Sealed.from_fields((await sockets.ask(1, first_frame)).unwrap())
-    to_dialer = list(answer.messages)
-    while to_dialer:
-        to_responder: list[bytes] = []
-        for message in to_dialer:
-            reply = await sockets.ask(0, carry_frame(dial.number, message))
-            to_responder += read_messages(reply.unwrap())
-        to_dialer = []
-        for message in to_responder:
-            reply = await sockets.ask(1, carry_frame(answer.number, message))
-            to_dialer += read_messages(reply.unwrap())

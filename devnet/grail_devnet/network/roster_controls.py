@@ -18,7 +18,7 @@ from grail_devnet.image.changed import copied
 from grail_devnet.image.launch import removed
 from grail_devnet.image.measure import measure
 from grail_devnet.network.handle import DevnetHandle
-from grail_devnet.network.impostor import CHANGED
+from grail_devnet.network.impostor_link import CHANGED
 from grail_devnet.network.launcher import believe, disbelieve
 from grail_devnet.network.roster_change import JOIN_SECONDS, RosterChange
 from grail_devnet.network.startup import Progress

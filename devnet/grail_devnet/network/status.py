@@ -8,13 +8,14 @@ from dataclasses import asdict, dataclass, replace
 import anyio
 
 from grail.display import Cell, Table
-from grail.errors import GrailError
+from grail.errors import GrailError, Unavailable
 from grail.node.node import Node
 from grail.node.own_node import is_on_own_node
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame
 from grail.quorum.transport import Host, HttpTransport
-from grail.storage.network_file import NetworkFile
+from grail.storage.network_file import NetworkFile, Operator
+from grail.views.replicas import Replica, ReplicaState
 from grail_devnet.backend import bitcoind_process, sandbox
 from grail_devnet.backend.processes import Process
 from grail_devnet.bootstrap.zones import nodes_of
@@ -42,7 +43,7 @@ class ProcessStatus:
     @classmethod
     def of(cls, process: Process) -> ProcessStatus:
         """Return the current status of a process."""
-        state = "paused" if process.paused else "running" if process.alive else "dead"
+        state = _read_process_state(process)
         return cls(process.name, process.pid, state, process.memory, process.log)
 
     @property
@@ -68,11 +69,16 @@ class NodeStatus:
 
 @dataclass(frozen=True, slots=True)
 class Standby:
-    """An operator's spare enclave and host, which take over if its zone (data centre) fails."""
+    """An operator's spare enclave and host. They can take over only while `state` is standby."""
 
     zone: str
     enclave: ProcessStatus
     host: ProcessStatus
+
+    @property
+    def state(self) -> ReplicaState:
+        """Standby if both processes run, and otherwise down or unknown."""
+        return _classify_replica({self.enclave.state, self.host.state}, ReplicaState.STANDBY)
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,7 +140,11 @@ class Status(Table):
 
     def to_json(self) -> dict[str, object]:
         """Return the fields as values for JSON."""
-        return asdict(self)
+        fields = asdict(self)
+        for operator, operator_fields in zip(self.operators, fields["operators"], strict=True):
+            for standby, entry in zip(operator.standbys, operator_fields["standbys"], strict=True):
+                entry["state"] = str(standby.state)
+        return fields
 
     def _title(self) -> str:
         size = f"{self.processes} processes, {_format_megabytes(self.memory)}"
@@ -189,10 +199,54 @@ def _build_operator_rows(operator: OperatorStatus) -> list[Sequence[Cell]]:
         _strip_url_scheme(operator.url),
     )
     standby_rows = (
-        ("", None, None, None, standby.zone, str(standby.enclave), str(standby.host), "stands by")
+        (
+            "",
+            None,
+            None,
+            None,
+            standby.zone,
+            str(standby.enclave),
+            str(standby.host),
+            "stands by" if standby.state is ReplicaState.STANDBY else str(standby.state),
+        )
         for standby in operator.standbys
     )
     return [active_row, *standby_rows]
+
+
+def _read_process_state(process: Process) -> str:
+    if not process.alive:
+        return "dead"
+    return "paused" if process.paused else "running"
+
+
+def _classify_replica(process_states: set[str], role: ReplicaState) -> ReplicaState:
+    """Return a replica's `role` only if all of its processes run."""
+    if process_states & {"dead", "paused"}:
+        return ReplicaState.DOWN
+    return role if process_states == {"running"} else ReplicaState.UNKNOWN
+
+
+def read_replicas(
+    operators: Sequence[Operator], processes: Sequence[Process]
+) -> dict[str, tuple[Replica, ...]]:
+    """Return each operator's replicas, from their processes and the lease in their store."""
+    states = {process.name: _read_process_state(process) for process in processes}
+    return {operator.name: _read_cluster(operator, states) for operator in operators}
+
+
+def _read_cluster(operator: Operator, process_states: dict[str, str]) -> tuple[Replica, ...]:
+    nodes = nodes_of(operator.name, operator.zones)
+    try:
+        active_zone, _ = clusters.working(operator)
+        roles = dict.fromkeys(nodes, ReplicaState.STANDBY) | {active_zone: ReplicaState.ACTIVE}
+    except Unavailable:  # only the store knows which replica has the lease
+        roles = dict.fromkeys(nodes, ReplicaState.UNKNOWN)
+    replicas = []
+    for zone, node in nodes.items():
+        states = {process_states.get(f"{node}/{part}", "unknown") for part in ("enclave", "host")}
+        replicas.append(Replica(zone, _classify_replica(states, roles[zone]), node))
+    return tuple(replicas)
 
 
 def _strip_url_scheme(url: str) -> str:

@@ -1,7 +1,8 @@
-"""`grail attest`: verifies attestation documents, and shows the measurements of enclave builds."""
+"""`grail attest`: fetches and verifies attestation documents, and measures enclave builds."""
 
 from __future__ import annotations
 
+import base64
 import re
 from pathlib import Path
 from typing import Annotated
@@ -9,8 +10,9 @@ from typing import Annotated
 import typer
 
 from grail.commands.input_files import prefix_errors_with_path, read_file
-from grail.commands.shared_options import format_epilog
-from grail.commands.terminal import LOCAL_EXITS, Json, emit
+from grail.commands.output_files import check_distinct_files, write_files_atomically
+from grail.commands.shared_options import Network, format_epilog, open_network, print_result
+from grail.commands.terminal import LOCAL_EXITS, READ_EXITS, Json, emit
 from grail.display.user_input import joined, saved_base64, saved_hex, saved_text
 from grail.errors import InvalidInput
 
@@ -26,6 +28,38 @@ HEX_COSE_PREFIX = re.compile("(0x)?(d2)?84", re.IGNORECASE)
 verbs = typer.Typer(
     name="attest", help="Attestation documents of enclaves, and their builds.", no_args_is_help=True
 )
+
+
+@verbs.command(
+    epilog=format_epilog("attest fetch operator-01 --out doc.b64 --root-out root.pem", READ_EXITS)
+)
+def fetch(
+    operator: Annotated[str, typer.Argument(metavar="OPERATOR", help="A name in `grail roster`.")],
+    *,
+    out: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="Write the document here, in base64.")
+    ] = None,
+    root_out: Annotated[
+        Path | None, typer.Option(metavar="PEM", help="Write the network's root certificate here.")
+    ] = None,
+    network: Network = None,
+    as_json: Json = False,
+) -> None:
+    """Fetch a new attestation document from an operator.
+
+    The document must have the network's root, a build that the roster accepts, the operator's key,
+    and this command's nonce. `grail attest verify FILE --root PEM` checks the files offline.
+    """
+    check_distinct_files([], [path for path in (out, root_out) if path is not None])
+    with open_network(network) as net:
+        attestation = net.attestation(operator)
+    files = {}
+    if out is not None:
+        files[out] = base64.encodebytes(attestation.document).decode()
+    if root_out is not None:
+        files[root_out] = attestation.root_pem
+    write_files_atomically(files)
+    print_result(attestation, as_json=as_json)
 
 
 @verbs.command(

@@ -31,10 +31,10 @@ HOW_TO_OPEN = {
 _CALLS_BY_KINDS = {
     (LOCAL, DEVNET, SHARED, REMOTE): "faucet mine mine_to travel",
     (LOCAL, DEVNET, REMOTE): "reorg",
-    (LOCAL, DEVNET): "snapshot revert undo save network",
+    (LOCAL, DEVNET): "snapshot revert undo save network network.impostor",
     (LOCAL,): "without corrupt",
     (DEVNET,): "network.accept_build network.ask_to_leave network.change_roster network.cut "
-    "network.drop_build network.equivocate network.heal network.impostor network.kill_zone "
+    "network.drop_build network.equivocate network.heal network.kill_zone "
     "network.partition network.processes network.retire network.status network.stop "
     "network.upgrade",
 }

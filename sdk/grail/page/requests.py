@@ -1,83 +1,25 @@
-"""The web UI's views of the operators, and of their answers to each signing request."""
+"""The web UI's views of the operators' answers to each signing request."""
 
 from __future__ import annotations
 
 import time
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
-from urllib.parse import quote
+from collections.abc import Iterator
 
-from grail.display import Html, html_table, inside, tag
-from grail.errors import InvalidInput, Unavailable
-from grail.page import forms
-from grail.page.api.network import get_operator_controls, probe_operators
-from grail.page.forms import render_form
+from grail.display import Html, html_table, tag
+from grail.errors import InvalidInput
 from grail.payments.flow import squares
 from grail.payments.request_log import NOT_NEEDED, YES, LoggedRequest
 from grail.payments.session import Session
 from grail.thefts import gates
-from grail.views.roster_picture import NetworkGraph
-from grail.views.roster_view import RosterView, roster_view, said_of
 from grail.web.site import PageRequest, PageResponse, facts, link, paged, section
 
 REQUESTS_PER_PAGE = 20
 """Number of requests on a page."""
 
 
-async def render_operators_page(request: PageRequest) -> PageResponse:
-    """The roster with its zones, and the newest requests."""
-    session = request.session
-    await session.refresh()
-    reachable = await probe_operators(session)
-    try:
-        roster = await roster_view(session)
-    except Unavailable:
-        roster = None
-    extra_sections = []
-    if roster is not None:
-        details = tag("details", tag("summary", "Builds, zones and attestations"), inside(roster))
-        extra_sections = [
-            section("details", details),
-            section("links", NetworkGraph(roster).picture(), title="Links"),
-        ]
-    return PageResponse(
-        "Operators",
-        [_render_roster(request, reachable, roster), _render_request_log(request), *extra_sections],
-    )
-
-
-def _render_roster(
-    request: PageRequest, reachable: Mapping[str, bool], roster: RosterView | None
-) -> Html:
-    """Whether the operators can sign now, and each one's status, with a button on a devnet."""
-    quorum = request.session.context().roster.quorum
-    members = {member.name: member for member in roster.members} if roster else {}
-    can_switch = get_operator_controls(request.network) is not None
-    rows = list[list[str]]()
-    signer_count = 0
-    for name, is_up in reachable.items():
-        member = members.get(name)
-        can_sign = is_up and not (member and (member.cut_off or member.guilty))
-        signer_count += can_sign
-        status = (said_of(member) if member else "running") if is_up else "no answer"
-        rows.append([name, tag("span", status, class_="good" if can_sign else "bad")])
-        if can_switch:
-            command = "stop" if is_up else "start"
-            path = f"operators/{quote(name, safe='')}/{command}"
-            button = render_form(
-                f"switch-{name}", path, command.title(), answer="nothing", output="switched"
-            )
-            rows[-1].append(button)
-    count = f"{signer_count} of {len(rows)} operators can sign, and it takes {quorum}."
-    state = tag("p", count)
-    if signer_count < quorum:
-        outage_note = " Payments between wallets still work. Pegs, swaps and apps wait."
-        state = tag("p", tag("b", "Nothing is signed now. "), count, outage_note, class_="alarm")
-    table = html_table(("operator", "status", *[""] * can_switch), rows)
-    return section("roster", state, forms.render_form_output(id="switched"), table)
-
-
-def _render_request_log(request: PageRequest) -> Html:
+def render_request_log(request: PageRequest) -> Html:
+    """Render the table of the newest signing requests."""
     names, pages = paged(request, request.session.request_log.names(), REQUESTS_PER_PAGE)
     entries = ((name, request.session.request_log.get(name)) for name in names)
     rows = [

@@ -18,7 +18,8 @@ from grail.page.backups import (
 from grail.page.chain import render_block_page, render_chain_page
 from grail.page.classroom import render_class_page, set_mining_permission
 from grail.page.forms import render_toolbar
-from grail.page.requests import render_operators_page, render_request_page
+from grail.page.operators import render_operators_page
+from grail.page.requests import render_request_page
 from grail.page.traces import render_trace_page
 from grail.page.transactions import render_transaction_page
 from grail.page.wallets import render_address_page, render_wallet_page, render_wallets_page

@@ -85,4 +85,7 @@ def test_a_students_page_spends_only_his_wallets_and_stops_no_operator(
             for name in ("alice@ann", "@ann", "alice", "tina"):
                 served.post("pay", 404, wallet=name, to="bob", amount="5000")
             served.post("operators/operator-01/stop", 400)
+            served.post("zones/zone-a/stop", 400)
+            assert served.get("zones")["operators"][0]["replicas"] == {"zone-a": "active"}
+            assert his.attestation("operator-01").content.root == devnet.policy().root
             assert "/stop" not in served.http.get("../operators").text

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from typing import Annotated, Protocol, cast
 
-import anyio
-from msgspec import Meta, Struct
+from msgspec import Meta, Struct, convert
 
 from grail.display import user_input
 from grail.errors import GrailError, InvalidInput
 from grail.page.api.values import Input
 from grail.page.api.wallets import BlockingConnection
-from grail.payments.session import Session
-from grail.protocol.requests.frames import ROSTER_VIEW, Frame
+from grail.views.operators_view import fetch_operators, probe_operators
+from grail.views.replicas import Replica, ReplicaSource, ReplicaState
 from grail.web import site
 from grail.web.api import ApiCall, NotFound
 
@@ -20,7 +19,7 @@ MAX_BLOCKS = 1_000
 """Maximum number of blocks that one call mines."""
 
 
-class OperatorControls(Protocol):
+class OperatorControls(ReplicaSource, Protocol):
     """Stops and starts the operators of a network that runs on this machine."""
 
     def kill(self, name: str) -> None:
@@ -28,6 +27,9 @@ class OperatorControls(Protocol):
 
     def restart(self, name: str) -> None:
         """Start an operator again."""
+
+    def resume(self, name: str) -> None:
+        """Let a paused operator continue."""
 
 
 class Network(Struct):
@@ -62,6 +64,24 @@ class Operator(Struct):
     answers: bool
 
 
+class OperatorReplicas(Struct):
+    """An operator, and the state of its replica in each zone: active, standby, down or unknown."""
+
+    name: str
+    status: str
+    replicas: dict[str, str]
+
+
+class Zones(Struct):
+    """Where the operators run, and which failures the quorum survives."""
+
+    quorum: int
+    available: Annotated[int, Meta(description="The number of operators that can sign.")]
+    margin: Annotated[int, Meta(description="How many more may fail. Negative without a quorum.")]
+    critical_zones: Annotated[list[str], Meta(description="The zones that the quorum cannot lose.")]
+    operators: list[OperatorReplicas]
+
+
 async def get_network(call: ApiCall) -> Network:
     """The network's name and its newest block."""
     session = call.session
@@ -86,26 +106,6 @@ async def get_transaction(call: ApiCall) -> Status:
     return Status(str(txid), status.state, status.depth, status.final)
 
 
-async def probe_operators(session: Session) -> dict[str, bool]:
-    """For each operator of the present roster, by name, whether its enclave answers."""
-    keys = session.context().roster.keys
-    transport = session.ranked(keys)
-    reachable = dict.fromkeys(sorted(map(session.file.name_of, keys)), False)
-
-    async def probe_operator(rank: int) -> None:
-        try:
-            with anyio.fail_after(session.limits.answer):
-                await transport.ask(rank, Frame(ROSTER_VIEW))
-        except (GrailError, TimeoutError):
-            return
-        reachable[session.file.name_of(keys[rank])] = True
-
-    async with anyio.create_task_group() as group:
-        for rank in range(len(keys)):
-            group.start_soon(probe_operator, rank)
-    return reachable
-
-
 async def list_operators(call: ApiCall) -> list[Operator]:
     """The operators, and which of them answer."""
     await call.session.refresh()
@@ -122,16 +122,20 @@ def get_operator_controls(network: site.Network | None) -> OperatorControls | No
 
 def _resolve_local_operator(call: ApiCall) -> tuple[OperatorControls, str]:
     name = call.path_params["operator"]
-    controls = get_operator_controls(call.network)
     names = [operator.name for operator in call.session.file.operators]
     if name not in names:
         hint = f"there are: {', '.join(names)}"
         raise NotFound(f"no operator is called {user_input.as_given(name)}", hint=hint)
+    return _require_controls(call), name
+
+
+def _require_controls(call: ApiCall) -> OperatorControls:
+    controls = get_operator_controls(call.network)
     if controls is None:
         raise InvalidInput(
             "the operators do not run on this machine", hint="ask the owner of the network"
         )
-    return controls, name
+    return controls
 
 
 def stop_operator(call: ApiCall) -> list[Operator]:
@@ -146,3 +150,42 @@ def start_operator(call: ApiCall) -> list[Operator]:
     controls, name = _resolve_local_operator(call)
     controls.restart(name)
     return call.network.portal.call(list_operators, call)
+
+
+async def get_zones(call: ApiCall) -> Zones:
+    """The operators' replicas in their zones, and the quorum's margin."""
+    view, _ = await fetch_operators(call.session, get_operator_controls(call.network))
+    return convert(view.as_dict(), Zones)
+
+
+def _find_zone_replicas(controls: OperatorControls, zone: str) -> list[Replica]:
+    replicas = [replica for cluster in controls.replicas().values() for replica in cluster]
+    zones = sorted({replica.zone for replica in replicas})
+    if zone not in zones:
+        hint = f"there are: {', '.join(zones)}"
+        raise NotFound(f"no zone is called {user_input.as_given(zone)}", hint=hint)
+    return [replica for replica in replicas if replica.zone == zone]
+
+
+def stop_zone(call: ApiCall) -> Zones:
+    """Kill all hosts and enclaves in a zone, on a test network of this machine."""
+    controls = _require_controls(call)
+    for replica in _find_zone_replicas(controls, call.path_params["zone"]):
+        controls.kill(replica.machine)
+    return call.network.portal.call(get_zones, call)
+
+
+def start_zone(call: ApiCall) -> Zones:
+    """Restart the replicas of a zone that are down."""
+    controls = _require_controls(call)
+    for replica in _find_zone_replicas(controls, call.path_params["zone"]):
+        if replica.state is not ReplicaState.DOWN:
+            continue
+        try:
+            controls.restart(replica.machine)
+        except InvalidInput as exc:  # perhaps nothing is dead, and the replica is only paused
+            try:
+                controls.resume(replica.machine)
+            except GrailError:
+                raise exc from None
+    return call.network.portal.call(get_zones, call)

@@ -1,0 +1,87 @@
+"""The web UI's view of the operators: the quorum, the replicas in their zones, and buttons."""
+
+from __future__ import annotations
+
+from urllib.parse import quote
+
+from grail.display import Html, html_table, inside, tag
+from grail.page.api.network import get_operator_controls
+from grail.page.forms import render_form, render_form_output
+from grail.page.requests import render_request_log
+from grail.views.operators_view import OperatorsView, fetch_operators
+from grail.views.replicas import ReplicaState, list_zones
+from grail.views.roster_picture import NetworkGraph
+from grail.views.roster_view import RosterView, said_of
+from grail.views.zones_picture import draw_zones
+from grail.web.site import PageRequest, PageResponse, section
+
+OUTPUT_ID = "switched"
+
+
+async def render_operators_page(request: PageRequest) -> PageResponse:
+    """The operators' live state, and the newest requests."""
+    controls = get_operator_controls(request.network)
+    view, roster = await fetch_operators(request.session, controls)
+    has_buttons = controls is not None
+    zones = tag(
+        "div",
+        draw_zones(view.clusters, view.quorum),
+        _render_zone_buttons(view) if has_buttons else "",
+        id="zones",
+    )
+    table = _render_operator_table(view, roster, has_buttons=has_buttons)
+    overview = tag("div", zones, table, id="overview")
+    sections = [
+        section("roster", _render_quorum(view), render_form_output(id=OUTPUT_ID), overview),
+        render_request_log(request),
+    ]
+    if roster is not None:
+        details = tag("details", tag("summary", "Builds, zones and attestations"), inside(roster))
+        sections.append(section("details", details))
+        sections.append(section("links", NetworkGraph(roster).picture(), title="Links"))
+    return PageResponse("Operators", sections)
+
+
+def _render_quorum(view: OperatorsView) -> Html:
+    if view.margin >= 0:
+        return tag("p", view.summary)
+    outage_note = " Payments between wallets still work. Pegs, swaps and apps wait."
+    return tag("p", tag("b", "Nothing is signed now. "), view.summary, outage_note, class_="alarm")
+
+
+def _render_zone_buttons(view: OperatorsView) -> Html:
+    """Render Stop or Start for each zone, and both for a zone that is partly down."""
+    replicas = [replica for cluster in view.clusters for replica in cluster.replicas]
+    groups = []
+    for zone in filter(None, list_zones(view.clusters)):
+        states = {replica.state for replica in replicas if replica.zone == zone}
+        buttons = []
+        if states != {ReplicaState.DOWN}:
+            buttons.append(_render_button(f"stop-{zone}", "zones", zone, "stop", f"Stop {zone}"))
+        if ReplicaState.DOWN in states:
+            buttons.append(_render_button(f"start-{zone}", "zones", zone, "start", f"Start {zone}"))
+        groups.append(tag("div", *buttons))
+    return tag("div", *groups, id="zone-buttons")
+
+
+def _render_operator_table(
+    view: OperatorsView, roster: RosterView | None, *, has_buttons: bool
+) -> Html:
+    details = {member.name: said_of(member) for member in roster.members} if roster else {}
+    rows = []
+    for cluster in view.clusters:
+        name = cluster.name
+        status = details.get(name, "running") if cluster.answers else cluster.status
+        row = [name, tag("span", status, class_="good" if cluster.can_sign else "bad")]
+        if has_buttons:
+            command = "stop" if cluster.answers else "start"
+            label = command.title()
+            row.append(_render_button(f"switch-{name}", "operators", name, command, label))
+        rows.append(row)
+    head = ("operator", "status", "") if has_buttons else ("operator", "status")
+    return html_table(head, rows)
+
+
+def _render_button(form_id: str, collection: str, name: str, command: str, label: str) -> Html:
+    path = f"{collection}/{quote(name, safe='')}/{command}"
+    return render_form(form_id, path, label, answer="nothing", output=OUTPUT_ID)

@@ -1,0 +1,189 @@
+"""`net.operators()`: which operators can sign now, where they run, and the quorum's margin."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import anyio
+
+from grail.display import Cell, Html, Table, tag
+from grail.errors import GrailError, Unavailable
+from grail.payments.session import Session
+from grail.protocol.requests.frames import ROSTER_VIEW, Frame
+from grail.views.replicas import (
+    OperatorCluster,
+    Replica,
+    ReplicaSource,
+    ReplicaState,
+    find_critical_zones,
+    infer_replicas,
+    list_zones,
+)
+from grail.views.roster_view import RosterView, roster_view
+from grail.views.zones_picture import UNKNOWN_ZONE, draw_zones
+
+
+@dataclass(frozen=True, repr=False)
+class OperatorsView(Table):
+    """The operators of the current roster at one moment. A notebook shows it as a picture."""
+
+    clusters: tuple[OperatorCluster, ...]
+    quorum: int
+
+    @property
+    def available(self) -> int:
+        """The number of operators that can sign."""
+        return sum(cluster.can_sign for cluster in self.clusters)
+
+    @property
+    def margin(self) -> int:
+        """How many more operators may fail. It is negative if the quorum is lost."""
+        return self.available - self.quorum
+
+    @property
+    def critical_zones(self) -> list[str]:
+        """The zones that the quorum cannot lose. Unknown replicas are assumed to work."""
+        return find_critical_zones(self.clusters, self.quorum)
+
+    @property
+    def summary(self) -> str:
+        """The count of operators, and which failures the quorum survives, in a few lines."""
+        count = f"{self.available} of {len(self.clusters)}"
+        lines = [f"{count} operators can sign, and it takes {self.quorum}."]
+        if self.margin < 0:
+            lines.append(f"The quorum is lost: {-self.margin} more must come back.")
+        elif self.margin == 0:
+            lines.append("The quorum survives no further operator failure.")
+        else:
+            failures = "failure" if self.margin == 1 else "failures"
+            lines.append(f"The quorum survives {self.margin} more operator {failures}.")
+        if self.margin >= 0:
+            lines.append(self._describe_zone_loss())
+        if any(cluster.is_failing_over for cluster in self.clusters):
+            lines.append("A failover is under way.")
+        return "\n".join(lines)
+
+    def _describe_zone_loss(self) -> str:
+        if self.critical_zones:
+            return f"It would not survive the loss of {' or '.join(self.critical_zones)}."
+        signers = [cluster for cluster in self.clusters if cluster.can_sign]
+        replicas = [replica for cluster in signers for replica in cluster.replicas]
+        if any(replica.state is ReplicaState.UNKNOWN or not replica.zone for replica in replicas):
+            return "Whether it survives the loss of a zone is unknown."
+        active_zones = Counter(
+            replica.zone for replica in replicas if replica.state is ReplicaState.ACTIVE
+        )
+        if max(active_zones.values(), default=0) > self.margin:
+            return "It survives the loss of any one zone, but may pause for a failover."
+        return "It survives the loss of any one zone."
+
+    def as_dict(self) -> dict[str, Any]:
+        """Plain values, ready for JSON."""
+        return {
+            "quorum": self.quorum,
+            "available": self.available,
+            "margin": self.margin,
+            "critical_zones": self.critical_zones,
+            "operators": [
+                {"name": cluster.name, "status": cluster.status, "replicas": _map_states(cluster)}
+                for cluster in self.clusters
+            ],
+        }
+
+    def _title(self) -> str:
+        return self.summary
+
+    def _head(self) -> Sequence[str]:
+        zones = [zone or UNKNOWN_ZONE for zone in list_zones(self.clusters)]
+        return ("operator", *zones, "status")
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        zones = list_zones(self.clusters)
+        rows = []
+        for cluster in self.clusters:
+            states = _map_states(cluster)
+            rows.append((cluster.name, *map(states.get, zones), cluster.status))
+        return rows
+
+    def _picture(self) -> Html:
+        return draw_zones(self.clusters, self.quorum)
+
+    def _render_parts(self) -> list[Html]:
+        *parts, table = super()._render_parts()
+        # The table repeats the picture, for screen readers and untrusted notebooks.
+        return [*parts, tag("details", tag("summary", "as a table"), table)]
+
+
+def _map_states(cluster: OperatorCluster) -> dict[str, str]:
+    return {replica.zone: str(replica.state) for replica in cluster.replicas}
+
+
+async def probe_operators(session: Session) -> dict[str, bool]:
+    """For each operator of the present roster, by name, whether its enclave answers."""
+    keys = session.context().roster.keys
+    transport = session.ranked(keys)
+    reachable = dict.fromkeys(sorted(map(session.file.name_of, keys)), False)
+
+    async def probe_operator(rank: int) -> None:
+        try:
+            with anyio.fail_after(session.limits.answer):
+                await transport.ask(rank, Frame(ROSTER_VIEW))
+        except (GrailError, TimeoutError):
+            return
+        reachable[session.file.name_of(keys[rank])] = True
+
+    async with anyio.create_task_group() as group:
+        for rank in range(len(keys)):
+            group.start_soon(probe_operator, rank)
+    return reachable
+
+
+async def fetch_operators(
+    session: Session, source: ReplicaSource | None
+) -> tuple[OperatorsView, RosterView | None]:
+    """Return the operators' live state, and their attested roster if they report one."""
+    await session.refresh()
+    roster = None
+    if session.configuration.attesting is not None:
+        with contextlib.suppress(Unavailable):
+            roster = await roster_view(session)
+    members = {member.seat.key: member for member in roster.members} if roster else {}
+    chain_roster = session.context().roster
+    if members.keys() >= set(chain_roster.keys):  # all were asked just now
+        reachable = {
+            session.file.name_of(key): member.in_step is not None for key, member in members.items()
+        }
+    else:
+        reachable = await probe_operators(session)
+    known_replicas = await _read_replicas(session, source)
+    listed_zones = {operator.key: operator.zones for operator in session.file.operators}
+
+    clusters = []
+    for key in sorted(chain_roster.keys, key=session.file.name_of):
+        name = session.file.name_of(key)
+        member = members.get(key)
+        answers = reachable.get(name, False)
+        zones = member.seat.zones if member else listed_zones.get(key, ())
+        cluster = OperatorCluster(
+            name,
+            known_replicas.get(name) or infer_replicas(zones, answers=answers),
+            answers,
+            is_cut_off=member is not None and member.cut_off,
+            is_expelled=member is not None and member.guilty,
+        )
+        clusters.append(cluster)
+    return OperatorsView(tuple(clusters), chain_roster.quorum), roster
+
+
+async def _read_replicas(
+    session: Session, source: ReplicaSource | None
+) -> Mapping[str, tuple[Replica, ...]]:
+    if source is None:
+        return {}
+    if session.file.replicated:  # reading a lease can wait for a database lock
+        return await anyio.to_thread.run_sync(source.replicas)
+    return source.replicas()
