@@ -113,7 +113,43 @@ def parties() -> str:
     return picture(856, 290, "Who talks to whom", parts)
 
 
+def draw_four_parts() -> str:
+    """The four parts of the design, from the whole network down to one operator's store."""
+    frame = f'rx="8" fill="none" stroke="{FAINT}" stroke-dasharray="5 4"'
+    heading = {"font_weight": "700", "text_anchor": "start"}
+    parts = [
+        f'<rect x="14" y="14" width="450" height="112" {frame}/>',
+        text(28, 36, "1. Attested roster: each operator proves its code", **heading),
+        box(85, 62, 110, ["operator 1", "a key share"], TRUSTED),
+        box(225, 62, 110, ["operator 2", "a key share"], TRUSTED),
+        text(309, 89, "…"),
+        box(393, 62, 110, ["operator 16", "a key share"], TRUSTED),
+        arrow((140, 85), (170, 85), both=True),
+        text(494, 36, "2. Threshold signing: any 12 of 16", **heading),
+        arrow((464, 85), (660, 85)),
+        label(562, 76, "check the proof, then sign"),
+        box(740, 62, 160, ["Bitcoin", "sees one signature"], PLAIN),
+        f'<path d="M365 108L300 156M421 108L486 156" stroke="{FAINT}"/>',
+        label(393, 147, "inside each operator"),
+        f'<rect x="14" y="156" width="820" height="158" {frame}/>',
+        text(28, 178, "3. Sealed storage, with passkeys", **heading),
+        box(110, 194, 160, ["key service", "only for attested code"], PLAIN),
+        box(110, 254, 160, ["a user's passkey", "only for their backup"], PLAIN),
+        box(370, 215, 180, ["encrypted store", "key share, votes,", "wallet backups"], PLAIN),
+        arrow((190, 217), (280, 235)),
+        arrow((190, 277), (280, 259)),
+        label(230, 251, "unlock"),
+        text(494, 178, "4. Clusters over availability zones", **heading),
+        box(720, 194, 200, ["enclave in zone A", "active"], TRUSTED),
+        box(720, 254, 200, ["enclave in zone B", "takes over if A fails"], TRUSTED),
+        arrow((460, 235), (620, 217), both=True),
+        arrow((460, 259), (620, 277)),
+    ]
+    return picture(848, 328, "The four parts of Grail Pro", parts)
+
+
 DIAGRAMS = {
+    "four-parts.svg": draw_four_parts(),
     "parties.svg": parties(),
     "call.svg": sequence(
         "One call of an action",

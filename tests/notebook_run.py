@@ -4,17 +4,26 @@ python tests/notebook_run.py    every notebook; one is written only when it show
 python tests/notebook_run.py 04    only those whose names begin so
 
 Each run has other keys, txids and times. They are no news: a notebook is as it was when all else in
-its outputs is, so that its history has a change only where a reader sees one.
+its outputs is, so that its history has a change only where a reader sees one. The outputs of a
+cell with the tag `varies` depend on timing, and are not compared.
 """
 
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import re
 import sys
 import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING
+
+from notebook_pictures import (
+    FINGERPRINT,
+    INLINE_PICTURE,
+    has_inline_pictures,
+    replace_inline_pictures,
+)
 
 if TYPE_CHECKING:
     import nbformat
@@ -87,17 +96,29 @@ def tidy(book: nbformat.NotebookNode) -> None:
                     output.execution_count = count
 
 
+def fingerprint_picture(svg: str) -> str:
+    """Return a hash of a picture that is the same in every run."""
+    return hashlib.sha256(NO_NEWS.sub("#", svg).encode()).hexdigest()[:16]
+
+
+def normalize_output(output: nbformat.NotebookNode) -> list[str]:
+    """Return an output's stable texts, then its pictures' fingerprints, whether inline or stored."""
+    if FINGERPRINT in output.get("metadata", {}):
+        return [output.metadata[FINGERPRINT]]
+    data = output.get("data", {"text/": output.get("text")})
+    texts = [text for kind, text in sorted(data.items()) if kind.startswith("text/")]
+    stable_texts = [NO_NEWS.sub("#", INLINE_PICTURE.sub("", text)) for text in texts]
+    pictures = INLINE_PICTURE.findall(data.get("text/html", ""))
+    return [*stable_texts, *map(fingerprint_picture, pictures)]
+
+
 def news(book: nbformat.NotebookNode) -> list[tuple[str, list[str]]]:
     """Each cell with what it shows, less what differs from run to run."""
     shown = []
     for cell in book.cells:
-        outputs = [
-            NO_NEWS.sub("#", text)
-            for output in cell.get("outputs", [])
-            for kind, text in sorted(output.get("data", {"text/": output.get("text")}).items())
-            if kind.startswith("text/")
-        ]
-        shown.append((cell.source, outputs))
+        outputs = [] if "varies" in cell.metadata.get("tags", ()) else cell.get("outputs", [])
+        texts = [text for output in outputs for text in normalize_output(output)]
+        shown.append((cell.source, texts))
     return shown
 
 
@@ -107,8 +128,10 @@ async def refreshed(path: Path) -> bool:
 
     with tempfile.TemporaryDirectory() as folder:
         book = await executed(path, Path(folder), Path(folder) / "kept")
-    if news(book) == news(nbformat.read(path, as_version=4)):
+    stored = nbformat.read(path, as_version=4)
+    if news(book) == news(stored) and not has_inline_pictures(stored):
         return False
+    await asyncio.to_thread(replace_inline_pictures, book, fingerprint_picture)
     nbformat.write(book, path)
     return True
 

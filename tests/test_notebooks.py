@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
+from notebook_pictures import has_inline_pictures
 from notebook_run import FOLDER, executed, news
 
 from grail_devnet.network.roster_change import PAYER
@@ -36,6 +37,11 @@ def test_outputs_are_there_and_tell_nothing_of_the_machine(path: Path) -> None:
         shown = json.dumps([o.get("data", o.get("text")) for o in cell["outputs"]])
         assert not re.search(r"[\"' ](/\w+){2}|127\.0\.0\.1|localhost", shown), cell["source"]
         assert "<script" not in shown
+
+
+@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM], ids=lambda path: path.stem)
+def test_stored_pictures_need_no_inline_svg(path: Path) -> None:
+    assert not has_inline_pictures(json.loads(path.read_text())), "run `make notebooks`"
 
 
 def secrets_in(folder: Path) -> list[str]:
@@ -160,6 +166,27 @@ def test_lending(shown: Callable[[str], Run]) -> None:
     assert "bad debt: 0 USD" in text
     assert re.search(r"liquidate +each block +100 +8 +0", text)  # calls, transactions, errors
     assert "12 of 16 operators" in text
+
+
+@pytest.mark.docs
+def test_the_four_parts(shown: Callable[[str], Run]) -> None:
+    run = shown("05_the_four_parts")
+    results_in_order = [
+        "PcrUnaccepted",
+        "11 of 16 operators can sign",
+        "not signed: QuorumNotReached",
+        "12 of 16 operators can sign",
+        "AccessDeniedException",
+        "signed by 3 operators",
+        "no wallets",
+        "the same address: True",
+        "Bob has 40,000 sats of zkBTC",
+        "operator-01 +down +active",
+        "operator-01 +standby +active",
+    ]
+    assert re.search(".*".join(results_in_order), run.outputs["text/plain"], re.DOTALL)
+    assert has_inline_pictures(run.book)
+    assert "image/png" in run.outputs
 
 
 def amm_with(trades: int, folder: Path) -> Run:

@@ -35,6 +35,7 @@ TREES = {
             *("keys", "nitro", "clusters", "monitoring", "upgrade", "../CHANGELOG", "cli"),
         ],
         "How it works": [
+            "../notebooks/05_the_four_parts",
             *("security", "protocol", "roster", "attestation", "storage"),
             *("threats", "refusals", "charms", "performance", "dependencies"),
             *("../ARCHITECTURE", "decisions/README", "../CONTRIBUTING", "../SECURITY"),

@@ -13,7 +13,7 @@ from functools import cache
 from hashlib import sha256
 from pathlib import Path
 
-HARNESS = {"shell", "sample_size", "notebook_run", "waiting"}
+HARNESS = {"shell", "sample_size", "notebook_run", "notebook_pictures", "waiting"}
 
 INSIDE = {"session", "inner", "portal", "world"}
 """Attributes without an underscore that lead into the SDK's own objects."""
