@@ -130,7 +130,7 @@ def draw_four_parts() -> str:
         label(562, 76, "check the proof, then sign"),
         box(740, 62, 160, ["Bitcoin", "sees one signature"], PLAIN),
         f'<path d="M365 108L300 156M421 108L486 156" stroke="{FAINT}"/>',
-        label(393, 147, "inside each operator"),
+        label(393, 147, "for each operator"),
         f'<rect x="14" y="156" width="820" height="158" {frame}/>',
         text(28, 178, "3. Sealed storage, with passkeys", **heading),
         box(110, 194, 160, ["key service", "only for attested code"], PLAIN),

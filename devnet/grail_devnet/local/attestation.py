@@ -10,9 +10,9 @@ import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from importlib.resources import files
 from pathlib import Path
 
-import grail_enclave
 from grail.protocol.attestation import pcr
 from grail.protocol.attestation.root import Root
 from grail.protocol.requests.attesting import Attesting
@@ -24,7 +24,7 @@ from grail_enclave.system.nsm import Module
 
 def read_enclave_sources() -> dict[str, bytes]:
     """Return the source files of `grail_enclave`, by their paths in a devnet's image."""
-    package = Path(grail_enclave.__file__).parent
+    package = Path(str(files("grail_enclave")))
     return {
         f"app/{file.relative_to(package.parent).as_posix()}": file.read_bytes()
         for file in package.rglob("*.py")
