@@ -9,6 +9,7 @@ import pytest
 import grail
 
 NAMES = [each.name for each in pkgutil.iter_modules(first_drafts.__path__)]
+SLOW_TO_COMPILE = ["comet", "dutch_orders", "perpetual", "yearn"]
 
 
 def simulated(name):
@@ -16,13 +17,31 @@ def simulated(name):
     return sim
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", SLOW_TO_COMPILE)
+def test_the_story_holds(name):
+    simulated(name)  # the story has the assertions
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=pytest.mark.nightly if name in SLOW_TO_COMPILE else ())
+        for name in NAMES
+    ],
+)
 def test_the_story_holds_and_the_app_compiles(name):
     simulated(name).check()
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", SLOW_TO_COMPILE)
+def test_a_network_without_proofs_agrees(name):
+    with grail.local(1, 1, automine=True, proofs=False) as chain:
+        assert "the network agrees" in str(simulated(name).replay(chain))
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("name", [name for name in NAMES if name not in SLOW_TO_COMPILE])
 def test_a_network_with_real_proofs_agrees(name):
     with grail.local(1, 1, automine=True) as chain:
         assert "the network agrees" in str(simulated(name).replay(chain))
