@@ -11,7 +11,6 @@ from pathlib import Path
 import grail
 from grail.apps.lending.bank import Bank
 from grail.apps.lending.rules import Lending
-from grail.errors import InvalidInput
 
 MOST_FEE = 5_000
 """Sats. A liquidation earns about 4 % of the collateral: fit this to the bank's smallest loan."""
@@ -19,10 +18,9 @@ MOST_FEE = 5_000
 
 def setup(keeper: grail.Keeper, net: grail.Connection, bank: str, prices: str) -> None:
     """Watch the bank with the name or id `bank`, at the signed price in the file `prices`."""
-    try:
-        app = net.app(bank, Bank)
-    except InvalidInput:  # the SDK has two lending apps
-        app = net.app(bank, Lending)
+    # The SDK has two lending apps, and only `Bank` asks its suppliers for a price.
+    is_bank = "price" in net.app(bank).action("supply").method.parameters
+    app = net.app(bank, Bank if is_bank else Lending)
 
     @keeper.on_block
     def liquidate() -> None:
