@@ -159,8 +159,10 @@ def test_a_pickled_simulation_finishes_what_was_pending() -> None:
 
     amounts = []
     keeper = sim.existing("erin").keep()
+    with pytest.warns(grail.EnumWarning):
+        credit = sim.app("CREDIT")
 
-    @keeper.on_event(sim.app("CREDIT"), "Borrowed", confirmations=1)
+    @keeper.on_event(credit, "Borrowed", confirmations=1)
     def reward(event, once):  # noqa: ARG001 -- the recorded handler took a key
         amounts.append(event.amount)
 

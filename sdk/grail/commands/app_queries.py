@@ -12,7 +12,7 @@ from grail.commands.app import verbs as app_commands
 from grail.commands.app_arguments import WithNegatives
 from grail.commands.class_file import redirect_prints_to_stderr
 from grail.commands.map_arguments import parse_arguments_with_notes
-from grail.commands.shared_options import Network, format_epilog, open_network
+from grail.commands.shared_options import Network, format_epilog, open_app, open_network
 from grail.commands.terminal import READ_EXITS, Json, emit
 from grail.display import Id, text_table
 from grail.errors import InvalidInput
@@ -49,7 +49,7 @@ def call_view_method(
     from grail.client.maps.views import plain
 
     with open_network(network) as net, redirect_prints_to_stderr():
-        app = net.app(which)
+        app = open_app(net, which)
         method = _find_view_method(app, name)
         values, keywords = parse_arguments_with_notes(net, app, method, arguments or ())
         result = net.portal.call(app.inner.ask, name, values, keywords)
@@ -90,7 +90,7 @@ def list_history(
     A long table shows only its first and last rows; --json has all of them.
     """
     with open_network(network) as net:
-        calls = _fetch_history(net.app(which), limit, since, confirmations)
+        calls = _fetch_history(open_app(net, which), limit, since, confirmations)
     rows = [{**call.as_dict(), "sender gets": dict(call.gets)} for call in calls]
     text = str(calls).replace("to_frame() has all", "--json has all", 1) if calls else "no calls"
     emit({"history": rows}, as_json=as_json, text=text)
@@ -111,7 +111,7 @@ def list_events(
 ) -> None:
     """List the events that an app has emitted, the oldest first."""
     with open_network(network) as net:
-        app = net.app(which)
+        app = open_app(net, which)
         if name is not None:
             _check_event_name(app, name)
         calls = _fetch_history(app, None, since, confirmations)
