@@ -42,12 +42,14 @@ class Tags(HTMLParser):
         self.links: set[str] = set()
         self.found: set[str] = set()
         self.attributes: set[str] = set()
+        self.svg_count = 0
         self.text = ""
         self.feed(html)
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         told = dict(attrs)
         self.found.add(tag)
+        self.svg_count += tag == "svg"
         self.attributes |= told.keys()
         if tag == "script":
             self.scripts.append(told.get("src"))
@@ -201,9 +203,10 @@ def test_D5_text_from_others_stays_text_on_the_page(net: Connection, page: Page,
     ]
     for tags in shown:
         assert set(tags.scripts) <= {"page.js", "forms.js"}  # none where a path has no view
-        assert not tags.found & {"img", "iframe", "svg"}
+        assert not tags.found & {"img", "iframe"}
         assert not {name for name in tags.attributes if name.startswith("on")}
         assert not any(link.startswith("javascript") for link in tags.links)
+    assert [tags.svg_count for tags in shown] == [1, 0, 0, 0, 0]  # only the picture of the zones
     assert all(text in tags.text for tags in shown[:3])
 
 
