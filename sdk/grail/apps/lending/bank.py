@@ -267,6 +267,24 @@ class Bank(grail.PooledApp):
         return all(step.before.priced <= at <= self.priced for at in used)
 
     @grail.invariant
+    def the_first_price_is_precise(self, _: Step) -> bool:
+        """The deployer's price, kept until the first signed one, has five digits or more."""
+        return bool(self.high > 0 or self.last_price == 0 or self.last_price >= 10_000)
+
+    @grail.invariant
+    def the_liquidation_price_is_exact(self, step: Step) -> bool:
+        """A new loan is healthy at just the prices above `liquidated_at`."""
+        for loan in step.opened(self.Loan):
+            held = loan.holds(self.collateral)
+            if held:
+                price = self.liquidated_at(loan)
+                worth = price * held // 10**8
+                worth_above = (price + 1) * held // 10**8
+                if not worth * 80 <= self.owed(loan) * 100 < worth_above * 80:
+                    return False
+        return True
+
+    @grail.invariant
     def prices_move_in_steps(self, step: Step) -> bool:
         """A price is at most 4 times the last one, and at least 1/4; each hour adds 1 to the 4."""
         last, blocks = step.before.last_price, self.priced - step.before.priced
