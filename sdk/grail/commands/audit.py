@@ -11,6 +11,7 @@ from grail.commands.app import verbs as app
 from grail.commands.class_file import load_app_class, redirect_prints_to_stderr
 from grail.commands.shared_options import format_epilog, print_result
 from grail.commands.terminal import LOCAL_EXITS, Json
+from grail.display.progress import is_interactive
 
 Seed = Annotated[int, typer.Option("--seed", min=0, help="Another seed tries other transactions.")]
 
@@ -29,8 +30,9 @@ def audit(source: ClassSpec, *, seed: Seed = 1, effort: Effort = 1, as_json: Jso
     invariants. No network is needed. Exit code 1: an invariant is broken, or a rule can be removed
     without breaking one.
     """
+    progress = is_interactive() or not as_json  # a program that reads JSON gets nothing beside it
     with redirect_prints_to_stderr():
-        report = load_app_class(source).audit(seed=seed, effort=effort)
+        report = load_app_class(source).audit(seed=seed, effort=effort, progress=progress)
     print_result(report, as_json=as_json)
     if not report.passed:
         raise typer.Exit(1)

@@ -22,6 +22,11 @@ def print_status_line(text: str) -> None:
     (sys.stderr if shell() is None else sys.stdout).write(f"{text}\n")
 
 
+def is_interactive() -> bool:
+    """Return whether a progress bar can be seen: in a terminal or a notebook."""
+    return sys.stderr.isatty() or "ipykernel" in sys.modules
+
+
 class Showing:
     """A progress bar for terminals and notebooks. Call it at the beginning of each step."""
 

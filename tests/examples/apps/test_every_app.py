@@ -11,8 +11,6 @@ NO_PROMISE_NEEDS = {
     # The search finds no call after so deep a fall. test_added_guards.py makes one.
     "lending_market": ["last <= price.value * factor"],
     "hooked_pool": [
-        # Only words the refusal: `holds` refuses another token too.
-        "tx.require(token in (self.token0, self.token1), 'not a token of the...",
         # An argument for an unknown callee, which no invariant can see.
         "min(amount * ALL // x, ALL)",
     ],

@@ -5,10 +5,11 @@ It begins with the steps that this rule rejected in the search with all rules.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import cached_property
 from random import Random
 
 from grail.contract.audit.boundaries import find_rejection, generate_boundary_steps
@@ -32,6 +33,9 @@ FOLLOW_UP_GAMES = 60
 SELDOM, VARIATIONS = 0.04, 600
 """If no invariant misses a rule of an action with less than the fraction `SELDOM` of all allowed
 calls, the search tries `VARIATIONS` variations of the call sequences in which it worked."""
+
+RARE_STATES = 0.1
+"""A field is seldom set if it differs from 0 in less than this fraction of all states."""
 
 WORKS, IDLE, REFUSES = "works", "does nothing", "refuses what it should allow"
 """How an action behaves after a rule is removed, if the action breaks no invariant."""
@@ -86,7 +90,37 @@ class MutantSearch:
         later = later or self._try_other_senders(chain, allowed)
         if later or seen[REFUSES]:
             return later or f"{rule.name} {REFUSES}"
-        return self._try_variations(chain, names)
+        return self._try_variations(chain, names) or self._try_rare_states(chain, names)
+
+    @cached_property
+    def _rare_nodes(self) -> list[list[SearchNode]]:
+        """For each field that is seldom set, the nodes in which it is."""
+        search = self.search
+        groups = (*search.accepted.values(), *search.refused.values())
+        nodes = {id(node): node for calls in groups for node, _ in calls}
+        by_field: dict[tuple[int, int], list[SearchNode]] = defaultdict(list)
+        for node in nodes.values():
+            for coin in (node.state.pool, *node.state.coins):
+                for index, number in enumerate(self.chain.decode_fields(coin)):
+                    if number:
+                        by_field[coin.kind, index].append(node)
+        return [group for group in by_field.values() if len(group) < RARE_STATES * len(nodes)]
+
+    def _try_rare_states(self, chain: AuditChain, names: Sequence[str]) -> Violation | None:
+        """Call these actions in rare states, also after a wait in which no price moves."""
+        random = Random(0)  # noqa: S311 -- reproducible
+        generator = StepGenerator(self.chain, random)
+        actions = list(filter(None, names))
+        for _ in range(VARIATIONS if actions and self._rare_nodes else 0):
+            node = random.choice(random.choice(self._rare_nodes))
+            if random.random() < 0.5:
+                wait = replace(generator.choose_wait(node.state), prices=node.state.prices)
+                node = SearchNode(self.chain.execute(wait, node.state).state, wait, node)
+            step = generator.choose_call(random.choice(actions), node.state)
+            with suppress(StepRejected):
+                if violation := self.checker.run_and_check(chain, node, step):
+                    return violation
+        return None
 
     def _try_variations(self, chain: AuditChain, names: Sequence[str]) -> Violation | None:
         """If one of these actions has seldom worked, vary the call sequences where it did.

@@ -1,94 +1,153 @@
-"""Finds rules that an app's other rules imply, such as a base's limit below a stricter subclass.
+"""Finds the rules that no invariant can need: those that others imply, and those that never fail.
 
-No invariant can need such a rule. A rule that changes no sample call may also just be hard to
-reach, so it counts as redundant only if it does have an effect somewhere else: in a base class, or
-once a needed rule is removed.
+A rule that changes no sample call may also just be hard to reach. So it is redundant only if it
+changes no extreme sample either, and if there is a reason: another line rejects the same calls, it
+is a comparison that always holds, or it has an effect once another rule is removed. For an
+inherited rule, which the author cannot delete, an effect in its base class is a reason too.
 """
 
 from __future__ import annotations
 
+import ast
 import inspect
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from random import Random
+from typing import Any
 
 from grail.contract import source
+from grail.contract.audit.boundaries import find_rejection
+from grail.contract.audit.extreme_samples import ExtremeSampler
 from grail.contract.audit.mutants import REPLAYED, MutantSearch
 from grail.contract.audit.other_apps import create_mutant_chain
 from grail.contract.audit.random_steps import StepGenerator
-from grail.contract.audit.rules import Rule
+from grail.contract.audit.rules import Mutation, Rule, compile_mutations
 from grail.contract.audit.search import DEPLOYMENT_SAMPLES, Search
 from grail.contract.audit.simulation import AuditChain
-from grail.contract.audit.steps import AuditState, StepInput, StepRejected
+from grail.contract.audit.steps import AuditState, Sample, StepInput, StepRejected, StepResult
 from grail.contract.audit.violations import Violation
-from grail.contract.held import Pooled, collect_app_code
+from grail.contract.call import DEPLOY
+from grail.contract.held import Pooled, actions_of, collect_app_code, questions_of
 from grail.contract.reflection.traced_code import CodeReplacements
+from grail.zk import location
 
-Sample = tuple[StepInput, AuditState | None]
-"""A call and the state before it. A deploy has no state."""
+NEVER_FAILS = "it never fails, even with extreme values"
 
-
-def find_redundant_rules(
-    search: Search, seeds: range, unneeded: Sequence[Rule], needed: Sequence[Rule]
-) -> dict[Rule, str]:
-    """Return the redundant ones among the `unneeded` rules, each with the reason.
-
-    Rules in the app's own class are left out, since its author can delete them.
-    """
-    candidates = [rule for rule in unneeded if not _is_in_own_class(search.app, rule)]
-    if not candidates:
-        return {}
-    finder = _Finder(search, seeds, needed)
-    reasons = {}
-    for rule in reversed(candidates):  # a subclass usually stands below its base
-        if reason := finder.explain_rule(rule):
-            reasons[rule] = reason
-    return reasons
+STRICTER_SAMPLES = 40
+"""Number of calls of each action and rejecting line that are tried without a pair of rules."""
 
 
-def _is_in_own_class(app: type[Pooled], rule: Rule) -> bool:
-    members = list(vars(app).values())
-    inner_classes = [member for member in members if isinstance(member, type)]
-    members += [member for inner in inner_classes for member in vars(inner).values()]
-    methods = filter(None, map(source.unwrap_function, members))
-    return any(inspect.unwrap(method) in rule.without[0] for method in methods)
+class RedundancyFinder:
+    """Decides for one unneeded rule after another whether it is redundant."""
 
-
-class _Finder:
-    """Decides for one rule after another whether it is redundant."""
-
-    def __init__(self, search: Search, seeds: range, needed: Sequence[Rule]) -> None:
+    def __init__(self, search: Search, seeds: range, rules: Sequence[Rule]) -> None:
+        """`rules` has all rules of the app."""
         self._search = search
+        self._chain = search.chain
         self._seeds = seeds
-        self._samples = _collect_samples(search)
-        self._stricter = [(rule, codes) for rule in needed for codes in rule.without]
-        self._removed: CodeReplacements = {}
+        self._rules = rules
+        self._extremes = ExtremeSampler(search.chain)
+        # Redundant rules stay removed, so that two equal rules do not excuse each other.
+        self._removed: list[Mutation] = []
         self._base_searches: dict[tuple[type, int], Search] = {}
 
     def explain_rule(self, rule: Rule) -> str:
         """Say why a rule is redundant, or return an empty string."""
-        chain = self._search.chain
-        for codes in rule.without:
-            # Redundant rules stay removed, so that two equal rules do not excuse each other.
-            removed = {**self._removed, **codes}
-            if _has_different_effects(chain, create_mutant_chain(chain, removed), self._samples):
+        is_own = _is_in_own_class(self._search.app, rule)
+        if not is_own and _is_never_called(self._chain, rule):
+            return f"{self._chain.app.__name__} never calls its method"
+        samples = _collect_samples(self._search, rule)
+        for mutation, codes in zip(rule.mutations, rule.without, strict=True):
+            mutant = self._create_mutant(*self._removed, mutation)
+            if _has_different_effects(self._chain, mutant, samples):
                 continue
-            if reason := self._find_stricter_rule(codes) or self._find_base(rule, codes):
-                self._removed = removed
+            accepted = [sample for sample in samples if _run_sample(self._chain, sample)]
+            extremes = list(self._extremes.generate_variants(accepted))
+            reason = ""
+            if not self._has_valid_difference(mutant, extremes):
+                reason = (
+                    self._find_later_check(mutant, samples)
+                    or self._explain_idle_comparison(mutation, accepted)
+                    or self._find_stricter_rule(rule, mutation)
+                )
+            elif not is_own:
+                reason = self._find_stricter_rule(rule, mutation)
+            if not reason and not is_own:
+                reason = self._find_base(rule, codes)
+            if reason:
+                self._removed.append(mutation)
                 return reason
         return ""
 
-    def _find_stricter_rule(self, codes: CodeReplacements) -> str:
-        chain = self._search.chain
-        samples = _collect_samples(self._search, REPLAYED)
-        for rule, without_rule in self._stricter:
-            if not without_rule.keys().isdisjoint(codes):
-                continue  # a function can lack only one rule at a time
-            without_both = {**without_rule, **codes}
-            looser = create_mutant_chain(chain, without_rule)
-            if _has_different_effects(looser, create_mutant_chain(chain, without_both), samples):
-                self._stricter.append((rule, without_both))  # a third rule may lie behind both
-                return f"{rule.place} makes it redundant"
+    def join_implied_rules(self, rule: Rule) -> Rule | None:
+        """Return a rule whose removal includes the redundant rules, if they stand in for it."""
+        if not self._removed:
+            return None
+        samples = _collect_samples(self._search, rule, REPLAYED)
+        for mutation in rule.mutations:
+            codes = compile_mutations([*self._removed, mutation])
+            without_all = create_mutant_chain(self._chain, codes)
+            if _has_different_effects(self._create_mutant(mutation), without_all, samples):
+                return replace(rule, without=(codes,))
+        return None
+
+    def _create_mutant(self, *mutations: Mutation) -> AuditChain:
+        return create_mutant_chain(self._chain, compile_mutations(mutations))
+
+    def _has_valid_difference(self, mutant: AuditChain, extremes: Iterable[Sample]) -> bool:
+        # The app's own code may raise anything in a state that no calls lead to, as a mutant's may.
+        complete = self._create_mutant()
+        return any(
+            _has_different_effects(complete, mutant, [(step, state)])
+            and self._is_valid_state(state)
+            for step, state in extremes
+        )
+
+    def _is_valid_state(self, state: AuditState | None) -> bool:
+        """Return whether the invariants allow a state. One that raises excludes nothing."""
+        if state is None:
+            return True
+        result = StepResult(state, {})
+        failure = self._search.checker.find_failure(self._chain, state, StepInput(None), result)
+        return failure is None or failure.raised
+
+    def _find_later_check(self, mutant: AuditChain, samples: Iterable[Sample]) -> str:
+        """Name the line that rejects the calls which the rule has rejected, if there are any."""
+        previous = self._create_mutant(*self._removed)
+        for step, state in samples:
+            first = find_rejection(previous, state, step)
+            later = first and find_rejection(mutant, state, step)
+            if first and later and (first.line, first.message) != (later.line, later.message):
+                place = location.place(later.file, later.line) if later.line else "another check"
+                return f"{place} rejects the same calls"
+        return ""
+
+    def _explain_idle_comparison(self, mutation: Mutation, accepted: Sequence[Sample]) -> str:
+        """Return `NEVER_FAILS` for a check of bounds that some successful calls have run."""
+        if not _is_bounds_check(mutation):
+            return ""
+        failing: Any = ast.parse("[][0]").body[0]
+        probe = failing if isinstance(mutation.old, ast.stmt) else failing.value
+        mutant = self._create_mutant(mutation._replace(new=probe))
+        return NEVER_FAILS if _has_different_effects(self._chain, mutant, accepted) else ""
+
+    def _find_stricter_rule(self, rule: Rule, mutation: Mutation) -> str:
+        """Name a rule without which this one has an effect."""
+        samples = _collect_samples(self._search, rule, STRICTER_SAMPLES)
+        is_own = _is_in_own_class(self._search.app, rule)
+        for other in self._rules:
+            actions = _list_callers(self._search, other)
+            shared = [sample for sample in samples if sample[0].action in actions]
+            # A rule in a rare branch has an effect once that branch is always taken. So only a
+            # check or a limit can excuse a rule that the author could delete.
+            if other is rule or not shared or (is_own and not _is_check_or_limit(other)):
+                continue
+            for loosening in other.mutations:
+                looser = self._create_mutant(*self._removed, loosening)
+                without_both = self._create_mutant(*self._removed, loosening, mutation)
+                if _has_different_effects(looser, without_both, shared):
+                    return f"{other.place} makes it redundant"
         return ""
 
     def _find_base(self, rule: Rule, codes: CodeReplacements) -> str:
@@ -112,9 +171,66 @@ class _Finder:
         return self._base_searches[base, seed]
 
 
+def _is_in_own_class(app: type[Pooled], rule: Rule) -> bool:
+    members = list(vars(app).values())
+    inner_classes = [member for member in members if isinstance(member, type)]
+    members += [member for inner in inner_classes for member in vars(inner).values()]
+    methods = filter(None, map(source.unwrap_function, members))
+    return any(inspect.unwrap(method) in rule.without[0] for method in methods)
+
+
+def _is_never_called(chain: AuditChain, rule: Rule) -> bool:
+    methods = (*source.APP_HOOKS, *actions_of(chain.app), *questions_of(chain.app))
+    return rule.without[0].keys().isdisjoint(chain.layout.code.find_called_functions(*methods))
+
+
+def _get_condition(node: ast.AST) -> ast.expr | None:
+    """Return what must hold, if a node is a `require`, an `assert`, or an `if` that only raises."""
+    match node:
+        case ast.Expr(ast.Call(ast.Attribute(attr="require"), [test, *_])) | ast.Assert(test):
+            return test
+        case ast.If(test, [ast.Raise()]):
+            return ast.UnaryOp(ast.Not(), test)
+    return None
+
+
+def _is_check_or_limit(rule: Rule) -> bool:
+    match rule.mutations[0].old:
+        case ast.Call(ast.Name("min" | "max")) | ast.Compare() | ast.BoolOp():
+            return True
+        case node:
+            return _get_condition(node) is not None
+
+
+def _is_bounds_check(mutation: Mutation) -> bool:
+    """Return whether a rule is a check, or a side of one, that compares by order or `==`."""
+    for node in ast.walk(mutation.tree):
+        condition = _get_condition(node)
+        if condition and mutation.old in (node, *ast.walk(condition)):
+            return _fails_for_many_values(condition, is_negated=False)
+    return False
+
+
+def _fails_for_many_values(test: ast.expr, *, is_negated: bool) -> bool:
+    """Return whether samples would notice that a test can fail. They may miss one of `x != y`."""
+    match test:
+        case ast.UnaryOp(ast.Not(), operand):
+            return _fails_for_many_values(operand, is_negated=not is_negated)
+        case ast.BoolOp(operator, sides) if isinstance(operator, ast.Or) == is_negated:
+            return all(_fails_for_many_values(side, is_negated=is_negated) for side in sides)
+        case ast.Compare(ops=operators):
+            narrow = (ast.Eq, ast.In) if is_negated else (ast.NotEq, ast.NotIn)
+            # No sample has a large map.
+            counts_items = any(getattr(node, "id", "") == "len" for node in ast.walk(test))
+            return not counts_items and not any(isinstance(each, narrow) for each in operators)
+    return isinstance(test, ast.Constant)
+
+
 def _has_effect(search: Search, rule: Rule, codes: CodeReplacements) -> bool:
     chain = search.chain
-    if _has_different_effects(chain, create_mutant_chain(chain, codes), _collect_samples(search)):
+    if _has_different_effects(
+        chain, create_mutant_chain(chain, codes), _collect_samples(search, rule)
+    ):
         return True
     violation = MutantSearch(search).search_without_rule(
         rule
@@ -124,15 +240,28 @@ def _has_effect(search: Search, rule: Rule, codes: CodeReplacements) -> bool:
     )
 
 
-def _collect_samples(search: Search, limit: int | None = None) -> list[Sample]:
-    """Return the calls of a search, and some deploys. `limit` is for each action and each rule."""
-    groups = (*search.refused.values(), *search.refused_late.values(), *search.accepted.values())
-    samples: list[Sample] = [(call, node.state) for group in groups for node, call in group[:limit]]
-    deploy_generator = StepGenerator(search.chain, Random(0))  # noqa: S311 -- reproducible
-    samples += [
-        (deploy_generator.choose_deployment(any_owners=True), None)
-        for _ in range(DEPLOYMENT_SAMPLES)
+def _list_callers(search: Search, rule: Rule) -> list[str]:
+    """Return the actions that may run a rule, including `DEPLOY`."""
+    code = search.chain.layout.code
+    methods = {action: (action, "before") for action in search.generator.actions}
+    return [
+        action
+        for action, names in {**methods, DEPLOY: ("start",)}.items()
+        if not rule.without[0].keys().isdisjoint(code.find_called_functions(*names))
     ]
+
+
+def _collect_samples(search: Search, rule: Rule, limit: int | None = None) -> list[Sample]:
+    """Return the calls that may run a rule. `limit` is for each action and each rejecting line."""
+    actions = _list_callers(search, rule)
+    groups = (*search.refused.values(), *search.refused_late.values(), *search.accepted.values())
+    samples: list[Sample] = []
+    for group in groups:
+        samples += [(call, node.state) for node, call in group if call.action in actions][:limit]
+    if DEPLOY in actions:
+        generator = StepGenerator(search.chain, Random(0))  # noqa: S311 -- reproducible
+        deploys = (generator.choose_deployment(any_owners=True) for _ in range(DEPLOYMENT_SAMPLES))
+        samples += [(deploy, None) for deploy in deploys]
     return samples
 
 

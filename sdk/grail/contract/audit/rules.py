@@ -10,11 +10,11 @@ from __future__ import annotations
 import ast
 from collections.abc import Collection, Iterator, Sequence
 from copy import copy, deepcopy
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import PurePath
 from types import CodeType, FunctionType
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from grail.contract import source
 from grail.contract.debug import printing
@@ -28,6 +28,15 @@ T = TypeVar("T")
 
 MAX_RULE_LENGTH = 70
 """Maximum number of characters of a rule in a report."""
+
+
+class Mutation(NamedTuple):
+    """A node in the syntax tree of some functions with the same code, and its replacement."""
+
+    functions: Sequence[FunctionType]
+    tree: ast.FunctionDef
+    old: ast.AST
+    new: ast.AST
 
 
 @dataclass(frozen=True, eq=False)
@@ -44,6 +53,8 @@ class Rule:
     last_line: int
     text: str
     without: tuple[CodeReplacements, ...]
+    mutations: tuple[Mutation, ...] = field(default=(), repr=False)
+    """The change to the source for each item of `without`."""
 
     @property
     def place(self) -> str:
@@ -107,15 +118,17 @@ def _extract_rules(
         if _calls_wrapped(node, function):
             continue
         for place, text, changes in _mutate_node(node, maps):
-            codes = (
-                _compile_mutant(tree, node, _keep_walrus_assignments(node, change), function)
+            mutations = tuple(
+                Mutation(functions, tree, node, _keep_walrus_assignments(node, change))
                 for change in changes
             )
-            without = tuple(dict.fromkeys(functions, code) for code in codes)
+            without = tuple(compile_mutations([mutation]) for mutation in mutations)
             words = " ".join(text.split())
             label = words if len(words) <= MAX_RULE_LENGTH else f"{words[: MAX_RULE_LENGTH - 3]}..."
             last = place.end_lineno or place.lineno
-            yield Rule(name, function.__code__.co_filename, place.lineno, last, label, without)
+            yield Rule(
+                name, function.__code__.co_filename, place.lineno, last, label, without, mutations
+            )
 
 
 def _calls_wrapped(node: ast.AST, function: FunctionType) -> bool:
@@ -268,15 +281,18 @@ def _make_block(body: Sequence[ast.stmt]) -> ast.stmt:
     return ast.If(ast.Constant(value=True), list(body) or [ast.Pass()], [])
 
 
-class _NodeReplacer(ast.NodeTransformer):
-    """Replaces one node by another node."""
-
-    def __init__(self, old: ast.AST, new: ast.AST) -> None:
-        self.old = old
-        self.new = new
-
-    def visit(self, node: ast.AST) -> Any:
-        return self.new if node is self.old else self.generic_visit(node)
+def _copy_with_replacements(node: Any, replacements: dict[ast.AST, ast.AST]) -> Any:
+    """Copy a syntax tree. Each replacement is used up, since it may contain the old node."""
+    if isinstance(node, list):
+        return [_copy_with_replacements(item, replacements) for item in node]
+    if not isinstance(node, ast.AST):
+        return node
+    while node in replacements:
+        node = replacements.pop(node)
+    duplicate = copy(node)
+    for name, child in ast.iter_fields(node):
+        setattr(duplicate, name, _copy_with_replacements(child, replacements))
+    return duplicate
 
 
 class _DebugCallRemover(ast.NodeTransformer):
@@ -293,20 +309,27 @@ class _DebugCallRemover(ast.NodeTransformer):
         return self.generic_visit(node)
 
 
-def _compile_mutant(
-    tree: ast.FunctionDef, old: ast.AST, new: ast.AST, function: FunctionType
-) -> CodeType:
-    """Return a function's code with one node replaced. Without a rule, a loop may never end."""
+def compile_mutations(mutations: Sequence[Mutation]) -> CodeReplacements:
+    """Return the code of each function that these mutations change."""
+    codes: dict[FunctionType, CodeType] = {}
+    for tree, functions in {each.tree: each.functions for each in mutations}.items():
+        replacements: dict[ast.AST, ast.AST] = {}
+        for _, _, old, new in mutations:
+            # Two rules share a node if they are sides of one condition, which then goes entirely.
+            is_shared = old in replacements and isinstance(old, ast.expr)
+            replacements[old] = ast.Constant(value=True) if is_shared else new
+        mutant = ast.fix_missing_locations(_copy_with_replacements(tree, replacements))
+        codes |= dict.fromkeys(functions, _compile_mutant(mutant, functions[0]))
+    return codes
+
+
+def _compile_mutant(tree: ast.FunctionDef, function: FunctionType) -> CodeType:
+    """Compile a function's changed tree. Without a rule, a loop may never end."""
     own = function.__code__
-    ast.fix_missing_locations(_NodeReplacer(old, new).visit(tree))
+    compile_tree = partial(_compile_with_closure, own)
     if endless_loops.find_unbounded_loops([function]):
-        code = endless_loops.compile_with_loop_timeouts(
-            tree, own, partial(_compile_with_closure, own)
-        )
-    else:
-        code = _compile_with_closure(own, tree)
-    _NodeReplacer(new, old).visit(tree)
-    return code
+        return endless_loops.compile_with_loop_timeouts(tree, own, compile_tree)
+    return compile_tree(tree)
 
 
 def _compile_with_closure(original: CodeType, tree: ast.FunctionDef) -> CodeType:

@@ -190,6 +190,10 @@ class SearchNode:
         return nodes[::-1]
 
 
+Sample = tuple[StepInput, AuditState | None]
+"""A call and the state before it. A deploy has no state."""
+
+
 def iter_coin_refs(step: StepInput) -> Iterator[CoinRef]:
     """Yield the references to the coins that a step takes, in order."""
     for value in step.args.values():

@@ -1,19 +1,21 @@
-"""A rule that a stricter subclass implies does not fail its audit. Other unneeded rules do."""
+"""A rule that others imply, or that never fails, does not fail an audit. Other unneeded rules do."""
 
 # ruff: noqa: ARG002 -- actions and invariants have fixed parameters
 
 import json
 
 import pytest
+from proved_apps import written
 
 from grail import U64, PooledApp, action, invariant
-from grail.contract.audit import mutants, report, search
+from grail.contract.audit import extreme_samples, mutants, report, search
 
 
 @pytest.fixture(autouse=True)
 def short_search(monkeypatch):
     monkeypatch.setattr(report, "SEEDS", 1)
     monkeypatch.setattr(search, "GAMES", 8)
+    monkeypatch.setattr(extreme_samples, "EXTREME_SAMPLES", 300)
     monkeypatch.setattr(mutants, "FOLLOW_UP_GAMES", 3)
 
 
@@ -133,4 +135,43 @@ def test_an_inherited_rule_that_can_fail_still_needs_an_invariant():
     audit = audit_mixins(ChecksFirst, type("Base", (Unexplained, Fees), {}))
     assert len(audit.unnoticed) == 2
     assert not audit.redundant
+    assert not audit.passed
+
+
+def audit_lines(*lines):
+    return written("\n".join((*lines, "self.a = n")), "self.a < 50").audit(progress=False)
+
+
+@pytest.mark.parametrize(
+    ("lines", "redundant"),
+    [
+        (["assert n < 50", "assert n < 100"], "assert n < 100"),
+        (["assert n < 100", "assert n < 50"], "assert n < 100"),
+        (["assert n < 50", "assert n <= 49"], "assert n <= 49"),
+        (["assert n < 50", "assert n != 50"], "assert n != 50"),
+        (["tx.require(0 <= n < 50)"], "0 <= n"),
+        (["assert n < 50", "assert self.a < 1000"], "assert self.a < 1000"),
+        (["assert n < 50", "if n < self.b:", "    raise ValueError"], "if n < self.b"),
+        (["assert n <= 49", "n = 49 - n"], "assert n <= 49"),
+    ],
+)
+def test_an_implied_or_never_failing_rule_of_the_class_passes(lines, redundant):
+    audit = audit_lines(*lines)
+    assert audit.passed, audit
+    assert [each.rule for each in audit.redundant] == [redundant]
+
+
+@pytest.mark.parametrize(
+    ("lines", "unneeded"),
+    [
+        (["assert tx.height < 10**9"], "assert tx.height < 10 ** 9"),
+        (["self.b += 1", "assert self.b < 1000"], "assert self.b < 1000"),
+        (["assert tx.height != 7 * 99991"], "assert tx.height != 7 * 99991"),
+        (["if tx.height == 7 * 99991:", "    assert n > 5"], "assert n > 5"),
+        (["assert n % 2 == 0", "assert n % 2 < 1"], "assert n % 2 == 0"),
+    ],
+)
+def test_a_rule_that_fails_rarely_or_has_a_twin_still_needs_an_invariant(lines, unneeded):
+    audit = audit_lines("assert n < 50", *lines)
+    assert unneeded in [each.rule.text for each in audit.unnoticed]
     assert not audit.passed

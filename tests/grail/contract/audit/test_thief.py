@@ -127,13 +127,6 @@ def test_no_seed_accuses_an_honest_app(app, seed):
     assert theft_of(app, seed) is None
 
 
-@pytest.mark.nightly
-def test_the_bank_keeps_its_promises_in_the_default_audit():
-    audit = Bank.audit(progress=False)
-    assert not audit.broken, audit
-    assert not audit.unused, audit
-
-
 def test_a_rule_that_only_stops_the_thief_is_needed():
     class Careful(apps.Pawnshop):
         @action

@@ -1,0 +1,86 @@
+"""The audit always ends with a report, which begins with its verdict and names each cure."""
+
+import json
+
+import pytest
+from proved_apps import written
+
+from grail.contract.audit import mutants, report, search
+from grail.contract.audit.intent_hints import list_intent_hints
+from grail.contract.audit.invariant import BUILT_IN_INVARIANTS
+
+FEES = """usd: Token
+@action
+def collect(self, tx):
+    tx.pay_out(self.usd, self.a)
+    self.a = 0
+"""
+WRAP = "self.a += 5\ntx.pay_in(self.usd, n + 5)\ntx.mint(n)"
+
+
+@pytest.fixture(autouse=True)
+def short_search(monkeypatch):
+    monkeypatch.setattr(report, "SEEDS", 1)
+    monkeypatch.setattr(search, "GAMES", 3)
+    monkeypatch.setattr(search, "DEPLOYMENT_SAMPLES", 3)
+    monkeypatch.setattr(mutants, "REPLAYED", 10)
+    monkeypatch.setattr(mutants, "FOLLOW_UP_GAMES", 1)
+
+
+def test_unneeded_rules_stand_below_the_verdict():
+    audit = written("assert n > 5\nself.a = n", "self.b == 0").audit(progress=False)
+    verdict, below, *_ = str(audit).splitlines()
+    assert verdict.endswith("no invariant is broken")
+    assert f"line {audit.unnoticed[0].rule.line}" in below
+
+
+@pytest.mark.parametrize("progress", [True, False])
+def test_the_verdict_is_shown_before_any_rule_is_tested(monkeypatch, capsys, progress):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(report, "is_interactive", lambda: False)
+    monkeypatch.setattr(mutants.MutantSearch, "search_without_rule", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        written("self.a = n", "self.b == 0").audit(progress=progress)
+    assert ("no invariant is broken" in "".join(capsys.readouterr())) == progress
+
+
+@pytest.mark.parametrize("other", ["", "def worth(self, n: U64):\n    return n"])
+def test_the_alarm_about_shares_names_worth(other):
+    audit = written(WRAP, "True", FEES + other).audit(progress=False)
+    assert audit.promise == "shares_keep_their_worth"
+    [hint, *_] = json.loads(json.dumps(audit.as_dict()))["hints"]
+    assert "worth()" in hint
+    assert hint in " ".join(str(audit).split())
+
+
+def test_worth_ends_the_alarm():
+    worth = "def worth(self):\n    return self.holds(self.usd) - self.a"
+    assert not written(WRAP, "True", FEES + worth).audit(progress=False).broken
+
+
+def test_an_error_in_worth_is_reported():
+    worth = "def worth(self):\n    return self.holds(self.usd) // self.a"
+    assert written(WRAP, "True", FEES + worth).audit(progress=False).raised
+
+
+def test_each_built_in_invariant_says_how_to_replace_it():
+    app = written("pass", "True")
+    for invariant in BUILT_IN_INVARIANTS:
+        assert invariant.__name__ in list_intent_hints(app, invariant.__name__)[-1]
+    assert list_intent_hints(app, "promise") == ()
+
+
+@pytest.mark.parametrize(
+    "helper",
+    [
+        "if n <= 80:\n        return n\n    return self._rate(80) + n",
+        "if n <= 80:\n        low = n\n    return low if n <= 80 else 80",
+    ],
+    ids=["recursion", "an unbound variable"],
+)
+def test_code_that_raises_without_a_rule_needs_that_rule(helper):
+    app = written("self.a = self._rate(n % 100)", "True", f"def _rate(self, n):\n    {helper}")
+    finding = app.audit(progress=False).findings[0]
+    assert (finding.rule.text, finding.noticed) == ("if n <= 80", True)
