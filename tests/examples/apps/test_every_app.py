@@ -10,10 +10,6 @@ NO_PROMISE_NEEDS = {
     "average_price_lender": ["self.min_debt = min_debt"],
     # The search finds no call after so deep a fall. test_added_guards.py makes one.
     "lending_market": ["last <= price.value * factor"],
-    "hooked_pool": [
-        # An argument for an unknown callee, which no invariant can see.
-        "min(amount * ALL // x, ALL)",
-    ],
 }
 
 

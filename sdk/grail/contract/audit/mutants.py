@@ -193,7 +193,14 @@ class MutantSearch:
         """Replay known call sequences on a copy of the app whose `start` lacks one rule."""
         allowed = [call for calls in self.search.accepted.values() for call in calls]
         refused: StepInput | None = None
-        for node, step in self._sample_calls(allowed):
+        # A random sample may lack a rare action, which may be the only one that needs the rule.
+        rare = [
+            call
+            for calls in self.search.accepted.values()
+            if len(calls) < REPLAYED
+            for call in calls
+        ]
+        for node, step in (*self._sample_calls(allowed), *rare):
             outcome = self.checker.replay_steps(chain, [*node.list_steps(), step])
             if isinstance(outcome, Violation):
                 return self.checker.shrink_violation(chain, list(outcome.steps), outcome)
