@@ -34,6 +34,7 @@ from grail.contract.audit.named_values import (
     UNTRUSTED_KEY,
     NamedId,
     NamedText,
+    NamedValue,
     NumberedNote,
     decode_named_bytes,
 )
@@ -500,12 +501,13 @@ class StepGenerator:
             return self._choose_wide_number(type_, sender, state, taken)
         raise InvalidInput(f"audit cannot generate a random {getattr(type_, '__name__', type_)}")
 
-    def _choose_member(self, type_: Any) -> Any:
+    def _choose_member(self, type_: Any) -> NamedValue:
         if issubclass(type_, Flags):
             number = sum(flag.value for flag in type_.ENUM if self.random.random() < 0.6)
         else:
             number = self.random.choice(type_.stored_numbers())
-        return self.chain.make_argument(type_, number)
+        member: NamedValue = self.chain.make_argument(type_, number)
+        return member
 
     def _choose_record(
         self,
@@ -556,7 +558,7 @@ class StepGenerator:
                 and get_leaf_name(path) not in self._times
                 and random.random() < 0.5
             ):
-                return random.choice(exact)
+                return int(random.choice(exact))
             value = self._choose_value(class_, sender, state, taken, path)
             return self.chain.encode_value(class_, value)
 
