@@ -125,6 +125,9 @@ class OnDevnet:
 class OnSimulation:
     """A new simulation for each test. As on the other networks, only `mine` makes a block."""
 
+    def __init__(self, *, invariants: bool = False) -> None:
+        self._invariants = invariants
+
     @property
     def operators(self) -> Faults:
         """Raises `NotOnThisNetwork`, so that the test is skipped."""
@@ -133,7 +136,7 @@ class OnSimulation:
     @contextlib.contextmanager
     def fresh(self) -> Iterator[Connection]:
         """Yield a new simulation."""
-        yield cast(Connection, simulate(automine=False))
+        yield cast(Connection, simulate(automine=False, invariants=self._invariants))
 
     def logs(self) -> str:
         """Return nothing: there are no operators."""

@@ -20,6 +20,7 @@ fixture `devnet` is a running devnet of 16 operators, which all tests of a sessi
 that would damage this devnet should use `fresh_devnet` instead.
 
 `pytest --grail-coverage` shows which paths and rules of apps the tests reached.
+`pytest --grail-network=simulate --grail-invariants` checks apps' invariants after each call.
 """
 
 from __future__ import annotations
@@ -57,10 +58,20 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "operator and no real proofs (quick), as plain Python (simulate), on real processes "
         "(devnet), or in containers",
     )
+    parser.getgroup("grail").addoption(
+        "--grail-invariants",
+        action="store_true",
+        help="fail a test with `net` whose call breaks an app's @invariant; needs "
+        "--grail-network=simulate",
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Measure the coverage of apps, if an option asks for it."""
+    if config.getoption("--grail-invariants") and config.getoption("--grail-network") != "simulate":
+        raise pytest.UsageError(
+            "--grail-invariants works only in a simulation: add --grail-network=simulate"
+        )
     if pytest_coverage.is_coverage_requested(config):
         if config.getoption("--grail-network") == "simulate":
             raise pytest.UsageError(
@@ -79,7 +90,7 @@ def _open_selected_network(config: pytest.Config, fixture: str) -> Iterator[Netw
     if kind in ("devnet", "containers"):
         network = OnDevnet(containers=kind == "containers")
     elif kind == "simulate":
-        network = OnSimulation()
+        network = OnSimulation(invariants=config.getoption("--grail-invariants"))
     else:
         network = OnLocal(kind == "quick")
     config.stash.setdefault(NETWORKS, {})[fixture] = network
@@ -155,6 +166,8 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     """Warn if no test used the network that `--grail-network` selected."""
     config = terminalreporter.config
     pytest_coverage.warn_of_line_coverage(terminalreporter)
+    if config.getoption("--grail-invariants"):
+        _report_unchecked_tests(terminalreporter)
     network_kind = config.getoption("--grail-network")
     is_explicit = any(
         str(word).startswith("--grail-network") for word in config.invocation_params.args
@@ -169,6 +182,19 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(
             f"--grail-network={network_kind} had no effect: no test used the fixture `net` or "
             "`module_net`. grail.local() always starts a local network.",
+            yellow=True,
+        )
+
+
+def _report_unchecked_tests(terminalreporter: pytest.TerminalReporter) -> None:
+    """Say how many tests passed on no network that `--grail-invariants` controls."""
+    passed = terminalreporter.stats.get("passed", [])
+    count = sum(not getattr(report, USED, False) for report in passed)
+    if count:
+        noun = "test" if count == 1 else "tests"
+        terminalreporter.write_line(
+            f"--grail-invariants did not apply to {count} {noun} without the fixture `net` or "
+            "`module_net`. There, write grail.simulate(invariants=True).",
             yellow=True,
         )
 
@@ -201,7 +227,8 @@ def _trim_traceback(error: BaseException, project: Path) -> None:
     from grail.calls.tracebacks import build_traceback, get_app_traceback_entries
 
     library = Path(grail.__file__).parent
-    if not isinstance(error, grail.GrailError) or library.is_relative_to(project / "sdk"):
+    is_ours = isinstance(error, grail.GrailError | grail.InvariantBroken)
+    if not is_ours or library.is_relative_to(project / "sdk"):
         return
     entry = error.__traceback__
     while entry is not None and entry.tb_next is not None:

@@ -7,6 +7,7 @@ from typing import Self
 
 import pytest
 
+import grail
 from grail_devnet import devnet as module
 from grail_devnet import pytest_plugin
 
@@ -192,3 +193,39 @@ def test_the_fixture_is_a_simulation(pytester):
     """)
     pytester.runpytest("--grail-network=simulate").assert_outcomes(passed=1, skipped=2)
     assert pytester.runpytest("--grail-network=simulate", "--grail-coverage").ret == 4
+
+
+def test_a_broken_invariant_fails_a_test_only_with_the_option(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile(
+        """
+        import grail
+
+        class Tally(grail.PooledApp):
+            count: grail.U64 = 0
+
+            @grail.action
+            def add(self, tx):
+                self.count += 1
+
+            @grail.invariant
+            def stays_zero(self, step):
+                return self.count == 0
+
+        def test_add(net):
+            alice = net.wallet("alice")
+            alice.use(alice.deploy(Tally).add())
+
+        def test_without_the_fixture():
+            grail.simulate()
+        """
+    )
+    # pytester unloads the modules that a run imports, so all runs must share these.
+    grail.simulate(invariants=True)
+    plugin = ("-p", "grail_devnet.pytest_plugin")
+    pytester.runpytest_inprocess(*plugin, "--grail-network=simulate").assert_outcomes(passed=2)
+    result = pytester.runpytest_inprocess(*plugin, "--grail-network=simulate", "--grail-invariants")
+    result.assert_outcomes(passed=1, failed=1)
+    result.stdout.fnmatch_lines(["E *InvariantBroken*stays_zero*", "--grail-invariants*1 test*"])
+    result.stdout.no_fnmatch_line("*checker.py*")
+    result = pytester.runpytest_inprocess(*plugin, "--grail-invariants")
+    assert result.ret == pytest.ExitCode.USAGE_ERROR

@@ -10,6 +10,7 @@ from typing import Any
 
 from grail.calls.shared_help import inherit_help_from
 from grail.connection.connection import Connection, check_history
+from grail.connection.durations import read_travel_blocks
 from grail.connection.network_kinds import SavedState
 from grail.display import notebook
 from grail.display.user_input import whole
@@ -165,12 +166,12 @@ class LocalConnection(Connection):
 
     # ---- blocks
 
-    def travel(self, blocks: int) -> int:
+    def travel(self, blocks: int | None = None, *, days: float | None = None) -> int:
         """Mine this many blocks at once. Returns the new height.
 
         Timestamps are ten minutes apart. With `attested` operators, blocks have the present time.
         """
-        blocks = whole(blocks, "blocks")
+        blocks = read_travel_blocks(blocks, days)
         if not 0 <= blocks <= FURTHEST:
             raise InvalidInput(
                 f"blocks: got {blocks:,}, expected 0 to {FURTHEST:,}",

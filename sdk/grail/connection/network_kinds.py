@@ -87,6 +87,13 @@ def make_unsupported_call_error(kind: str, call: str) -> NotOnThisNetwork:
     )
 
 
+def _make_simulation_only_error(call: str) -> NotOnThisNetwork:
+    return NotOnThisNetwork(
+        f"net.{call} works only in a simulation, and this network has a chain",
+        hint="use grail.simulate(), or pytest --grail-network=simulate",
+    )
+
+
 class NetworkControl(StaysHere):
     """The calls that local networks and devnets implement. Here they raise `NotOnThisNetwork`."""
 
@@ -163,6 +170,28 @@ class NetworkControl(StaysHere):
             net.corrupt(1)
         """
         raise self._make_unsupported_error("corrupt")
+
+    def mint(self, token: object, units: int, to: object) -> None:  # noqa: ARG002
+        """In a simulation: create units of any token, or `grail.SATS`, for a wallet or an app.
+
+        No block passes. The token's supply grows too: zkBTC's vault, or the counter of the app that
+        mints the token. Raises `InvalidInput`.
+
+        Example:
+            sim.mint(sim.zkbtc, 1_000_000, alice)
+        """
+        raise _make_simulation_only_error("mint")
+
+    def set(self, target: object, /, **values: object) -> None:  # noqa: ARG002
+        """In a simulation: set fields and map entries of an app, or fields of a guarded coin.
+
+        Give values as for a deploy. A map keeps its other entries. No block passes, and no code of
+        the app runs. Raises `InvalidInput` for a wrong value, and then sets none.
+
+        Example:
+            sim.set(market, fee=5)
+        """
+        raise _make_simulation_only_error("set")
 
     def trace(self, which: object = None) -> Trace:
         """Show what a call did: its lines, fields, entries of maps, payments and events.

@@ -6,12 +6,13 @@ import sys
 import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from grail.calls.block_hooks import BlockHooks
 from grail.client import action_help
 from grail.client.app_coins import CoinView, Positions
 from grail.client.app_history import History, history
+from grail.client.apps.field_assignment import warn_of_field_assignment
 from grail.client.async_app import HOW_TO_USE, ActionCall, AppAction
 from grail.client.deployed_app import DeployedApp
 from grail.contract.call import DEPLOY, STATE
@@ -261,6 +262,13 @@ class SimulatedApp(Renderable):
             f"{outline.name} has no {name!r}: it has {action_names}. "
             "Its fields and holdings are in app.state"
         )
+
+    if not TYPE_CHECKING:  # else type checkers would accept every assignment
+
+        def __setattr__(self, name: str, value: object) -> None:
+            if name not in {"_simulation", "_deployed", "_is_checked"}:
+                warn_of_field_assignment(self._deployed.outline, name)
+            super().__setattr__(name, value)
 
     def _evaluate_property(self, name: str) -> Any:
         world = self._simulation.world

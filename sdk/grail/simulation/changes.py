@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from grail.display import amount
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.simulation.log import Row
-from grail.simulation.world import World
+from grail.simulation.world import CHEAT, World
 from grail.types import MAX_MONEY
 
 BalanceChange = tuple[int, int, int]
@@ -54,6 +54,7 @@ class DeferredCommit(NamedTuple):
     balances: NewBalances
     effects: Sequence[Effect]
     blocks: int | None
+    plans: Sequence[Any]
 
 
 DEFERRED_COMMITS: ContextVar[list[DeferredCommit] | None] = ContextVar(
@@ -68,18 +69,40 @@ def commit(
     balances: NewBalances,
     effects: Sequence[Effect] = (),
     blocks: int | None = None,
+    *,
+    plans: Sequence[Any] = (),
 ) -> None:
-    """Apply a transaction, and mine its block. An interrupt takes effect only after that."""
+    """Apply a transaction, and mine its block. An interrupt takes effect only after that.
+
+    `plans` are its calls of apps. Raises `InvariantBroken` before it changes anything.
+    """
     if (deferred := DEFERRED_COMMITS.get()) is not None:
-        deferred.append(DeferredCommit(step, balances, effects, blocks))
+        deferred.append(DeferredCommit(step, balances, effects, blocks, plans))
         return
     count = world.count
     height = world.height + (world.automine if blocks is None else blocks)
+    if world.checker is not None:
+        checker = world.checker.check_transaction(world, plans, balances, height)
+        effects = [(setattr, (world, "checker", checker)), *effects]
     try:
         _apply_changes(world, step, balances, effects, count, height)
     except KeyboardInterrupt:  # people stop long loops in notebooks, and then look at the state
         _apply_changes(world, step, balances, effects, count, height)
         raise
+
+
+def commit_cheat(
+    world: World,
+    summary: str,
+    changed_apps: Sequence[bytes],
+    balances: NewBalances,
+    effects: Sequence[Effect],
+) -> None:
+    """Apply `sim.mint` or `sim.set`. No block passes, so no invariant is checked."""
+    if world.checker is not None:
+        checker = world.checker.record_cheat(changed_apps)
+        effects = [*effects, (setattr, (world, "checker", checker))]
+    commit(world, (CHEAT, summary), balances, effects, blocks=0)
 
 
 def _apply_changes(  # noqa: PLR0917 -- a hot path

@@ -44,7 +44,7 @@ from grail.simulation.log import Log
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import Simulated, SimulatedPayment
 from grail.simulation.views import Views, Writes
-from grail.simulation.world import AppState, World
+from grail.simulation.world import CHEAT, AppState, World
 
 FIRST_FIELD = 4
 
@@ -135,7 +135,7 @@ def list_receipts(world: World, *, is_funded: bool) -> Receipts:
             app = world.apps[parts[2]].app
             assert app.outline.escrow is not None
             receipts.append(SimulatedPayment(f"{world.app_name(app)} {app.outline.escrow.name}"))
-        elif kind != "wallet" or is_funded:
+        elif kind != CHEAT and (kind != "wallet" or is_funded):
             receipts.append(SimulatedPayment(_RECEIPT_NAMES.get(kind) or kind))
     return receipts
 

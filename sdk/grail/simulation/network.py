@@ -13,6 +13,7 @@ from grail.calls.shared_help import inherit_help_from
 from grail.calls.user_warnings import warn
 from grail.client.apps.enum_warning import make_enum_warning
 from grail.connection.connection import Connection, check_history
+from grail.connection.durations import read_travel_blocks
 from grail.contract.debug.trace import Trace
 from grail.contract.interfaces.signatures import as_interface, check_app_offers
 from grail.display import Cell, Listed, Renderable, amount
@@ -23,6 +24,8 @@ from grail.protocol.charms.app import App, Contract
 from grail.protocol.charms.history import HistoryKind
 from grail.simulation.apps import SimulatedApp
 from grail.simulation.changes import commit, compute_balances
+from grail.simulation.cheats.minting import mint_units
+from grail.simulation.cheats.setting import set_fields
 from grail.simulation.compiling import Checked, compile_all_apps, is_edited
 from grail.simulation.history import build_trace, list_receipts
 from grail.simulation.once import pay_once
@@ -225,6 +228,8 @@ class Simulation(MarketViews, Renderable):
                 hint="give the unchanged class, or deploy the changed one",
             )
         elif written_as is not None:
+            if self.world.checker is not None:
+                self.world.checker.warn_of_edited_invariants(state.app, written_as)
             deployed = state.app.with_class(written_as)
             state.app.author_classes = deployed.plain.author_classes
             return SimulatedApp(self, deployed)
@@ -243,7 +248,10 @@ class Simulation(MarketViews, Renderable):
         return self.world.height
 
     def _advance_height(self, blocks: int) -> None:
-        self.world.height += blocks
+        world = self.world
+        if world.checker is not None:
+            world.checker.check_blocks(world, world.height + blocks)
+        world.height += blocks
 
     def _validate_block_count(self, blocks: int) -> int:
         world = self.world
@@ -260,9 +268,10 @@ class Simulation(MarketViews, Renderable):
         blocks = whole(height, "blocks") - self.height
         return self.mine(blocks) if blocks > 0 else self.height
 
-    def travel(self, blocks: int) -> int:
+    def travel(self, blocks: int | None = None, *, days: float | None = None) -> int:
         """Let this many blocks pass, such as 1,008 for a week. Returns the new height."""
-        if whole(blocks, "blocks"):
+        blocks = read_travel_blocks(blocks, days)
+        if blocks:
             self._advance_height(self._validate_block_count(blocks))
             self.hooks.after_block()
         return self.height
@@ -331,6 +340,24 @@ class Simulation(MarketViews, Renderable):
 
     # ---- what only a simulation has
 
+    def mint(self, token: object, units: int, to: object) -> None:
+        """Create units of any token for a wallet or an app. No block passes."""
+        self._check_own_handle(to)
+        mint_units(self.world, token, whole(units, "units"), to)
+
+    def set(self, target: object, /, **values: object) -> None:
+        """Set fields and map entries of an app, or fields of a guarded coin. No block passes."""
+        self._check_own_handle(target)
+        set_fields(self.world, target, values)
+
+    def _check_own_handle(self, handle: object) -> None:
+        """Reject an app of a copy: it has the same id, but would not show the change."""
+        if isinstance(handle, SimulatedApp) and handle._simulation is not self:  # noqa: SLF001
+            raise InvalidInput(
+                f"{handle.name} belongs to another simulation, or to a copy of this one",
+                hint="take the app from this simulation, by name: sim.app(..)",
+            )
+
     def copy(self) -> Simulation:
         """A simulation that goes on by itself from here. Take its wallets and apps by name.
 
@@ -396,7 +423,11 @@ def _format_names(names: Sequence[str]) -> str:
 
 
 def simulate(
-    *, automine: bool = True, funds: int = DEFAULT_FUNDS, height: int = FIRST_HEIGHT
+    *,
+    automine: bool = True,
+    funds: int = DEFAULT_FUNDS,
+    height: int = FIRST_HEIGHT,
+    invariants: bool = False,
 ) -> Simulation:
     """Start a network without chain, operators or circuits, whose apps run as plain Python.
 
@@ -407,10 +438,18 @@ def simulate(
     Its calls, results and heights are those of `grail.local(automine=True)`; docs/simulation.md
     lists the differences. Without `automine`, only `mine` and the faucet make blocks. Each
     new wallet has `funds` sats. `height` is that of the first block.
+
+    With `invariants`, a call or a block that would break an app's `@invariant` raises
+    `InvariantBroken`, and changes nothing.
     """
     funds = whole(funds)
     height = whole(height, "blocks")
     for name, number, maximum in (("funds", funds, MAX_MONEY), ("height", height, LAST_HEIGHT)):
         if not 0 <= number <= maximum:
             raise InvalidInput(f"{name}: got {number:,}, expected 0 to {maximum:,}")
-    return Simulation(World(Directory(), height, automine=bool(automine)), funds)
+    world = World(Directory(), height, automine=bool(automine))
+    if invariants:
+        from grail.simulation.invariants.checker import Checker  # loads the audit's views
+
+        world.checker = Checker()
+    return Simulation(world, funds)

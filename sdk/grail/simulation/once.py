@@ -71,9 +71,9 @@ def _pay_unless_repeated(
         deferred = list[DeferredCommit]()
         context.run(DEFERRED_COMMITS.set, deferred)
         result = context.run(_pay_and_stamp_result, world, pay)
-        [(step, balances, effects, blocks)] = deferred
+        [(step, balances, effects, blocks, plans)] = deferred
         store_result = world.done.__setitem__, (full_key, (identity, result))
-        commit(world, step, balances, [*effects, store_result], blocks)
+        commit(world, step, balances, [*effects, store_result], blocks, plans=plans)
         return result
     if earlier_call[0] != identity:
         raise make_key_reused_error(full_key[1], getattr(earlier_call[1], "what", "a deploy"))
@@ -124,6 +124,8 @@ def find_earlier_deploy(
     else:
         if name is not None and name != old_name:
             world.labels.give(name, old.contract.token)
+        if world.checker is not None:
+            world.checker.warn_of_edited_invariants(old, app.plain.rules.app)
         return old.with_class(app.plain.rules.app)
     raise make_key_reused_error(
         parse_idempotency_key(key), f"a deploy of {old.outline.name}, {difference}"

@@ -13,6 +13,7 @@ from grail.contract.call import DEPLOY, STATE
 from grail.contract.held import CARRIER
 from grail.contract.maps.hashes import NOTE_PART
 from grail.contract.plain.around import (
+    PendingPayments,
     ResolvedApp,
     add_pending_payment,
     iter_reachable_apps,
@@ -388,10 +389,8 @@ class _Called(Plan):
         self._add_other_coins()
 
 
-def collect_effects(plans: Sequence[Plan]) -> list[Effect]:
-    """Return a transaction's changes to its apps, and to the apps that they call or pay."""
-    world = plans[0].world
-    calls = [call for plan in plans for call in (plan, *plan.called)]
+def compute_waiting_payments(world: World, calls: Sequence[Plan]) -> dict[bytes, PendingPayments]:
+    """Return the uncollected payments of each app that collects, or is paid, in these calls."""
     waiting = {
         call.state.app.key: remove_collected_payments(call.state.waiting, call.tx.collected)
         for call in calls
@@ -402,6 +401,14 @@ def collect_effects(plans: Sequence[Plan]) -> list[Effect]:
             if units and (key := world.directory.apps.get(owner)) in world.apps:
                 before = waiting.get(key, world.apps[key].waiting)
                 waiting[key] = add_pending_payment(before, token, units)
+    return waiting
+
+
+def collect_effects(plans: Sequence[Plan]) -> list[Effect]:
+    """Return a transaction's changes to its apps, and to the apps that they call or pay."""
+    world = plans[0].world
+    calls = [call for plan in plans for call in (plan, *plan.called)]
+    waiting = compute_waiting_payments(world, calls)
     effects: list[Effect] = [
         (setattr, (world.apps[key], "waiting", payments)) for key, payments in waiting.items()
     ]

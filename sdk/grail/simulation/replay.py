@@ -24,7 +24,7 @@ from grail.errors import (
 from grail.simulation.compiling import find_deploy_error, is_edited, is_replaced
 from grail.simulation.log import Row
 from grail.simulation.replayer import Replayer, TwinReplayer
-from grail.simulation.world import Deployed, World
+from grail.simulation.world import CHEAT, Deployed, World
 
 
 @dataclass(frozen=True, repr=False)
@@ -69,6 +69,12 @@ def replay_history(
             hint="write sim.replay(grail.local(automine=True))",
         )
     steps = [*_iter_first_steps(world, max_calls)]
+    for step in steps:
+        if step[0] == CHEAT:
+            raise InvalidInput(
+                f"the history has a {step[1]}, which no network can repeat: nothing was sent",
+                hint="replay a simulation that reaches this state by calls",
+            )
     deployed = [world.apps[step[1]].app for step in steps if step[0] == DEPLOY]
     left_out = {app.key for app in deployed if _is_left_out(world, app)}
     replayer = Replayer(world, net, left_out)

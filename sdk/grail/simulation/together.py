@@ -192,7 +192,7 @@ def execute_plans(plans: Sequence[Plan], label: str) -> dict[str, Any]:
     balances = _check_transaction(plans, label)
     sent_at = (world.height + 1, world.count)
     receipts = [*map(SimulatedReceipt, plans)]
-    commit(world, (*make_step_row(plans), label), balances, collect_effects(plans))
+    commit(world, (*make_step_row(plans), label), balances, collect_effects(plans), plans=plans)
     world.last = plans
     return {"what": label, "_results": receipts, "_sent_at": sent_at}
 

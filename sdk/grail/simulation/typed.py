@@ -24,5 +24,7 @@ if TYPE_CHECKING:
         def replay(self, net: Connection, first: int | None = None) -> Replay:
             """Send the history, or its first calls, to a real network, and compare each result."""
 
-    def simulate(*, automine: bool = True, funds: int = ..., height: int = ...) -> Simulation:
+    def simulate(
+        *, automine: bool = True, funds: int = ..., height: int = ..., invariants: bool = False
+    ) -> Simulation:
         """Start a network without chain, operators or circuits, whose apps run as plain Python."""

@@ -461,7 +461,8 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             balances = compute_balances(world, flows, plan.what)
             step = (DEPLOY, deployed.key, name, main_utxo.fields, first_entries)
             blocks = deploy_world.height - world.height + world.automine
-            commit(world, step, balances, [*effects, (self._register_token, (token, name))], blocks)
+            effects.append((self._register_token, (token, name)))
+            commit(world, step, balances, effects, blocks, plans=plans)
             old_handles.reset_checks()
             return deployed
 
@@ -618,13 +619,15 @@ def _is_address(world: World, payee: Any) -> bool:
 
 
 def _execute_plan(plan: Plan) -> SimulatedReceipt:
+    plans = (plan,)
     if plan.called or plan.others or plan.tx.collected:
         balances = plan.balances()
         check_payments_to_apps(plan)
-        commit(plan.world, make_step_row([plan]), balances, collect_effects([plan]))
+        commit(plan.world, make_step_row(plans), balances, collect_effects(plans), plans=plans)
     else:  # the same, but faster
-        commit(plan.world, ("use", plan.state.app.key), plan.balances(), (plan.effect(),))
-    plan.world.last = (plan,)
+        step = ("use", plan.state.app.key)
+        commit(plan.world, step, plan.balances(), (plan.effect(),), plans=plans)
+    plan.world.last = plans
     return SimulatedReceipt(plan)
 
 

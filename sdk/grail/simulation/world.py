@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol, Self
 
 from grail.bitcoin import addresses
 from grail.client.apps.old_handles import DeployedClass
@@ -35,6 +35,9 @@ from grail.wallet import coins, names
 from grail.wallet.names import Labels
 
 SATS_NUMBER = 0
+
+CHEAT = "cheat"
+"""The kind of a step that no network can repeat. The step's second part describes it."""
 
 ADDRESS_PREFIX = "simulated:"
 """The beginning of a simulated wallet's address. No real network takes such an address."""
@@ -197,6 +200,24 @@ class Secrets(list[Mapping[str, int] | None]):
         return Secrets, ([parts if isinstance(parts, ToyParts) else None for parts in self],)
 
 
+class WorldChecker(Protocol):
+    """Checks a world's changes before they are applied. `invariants.checker` implements this."""
+
+    def check_blocks(self, world: World, height: int) -> None:
+        """Raise if the world must not advance to this height."""
+
+    def check_transaction(
+        self, world: World, plans: Sequence[Any], balances: Sequence[Any], height: int
+    ) -> Self:
+        """Raise if a transaction must not be applied. Else return the checker after it."""
+
+    def record_cheat(self, apps: Sequence[bytes]) -> Self:
+        """Return the checker after a cheat has changed these apps."""
+
+    def warn_of_edited_invariants(self, app: Deployed, app_class: type) -> None:
+        """Name the invariants of a class that the deployed app lacks."""
+
+
 class World:
     """The mutable state of a simulation: everything that an undo resets.
 
@@ -204,12 +225,14 @@ class World:
     - `done`: the calls with a `once=` key, and their results.
     - `vault`: the coins whose sats back zkBTC.
     - `keepers`: the progress of each wallet's keeper. A change replaces the whole mapping.
+    - `checker`: checks invariants, if that is switched on.
     - `last`: the plans of the last transaction, for `net.trace()`. Copies and pickles lack them.
     """
 
     last: Sequence[Any] = ()
     vault: tuple[coins.Coin, ...] = ()
     keepers: Mapping[int, bytes] = {}
+    checker: WorldChecker | None = None
 
     def __init__(self, directory: Directory, height: int, *, automine: bool) -> None:
         self.directory = directory
@@ -247,6 +270,7 @@ class World:
         clone = World(self.directory, self.height, automine=self.automine)
         clone.labels.store.write(names.FILE, self.labels.store.read(names.FILE) or b"{}")
         clone.labels.read()
+        clone.checker = self.checker
         clone.wallets, clone.tokens, clone.done = {**self.wallets}, {*self.tokens}, {**self.done}
         clone.deposits, clone.vault, clone.keepers = {**self.deposits}, self.vault, self.keepers
         clone.balances = {owner: {**holdings} for owner, holdings in self.balances.items()}

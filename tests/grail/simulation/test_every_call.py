@@ -31,7 +31,7 @@ CALLS = [
     "net.faucet(bob, 5_000, fee_rate=2); net.faucet('bob', 0); net.faucet('nobody', 5_000)",
     "net.token('GOLD'); net.token('TIN'); net.contract('M'); net.app('M'); net.app('GOLD')",
     "net.app('O', Other); net.app('M', Other)",
-    "net.mine(3); net.mine(0); net.travel(0); net.travel(144); net.travel(-1)",
+    "net.mine(3); net.mine(0); net.travel(0); net.travel(144); net.travel(-1); net.travel(days=1)",
     "net.mine_to(net.height + 2); net.mine_to(5)",
     "(moment := net.snapshot()).height; net.mine(); net.revert(moment); net.revert('never')",
     "net.save('before the crash'); net.mine(); net.revert('before the crash')",
@@ -209,7 +209,8 @@ def test_each_public_call_is_in_a_story_or_in_the_table(stages):
         "net.close",
         "net.undo",
     }  # the class's own; used around stories
-    assert public - told - internal - own == lacking(stages) - told
+    cheats = {"net.mint", "net.set"}  # on a chain, they only raise
+    assert public - told - internal - own - cheats == lacking(stages) - told
 
 
 def test_the_table_of_the_manual_is_the_list_of_differences(stages, differences):

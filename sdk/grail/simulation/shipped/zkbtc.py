@@ -94,6 +94,12 @@ def _make_coin(sats: int, script: bytes, height: int) -> Coin:
     return Coin(OutPoint(Txid(secrets.token_bytes(32)), 0), TxOut(sats, script), height=height)
 
 
+def make_vault_coin(world: World, sats: int) -> Coin:
+    """Return a coin for the vault that comes from no deposit."""
+    context = _make_draft_context(world)
+    return _make_coin(sats, context.guard(context.zkbtc).script_pubkey, world.height)
+
+
 @dataclass(frozen=True, repr=False)
 class SimulatedDeposit(PendingDeposit):
     """A deposit in a simulation. Its outpoint is made up."""

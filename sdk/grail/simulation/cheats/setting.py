@@ -1,0 +1,148 @@
+"""`sim.set`: overwrites fields and map entries. Each value is encoded by its ABI type."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from collections.abc import Set as AbstractSet
+from dataclasses import replace
+from typing import Any
+
+from grail.client.app_arguments import CoinHandle
+from grail.client.app_coins import CoinView
+from grail.client.lists.defaults import find_map_defaults
+from grail.client.lists.entries import read_entries
+from grail.contract.abi.scalars import APP, TOKEN, Internal
+from grail.contract.abi.types import prefix_errors
+from grail.contract.held import KEPT
+from grail.contract.own_tokens.fields import list_own_token_fields, make_supply_field_name
+from grail.contract.plain.stored import Content
+from grail.display.user_input import as_given, nearest
+from grail.errors import InvalidInput
+from grail.simulation.arguments import SimulatedReader, find_coin_key
+from grail.simulation.changes import Effect, commit_cheat
+from grail.simulation.world import AppState, World
+
+
+def set_fields(world: World, target: Any, values: Mapping[str, object]) -> None:
+    """Set all of these values in an app or a guarded coin, or raise `InvalidInput` and set none."""
+    state, coin_key = _resolve_target(world, target)
+    if not values:
+        raise InvalidInput("set: got no field", hint="name one: sim.set(app, fee=5)")
+    coin = state.pool if coin_key is None else state.coins[coin_key].coin
+    encoder = _FieldEncoder(world, state, coin.kind)
+    fields = list(coin.fields)
+    effects: list[Effect] = []
+    with prefix_errors("set"):
+        for name, value in values.items():
+            if name in encoder.maps:
+                stored = state.maps[encoder.maps.index(name)]
+                effects.append((stored.write, (encoder.encode_entries(name, value),)))
+            else:
+                for index, number in encoder.encode_field(name, value).items():
+                    fields[index] = number
+
+    coin = coin._replace(fields=tuple(fields))
+    if coin_key is None:
+        effects.append((setattr, (state, "pool", coin)))
+    else:
+        position = state.coins[coin_key]._replace(coin=coin)
+        effects.append((state.coins.__setitem__, (coin_key, position)))
+    summary = f"sim.set of {', '.join(values)} in {world.app_name(state.app)}"
+    commit_cheat(world, summary, [state.app.key], (), effects)
+
+
+def _resolve_target(world: World, target: Any) -> tuple[AppState, tuple[int, int] | None]:
+    """Return the app, and the key of the guarded coin if the target is one."""
+    if not isinstance(target, CoinView):
+        handle = CoinHandle(0, 0, world.labels.contract(target, "app"))
+    elif isinstance(target.handle, CoinHandle):
+        handle = target.handle
+    else:
+        raise InvalidInput(
+            f"set: {target.what} is an escrow, expected an app or a guarded coin",
+            hint="place another one with the terms that you need",
+        )
+    if handle.contract is None or handle.contract.identity not in world.apps:
+        raise InvalidInput(
+            "set: the target is no app or coin of this simulation",
+            hint="give the result of deploy(), or one of its positions",
+        )
+    state = world.apps[handle.contract.identity]
+    if not handle.kind:
+        return state, None
+    seen: Any = handle.seen
+    if seen is not None:  # an outdated view still names its coin, so it can be set twice
+        handle = replace(handle, seen=seen._replace(coin=None))
+    return state, find_coin_key(state, handle, world.app_name(state.app))
+
+
+class _FieldEncoder:
+    """Converts a user's values to the stored numbers of one class of coins."""
+
+    def __init__(self, world: World, state: AppState, kind: int) -> None:
+        self._state = state
+        self._reader = SimulatedReader(world, state.app)
+        self._class = state.app.outline.coins[kind]
+        self._counters = set(KEPT) if kind == 0 else {"serial"}
+        self.maps: list[str] = []
+        if kind == 0:
+            self.maps = [map_type.name for map_type in state.app.plain.maps]
+            own_tokens = list_own_token_fields(state.app.outline.apps)
+            self._counters.update(map(make_supply_field_name, own_tokens))
+        self._indexes: dict[str, list[int]] = {}
+        for index, (name, _) in enumerate(self._class.fields):
+            if not isinstance(self._class.types[index], Internal):
+                self._indexes.setdefault(self._class.lists[index] or name, []).append(index)
+
+    def encode_field(self, name: str, value: object) -> dict[int, int]:
+        """Return the stored number of a field, or of each item of a list, by its index."""
+        self._check_settable(name)
+        indexes = self._indexes[name]
+        type_ = self._class.types[indexes[0]]
+        with prefix_errors(name):
+            items = _read_items(value, len(indexes)) if name in self._class.lists else [value]
+            numbers = [type_.from_python(item, self._reader) for item in items]
+        return dict(zip(indexes, numbers, strict=True))
+
+    def encode_entries(self, name: str, value: object) -> Content:
+        """Return the writes to a map or a set, given as for a deploy."""
+        plain = self._state.app.plain
+        index = self.maps.index(name)
+        shape = plain.maps[index].shape
+        defaults = find_map_defaults(plain.layout.app, name)
+        writes = dict(read_entries(shape, value, self._reader.part, defaults).iter_pairs())
+        stored = self._state.maps[index]
+        size = len(stored) + sum(key not in stored for key in writes)
+        if size > shape.capacity:
+            raise InvalidInput(
+                f"{name} would have {size:,} keys, but its capacity is {shape.capacity:,}",
+                hint="raise capacity= in the class, or give fewer entries",
+            )
+        return writes
+
+    def _check_settable(self, name: str) -> None:
+        if name not in self._indexes:
+            names = [field for field in self._indexes if field not in self._counters] + self.maps
+            hint = nearest(name, names) or f"its fields are: {', '.join(names) or 'none'}"
+            raise InvalidInput(f"{self._class.name} has no field {name!r}", hint=hint)
+        if name in self._counters:
+            raise InvalidInput(
+                f"{name} is maintained by the SDK",
+                hint="sim.mint raises a supply, and sim.travel lets blocks pass",
+            )
+        # Holdings are stored by the position of such a field, so they would become another token.
+        if self._class.types[self._indexes[name][0]] in (TOKEN, APP):
+            raise InvalidInput(
+                f"{name} names a token or an app, which decides what {self._class.name} holds",
+                hint="choose it in the deploy, or in the action that assigns it",
+            )
+
+
+def _read_items(value: object, length: int) -> list[object]:
+    if isinstance(value, Iterable) and not isinstance(value, str | bytes | Mapping | AbstractSet):
+        items = list(value)
+        if len(items) == length:
+            return items
+    raise InvalidInput(
+        f"got {as_given(value, 60)}, expected a list of {length}", hint="give all of its items"
+    )

@@ -1,0 +1,220 @@
+"""Presents a simulated app to the audit's views, with the simulation's own owners and tokens."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from functools import cached_property, partial
+from typing import Any
+
+from grail.contract.audit.leaves import flatten_row
+from grail.contract.audit.named_values import AppOwner, NamedId
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import (
+    AuditState,
+    OtherState,
+    StepInput,
+    StepRejected,
+    StepResult,
+)
+from grail.contract.audit.views import View, build_map_view
+from grail.contract.call import STATE
+from grail.contract.held import SATS, FieldClass
+from grail.contract.plain.around import CallContext
+from grail.contract.plain.call import PlainCall
+from grail.contract.plain.coins import Coin
+from grail.contract.plain.maps import get_map_writes
+from grail.contract.plain.refusal import Refusal
+from grail.contract.plain.stored import Content, apply_map_writes
+from grail.contract.price import Price
+from grail.contract.signed.keys import PublicKey
+from grail.contract.signed.parameter import MessageType
+from grail.contract.values import OracleKey, Owner, Token
+from grail.errors import InvalidInput
+from grail.simulation.invariants.errors import NotCheckable
+from grail.simulation.other_apps import build_call_context, get_field_app_state
+from grail.simulation.world import SATS_NUMBER, AppState, World
+
+
+class VisibleState(AuditState):
+    """An app after its `before` has run, with the world and the stored state that it comes from."""
+
+    world: World
+    stored: AppState
+
+
+class SimulatedChain(AuditChain):
+    """Decodes the states of one deployed app, and runs its view methods."""
+
+    def __init__(self, state: AppState) -> None:
+        deployed = state.app
+        super().__init__(deployed.plain.layout.app)
+        self.plain = deployed.plain  # it keeps the rules that the class had at the deploy
+        self.others = dict.fromkeys(self.plain.apps, ())
+        self._directory = deployed.directory
+        self._fixed_tokens = state.tokens
+        self._known_ids = 0
+        self._id_types: dict[int, type] = {}
+        self.id_types = self._id_types
+        self.named = {}
+        self.token = self._name_id(Token, state.tokens[0], "shares")
+        self.shares = self.token
+        self.owner = AppOwner(deployed.owner, deployed.outline.name)
+        # A test's maps are far larger than an audit's, so a view decodes each of them only once.
+        map_properties = {
+            map_type.name: cached_property(partial(self._decode_map, index))
+            for index, map_type in enumerate(self.plain.maps)
+        }
+        self.views[0] = type("View", (View,), map_properties)
+
+    def _decode_map(self, index: int, view: View) -> object:
+        content = view._maps[index]  # noqa: SLF001 -- a view's public names belong to the app
+        return build_map_view(self.plain.maps[index].of, content, self.decode_value)
+
+    def _name_id(self, type_: type, number: int, name: str) -> NamedId:
+        named = NamedId(number, name)
+        self._id_types[number] = type_
+        self.named[named] = named
+        return named
+
+    def learn_new_ids(self) -> None:
+        """Name the owners and tokens that the simulation has seen since the last call."""
+        directory = self._directory
+        count = len(directory.owners) + len(directory.tokens)
+        if count == self._known_ids:
+            return
+        for number, name in directory.owners.items():
+            self._name_id(Owner, number, name)
+        for number, token in directory.tokens.items():
+            self._name_id(Token, number, token.name or str(token))
+        numbers = list(self._fixed_tokens[1:-1])
+        if self.layout.any_token:  # views need one position in `holds` for each possible token
+            numbers += [token for token in directory.tokens if token not in self._fixed_tokens]
+        self.tokens = tuple(self.decode_value(Token, number) for number in numbers)
+        self.units = ("shares", *map(str, self.tokens), "sats")
+        self.zero_amounts = (0,) * len(self.units)
+        self.places = self.plain.build_token_slots(numbers)
+        self._place_of = {token: at for at, token in enumerate([self.token, *self.tokens, SATS])}
+        self._known_ids = count
+
+    def decode_value(self, type_: FieldClass, number: int) -> Any:
+        """Also remember the type of a key, which an invariant may pass to a method."""
+        if number and type_ in (OracleKey, PublicKey):
+            return self._name_id(type_, number, f"key {number:064x}"[:12])
+        return super().decode_value(type_, number)
+
+    def list_owners(self, coin: Coin) -> list[NamedId]:
+        """Return the distinct owners in a coin's fields, without `NOBODY`."""
+        leaves = flatten_row(self.types[coin.kind].values(), coin.fields)
+        owners = dict.fromkeys(number for type_, number in leaves if type_ is Owner and number)
+        return [self.decode_value(Owner, number) for number in owners]
+
+    def order_amounts(self, units: Mapping[int, int]) -> tuple[int, ...]:
+        """Return amounts by token in the order of `units`. Other tokens are left out."""
+        return tuple(units.get(token, 0) for token in (self.token, *self.tokens, SATS_NUMBER))
+
+    def widen_coin(self, coin: Coin) -> Coin:
+        """Return a stored coin with its holdings in the order of `units`."""
+        if not self.layout.any_token:
+            return coin
+        holdings = dict(zip(self._fixed_tokens[:-1], coin.holds, strict=False))
+        holdings |= self.plain.amounts.others(coin)
+        holdings[SATS_NUMBER] = coin.holds[-1]
+        return coin._replace(holds=self.order_amounts(holdings))
+
+    def get_visible_state(self, state: AuditState) -> AuditState:
+        """Return the state itself: `Chains.build_state` has run `before` already."""
+        return state
+
+    def build_context(self, state: AuditState) -> CallContext:
+        """Return the app's waiting payments and the other apps."""
+        assert isinstance(state, VisibleState)
+        return build_call_context(state.world, state.stored)
+
+    def run_before_hook(self, world: World, state: AppState) -> tuple[Coin, list[Content]]:
+        """Return the main UTXO and the maps after `before`; if that fails, the stored ones."""
+        if self._has_before:
+            with suppress(Refusal, InvalidInput):
+                context = build_call_context(world, state)
+                tx = self.plain.run(
+                    STATE, state.pool, (), state.maps, height=world.height, around=context
+                )
+                return tx.after[0], compute_maps_after(state, tx)
+        return state.pool, list(state.maps)
+
+    def execute(self, step: StepInput, state: AuditState | None) -> StepResult:
+        """Try a call for `Step.allows`, and discard its changes. Raises `StepRejected`."""
+        assert isinstance(state, VisibleState)
+        if step.sender is None:
+            return StepResult(state, {})
+        self._check_can_try(step)
+        stored = state.stored
+        coins = tuple(position.coin for position in stored.coins.values())
+        arguments = self.encode_arguments(step, AuditState(state.height, stored.pool, coins))
+        sender = int(step.sender)
+        try:
+            tx = self.plain.run(
+                step.action,
+                stored.pool,
+                arguments,
+                stored.maps,
+                height=state.height,
+                sender=sender,
+                scope=stored.app.scope,
+                around=self.build_context(state),
+            )
+        except (Refusal, InvalidInput) as exc:
+            raise StepRejected("the app rejects the call") from exc
+        if not all(owner for owner, _, _ in tx.paid):
+            raise StepRejected("the action would pay NOBODY, who has no address")
+        # As in the audit, a user has any amount of every token but the app's shares.
+        received_shares = state.net_flows.get(sender, self.zero_amounts)[0]
+        held_shares = state.world.balances.get(sender, {}).get(self.token, 0)
+        if -tx.gets()[0] > max(received_shares, held_shares) and sender not in self._directory.apps:
+            raise StepRejected(f"{step.sender} has too few shares")
+        return StepResult(state, {})
+
+    def _check_can_try(self, step: StepInput) -> None:
+        if "." in step.action:
+            raise NotCheckable(f"step.allows cannot call {step.action} of another app")
+        for name, hint in self.types_of(step.action).items():
+            if isinstance(hint, MessageType) or (
+                isinstance(hint, type) and issubclass(hint, Price)
+            ):
+                raise NotCheckable(f"step.allows has no key to sign `{name}` of {step.action}")
+
+
+def compute_maps_after(state: AppState, tx: PlainCall) -> list[Any]:
+    """Return an app's maps after a call, without changing the stored ones."""
+    pairs = zip(state.maps, map(get_map_writes, tx.maps), strict=True)
+    return [apply_map_writes(stored, writes) if writes else stored for stored, writes in pairs]
+
+
+class Chains:
+    """A cache with the chain of each app. A simulation's copies share it, and a pickle omits it."""
+
+    def __init__(self) -> None:
+        self._chains: dict[tuple[int, ...], SimulatedChain] = {}
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Chains, ()
+
+    def build_state(self, world: World, stored: AppState) -> tuple[SimulatedChain, VisibleState]:
+        """Return an app's chain, and the app as its invariants see it at the world's height."""
+        # A child whose deploy was rolled back may get its id again, with other tokens.
+        if stored.tokens not in self._chains:
+            self._chains[stored.tokens] = SimulatedChain(stored)
+        chain = self._chains[stored.tokens]
+        chain.learn_new_ids()
+        main_utxo, maps = chain.run_before_hook(world, stored)
+        coins = tuple(chain.widen_coin(position.coin) for position in stored.coins.values())
+        others = {}
+        for field in chain.others:
+            other = get_field_app_state(world, stored, field)
+            others[field] = OtherState(*self.build_state(world, other))
+        state = VisibleState(
+            world.height, chain.widen_coin(main_utxo), coins, maps=maps, others=others
+        )
+        state.world = world
+        state.stored = stored
+        return chain, state

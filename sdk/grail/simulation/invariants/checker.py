@@ -1,0 +1,235 @@
+"""Checks invariants on the states that a transaction would leave, before it is applied."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+from types import FunctionType
+from typing import NamedTuple
+
+from grail.calls.user_warnings import warn
+from grail.contract.audit.invariant import call_invariant
+from grail.contract.call import DEPLOY
+from grail.contract.held import is_invariant
+from grail.errors import InvalidInput
+from grail.simulation.changes import NewBalances
+from grail.simulation.invariants.chain import Chains, compute_maps_after
+from grail.simulation.invariants.errors import InvariantWarning, NotCheckable
+from grail.simulation.invariants.explaining import build_error
+from grail.simulation.invariants.steps import FlowTotals, SimulatedStep
+from grail.simulation.other_apps import get_field_app_state
+from grail.simulation.plans import Plan, compute_waiting_payments
+from grail.simulation.world import AppState, Deployed, World
+
+
+class _Transition(NamedTuple):
+    """Two worlds, and what leads from one to the other. `cause` says that in words."""
+
+    before: World
+    after: World
+    cause: str
+    call: Plan | None = None
+
+
+@dataclass(frozen=True)
+class Checker:
+    """What a simulation remembers in order to check invariants. A change replaces the object.
+
+    - `totals`: the flows of each app that has invariants, by the app's key.
+    - `cheated`: the keys of the apps that `sim.set` or `sim.mint` has changed.
+    """
+
+    totals: Mapping[bytes, FlowTotals] = field(default_factory=dict)
+    cheated: frozenset[bytes] = frozenset()
+    _chains: Chains = field(default_factory=Chains)
+    _warnings: set[tuple[bytes, str]] = field(default_factory=set)
+
+    def record_cheat(self, apps: Sequence[bytes]) -> Checker:
+        """Return the checker after a cheat has changed these apps."""
+        return replace(self, cheated=self.cheated.union(apps))
+
+    def check_blocks(self, world: World, height: int) -> None:
+        """Raise `InvariantBroken` if an invariant breaks when the world advances to a height."""
+        if height > world.height:
+            transition = _Transition(world, world.at(height), f"reaching block {height:,}")
+            for key in world.apps:
+                self._check_app(key, transition)
+
+    def check_transaction(
+        self, world: World, plans: Sequence[Plan], balances: NewBalances, height: int
+    ) -> Checker:
+        """Check a transaction's calls, and its blocks up to `height`. Returns the next checker."""
+        calls = [call for plan in plans for call in (plan, *plan.called)]
+        totals = dict(self.totals)
+        for call in calls:
+            app = call.state.app
+            if call.name == DEPLOY:
+                self._warn_of_coin_invariants(app)
+            if _list_app_invariants(app):
+                totals[app.key] = totals.get(app.key, FlowTotals()).add_call(call)
+        checker = replace(self, totals=totals)
+        if totals:
+            checker._check_calls(world, calls, balances, height)  # noqa: SLF001 -- the same class
+        return checker
+
+    def _check_calls(
+        self, world: World, calls: Sequence[Plan], balances: NewBalances, height: int
+    ) -> None:
+        # A deploy with own tokens runs some blocks after it begins.
+        before = world.at(calls[0].height if calls else world.height)
+        self.check_blocks(world, before.height)
+        paid = _apply_balances(before, balances)
+        after = _apply_calls(paid, calls)
+        checked_changes: dict[bytes, set[bytes]] = {}
+        for call in calls:
+            key = call.state.app.key
+            if call.name == DEPLOY:  # as in the audit, a deploy is no step
+                self._check_app(key, _Transition(after, after, "the deploy"))
+                continue
+            # An app sees the others as the transaction finds them, except for those that it calls.
+            own_calls = [call, *call.called]
+            result = after if len(own_calls) == len(calls) else _apply_calls(paid, own_calls)
+            self._check_app(key, _Transition(before, result, _describe_call(call), call))
+            checked_changes[key] = {each.state.app.key for each in own_calls}
+
+        for key, state in before.apps.items():
+            unchecked = set(_iter_reachable_keys(before, state)) - checked_changes.get(key, set())
+            outside_calls = [call for call in calls if call.state.app.key in unchecked]
+            if outside_calls:
+                start = _apply_calls(paid, [call for call in calls if call not in outside_calls])
+                self._check_app(key, _Transition(start, after, _describe_call(outside_calls[0])))
+        self.check_blocks(after, height)
+
+    def _check_app(self, key: bytes, transition: _Transition) -> None:
+        app = transition.after.apps[key].app
+        invariants = _list_app_invariants(app)
+        if not invariants:
+            return
+        step = self._build_step(key, transition)
+        for name, method in invariants.items():
+            step.totals_read.clear()
+            holds, error = _evaluate_invariant(method, step)
+            if holds:
+                continue
+            if isinstance(error, NotCheckable):
+                self._warn_once(app, name, f"{error}. Check it with the audit")
+            elif reason := self._find_outside_cause(key, method, step, transition):
+                self._warn_once(app, name, reason)
+            else:
+                app_name = transition.after.app_name(app)
+                raise build_error(app_name, method, step, transition.cause, error) from error
+
+    def _build_step(self, key: bytes, transition: _Transition) -> SimulatedStep:
+        chain, before = self._chains.build_state(transition.before, transition.before.apps[key])
+        _, after = self._chains.build_state(transition.after, transition.after.apps[key])
+        totals = self.totals.get(key, FlowTotals())
+        return SimulatedStep(chain, (before, after), totals, transition.call)
+
+    def _find_outside_cause(
+        self, key: bytes, method: FunctionType, step: SimulatedStep, transition: _Transition
+    ) -> str:
+        """Say why a false invariant is no evidence of a bug in the app; else return ""."""
+        world = transition.after
+        state = world.apps[key]
+        if not self.cheated.isdisjoint(_iter_reachable_keys(world, state)):
+            if step.totals_read:
+                return "it reads step.has_got, which does not count sim.set and sim.mint"
+            idle = _Transition(transition.before, transition.before, "")
+            held_before, _ = _evaluate_invariant(method, self._build_step(key, idle))
+            if not held_before:
+                return (
+                    "it is false in the state that sim.set or sim.mint left. "
+                    "Set the other values that it reads too"
+                )
+        for owner, shares in step.totals_read.items():
+            if shares != world.balances.get(owner, {}).get(state.tokens[0], 0):
+                return (
+                    "it reads step.has_got, which does not count the shares that have changed "
+                    "hands outside the app. Check it with the audit"
+                )
+        return ""
+
+    def warn_of_edited_invariants(self, app: Deployed, app_class: type) -> None:
+        """Name the invariants that a class has gained or changed since the app was deployed."""
+        deployed = _list_app_invariants(app)
+        for name, method in _list_class_invariants(app_class).items():
+            if name not in deployed or _summarize_code(deployed[name]) != _summarize_code(method):
+                reason = "the app keeps the invariants of its first deploy. Deploy a new app"
+                self._warn_once(app, name, reason)
+
+    def _warn_of_coin_invariants(self, app: Deployed) -> None:
+        for kind in filter(None, (*app.plain.kinds[1:], app.plain.escrow)):
+            for name in _list_class_invariants(kind.held):
+                reason = "it is in a coin's class. Move it to the app, and use step.coins"
+                self._warn_once(app, f"{kind.held.__name__}.{name}", reason)
+
+    def _warn_once(self, app: Deployed, name: str, reason: str) -> None:
+        message = f"cannot check the invariant {app.outline.name}.{name}: {reason}"
+        if (app.key, message) not in self._warnings:
+            warn(InvariantWarning(message))
+            self._warnings.add((app.key, message))
+
+
+@lru_cache(maxsize=256)
+def _list_app_invariants(app: Deployed) -> Mapping[str, FunctionType]:
+    return _list_class_invariants(app.plain.layout.app)
+
+
+def _list_class_invariants(class_: type) -> dict[str, FunctionType]:
+    names = [name for name in dir(class_) if is_invariant(getattr(class_, name, None))]
+    return {name: getattr(class_, name) for name in names}
+
+
+def _summarize_code(method: FunctionType) -> object:
+    code = method.__code__
+    return code.co_code, code.co_consts, code.co_names
+
+
+def _evaluate_invariant(
+    method: FunctionType, step: SimulatedStep
+) -> tuple[bool, BaseException | None]:
+    """Return whether an invariant holds, and the error that it raised, if any."""
+    try:
+        holds, _ = call_invariant(method, step)
+    except InvalidInput as exc:
+        return False, exc.__cause__
+    return holds, None
+
+
+def _describe_call(call: Plan) -> str:
+    return f"{call.world.directory.owners[call.sender]}'s call of {call.app_name}.{call.name}"
+
+
+def _iter_reachable_keys(world: World, state: AppState) -> Iterator[bytes]:
+    """Yield the key of an app, and those of the apps in its fields at any depth."""
+    yield state.app.key
+    for name in state.app.plain.apps:
+        yield from _iter_reachable_keys(world, get_field_app_state(world, state, name))
+
+
+def _apply_balances(world: World, balances: NewBalances) -> World:
+    """Return a world with new balances, which shares all else with this one."""
+    changed: dict[int, dict[int, int]] = {}
+    for holdings, token, units in balances:
+        changed.setdefault(id(holdings), dict(holdings))[token] = units
+    result = world.at(world.height)
+    result.balances = {
+        owner: changed.get(id(holdings), holdings) for owner, holdings in world.balances.items()
+    }
+    return result
+
+
+def _apply_calls(world: World, calls: Sequence[Plan]) -> World:
+    """Return a world with the apps as these calls leave them. The original does not change."""
+    result = world.at(world.height)
+    result.apps = dict(world.apps)
+    for call in calls:
+        state = call.state
+        coins = {key: coin for key, coin in state.coins.items() if key not in call.taken}
+        coins.update(call.coins)
+        maps = compute_maps_after(state, call.tx)
+        result.apps[state.app.key] = replace(state, pool=call.tx.after[0], maps=maps, coins=coins)
+    for key, payments in compute_waiting_payments(world, calls).items():
+        result.apps[key] = replace(result.apps[key], waiting=payments)
+    return result

@@ -1,0 +1,250 @@
+"""`sim.mint`, `sim.set` and `travel(days=)` set up a state without the calls that lead to it."""
+
+# ruff: noqa: ARG002, RUF012 -- the classes are apps
+
+import pickle
+from dataclasses import dataclass
+from enum import Enum
+
+import pytest
+
+import grail
+from grail import I64, SATS, U64, U128, Map, Owner, Set, Token, action
+from grail.client.name_clashes import AppWarning
+from grail.errors import InvalidInput, NotOnThisNetwork
+
+
+class Stage(Enum):
+    OPEN = 0
+    CLOSED = 1
+
+
+@dataclass(frozen=True)
+class Terms:
+    payee: Owner
+    change: I64
+    stage: Stage = Stage.OPEN
+
+
+class Store(grail.PooledApp):
+    usd: Token
+    points: Token = grail.OwnToken()
+    fee: U64 = 0
+    wide: U128 = 0
+    paused: bool = False
+    title: str = ""
+    digest: grail.Bytes32 = bytes(32)
+    stage: Stage = Stage.OPEN
+    limit: U64 | None = 5
+    span: tuple[U64, I64] = (0, 0)
+    terms: Terms | None = None
+    weights: list[I64] = [0, 0]
+    credit: Map[Owner, U64] = Map(capacity=7)
+    offers: Map[Stage, Terms] = Map()
+    allowed: Map[Owner, Map[Token, U64]] = Map()
+    members: Set[Owner] = Set()
+
+    class Lock(grail.Guarded):
+        owner: Owner
+        until: U64
+
+    @action
+    def take(self, tx, units: U64):
+        self.credit[tx.sender] -= units
+        tx.pay_out(self.usd, units - self.fee)
+
+    @action
+    def lock(self, tx, units: U64):
+        tx.open(self.Lock(owner=tx.sender, until=tx.height + 1_000), {self.usd: units})
+
+    @action
+    def unlock(self, tx, lock: Lock):
+        tx.require(tx.sender == lock.owner, "not yours")
+        tx.require(tx.height >= lock.until, "too early")
+        tx.close(lock)
+
+    @action
+    def burn(self, tx, units: U64):
+        tx.burn(units)
+        tx.burn(units, token=self.points)
+
+
+class Tally(grail.PooledApp):
+    description: U64 = 0
+
+    @action
+    def add(self, tx):
+        self.description += 1
+
+
+@pytest.fixture(scope="module")
+def deployed():
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    sim.wallet("bob")
+    usd = alice.issue(1_000, "USD").token
+    store = alice.deploy(Store(usd=usd), name="STORE")
+    alice.use(store.lock(70))
+    return sim
+
+
+@pytest.fixture
+def sim(deployed):
+    return deployed.copy()
+
+
+@pytest.fixture
+def store(sim):
+    return sim.app("STORE", Store)
+
+
+@pytest.fixture(scope="module")
+def chain():
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        yield net
+
+
+def test_minted_tokens_of_an_app_can_be_burned(sim, store):
+    sim.mint(store.token, 9, "bob")
+    sim.mint("STORE.points", 7, "bob")
+    sim.wallet("bob").use(store.burn(5))
+    assert (store.state.shares, store.state.points_supply) == (4, 2)
+    assert sim.wallet("bob").balance().units("STORE.points") == 2
+
+
+def test_minted_zkbtc_is_backed_by_the_vault(sim):
+    sim.mint(sim.zkbtc, 300_000, "bob")
+    assert sim.books().supply == 300_000
+    sim.wallet("bob").peg_out(300_000)
+    assert sim.books().supply == 0
+
+
+def test_the_supply_limit_counts_what_coins_hold(sim):
+    for units in (0, -1, 1.5, 2**64 - 1_000):
+        with pytest.raises(InvalidInput):
+            sim.mint("USD", units, "bob")
+    sim.mint("USD", 2**64 - 1_001, "bob")
+
+
+def test_an_app_gets_only_tokens_that_it_can_hold(sim, store):
+    sim.mint(SATS, 7, "STORE")
+    with pytest.raises(InvalidInput):
+        sim.mint(sim.zkbtc, 5, store)
+    assert store.state.holds == {"sats": 7}
+    assert sim.books().supply == 0
+
+
+def test_actions_use_the_state_that_cheats_leave(sim, store):
+    before = (sim.height, len(sim.receipts))
+    old_state = store.state
+    sim.mint("USD", 900, store)
+    sim.set(store, credit={"alice": 1})
+    sim.set("STORE", fee=5, credit={"bob": 900})
+    assert (sim.height, len(sim.receipts)) == before
+    assert sim.wallet("bob").use(store.take(900)).gets == {"USD": 895}
+    assert pickle.loads(pickle.dumps(store)).state.credit["alice"] == 1
+    assert not old_state.credit
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("wide", 2**100),
+        ("paused", True),
+        ("title", "sale"),
+        ("digest", b"\xff" * 32),
+        ("stage", Stage.CLOSED),
+        ("limit", None),
+        ("span", (3, -4)),
+        ("terms", Terms("bob", -2, Stage.CLOSED)),
+        ("weights", [-1, 2]),
+        ("offers", {Stage.CLOSED: Terms("bob", -2)}),
+        ("allowed", {("bob", "USD"): 4}),
+        ("members", {"bob"}),
+    ],
+)
+def test_a_value_of_each_type_reads_back_and_can_be_set_again(sim, store, name, value):
+    sim.set(store, **{name: value})
+    assert store.state.fields[name] == value
+    sim.set(store, **{name: store.state.fields[name]})
+    assert store.state.fields[name] == value
+
+
+def test_a_guarded_coin_can_be_set_twice(sim, store):
+    [lock] = store.positions
+    sim.set(lock, owner="bob")
+    sim.set(lock, until=0)
+    assert sim.wallet("bob").use(store.unlock(1)).gets == {"USD": 70}
+    with pytest.raises(InvalidInput):
+        sim.set(lock, until=5)
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("wide", -1),
+        ("fees", 1),
+        ("usd", "zkBTC"),
+        ("shares", 1),
+        ("points_supply", 1),
+        ("weights", [1]),
+        ("span", (1, 2**63)),
+        ("credit", dict.fromkeys("cdefghi", 1)),
+    ],
+)
+def test_a_wrong_value_is_named_and_changes_nothing(sim, store, name, value):
+    for letter in "cdefghi":
+        sim.wallet(letter)
+    sim.set(store, credit={"alice": 1})
+    before = store.state.as_dict()
+    with pytest.raises(InvalidInput, match=name):
+        sim.set(store, fee=6, members=["bob"], **{name: value})
+    assert store.state.as_dict() == before
+
+
+def test_a_copy_rejects_the_handles_of_its_original(sim, store):
+    with pytest.raises(InvalidInput):
+        sim.copy().set(store, fee=1)
+    with pytest.raises(InvalidInput):
+        sim.copy().mint("USD", 1, store)
+
+
+def test_a_chain_has_no_cheats_and_replays_none(sim, chain):
+    with pytest.raises(NotOnThisNetwork):
+        chain.mint(chain.zkbtc, 5, "bob")
+    with pytest.raises(NotOnThisNetwork):
+        chain.set("STORE", fee=1)
+    height = chain.height
+    sim.mint("USD", 1, "bob")
+    with pytest.raises(InvalidInput, match=r"sim\.mint"):
+        sim.replay(chain)
+    assert chain.height == height
+
+
+@pytest.mark.parametrize("name", ["fee", "weights", "credit"])
+def test_assigning_to_a_field_of_a_handle_warns(store, name):
+    with pytest.warns(AppWarning, match=r"sim\.set") as warnings:
+        setattr(store, name, 5)
+    assert warnings[0].filename == __file__
+
+
+@pytest.mark.filterwarnings("error::grail.client.name_clashes.AppWarning")
+def test_a_handle_on_a_chain_warns_only_of_fields(chain):
+    tally = chain.wallet("alice").deploy(Tally)
+    for handle in (tally, tally.inner):
+        handle.remark = "no field"
+        with pytest.raises(AppWarning):
+            handle.description = 5
+
+
+def test_travel_takes_days_or_blocks(sim, chain):
+    for net in (sim, chain):
+        height = net.height
+        assert net.travel(days=1) == height + 144
+        assert net.travel(days=1 / 24) == height + 150
+        assert net.travel(days=0) == height + 150
+        for days in (None, -0.001, float("nan"), "7", True):
+            with pytest.raises(InvalidInput):
+                net.travel(days=days)
+        with pytest.raises(InvalidInput):
+            net.travel(1, days=1)
