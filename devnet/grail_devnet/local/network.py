@@ -93,9 +93,9 @@ class Moment:
     journals: Mapping[str, Mapping[Family, Frame]] = field(repr=False)
     logs: Mapping[str, Sequence[str]] = field(repr=False)
     store: MemoryStore = field(repr=False)
-    enclave_stores: Mapping[str, Rows] = field(repr=False)
-    enclave_starts: int = field(repr=False)
-    corrupt_names: frozenset[str] = field(repr=False)
+    enclave_stores: Mapping[str, Rows] = field(default_factory=dict, repr=False)
+    enclave_starts: int = field(default=0, repr=False)
+    corrupt_names: frozenset[str] = field(default=frozenset(), repr=False)
 
 
 class LocalNetwork:
@@ -151,8 +151,8 @@ class LocalNetwork:
             await self._create_operator(genesis.operator_name(index), secret, attestation)
             for index, secret in enumerate(secret_keys)
         ]
-        bundle = self.apps.zkbtc.bundle.serialize()
-        self.operators = Operators(self.node, self.configuration, operators, self.traces, bundle)
+        bundles = [self.apps.zkbtc.bundle.serialize()]
+        self.operators = Operators(self.node, self.configuration, operators, self.traces, bundles)
         await self.operators.start()
         enclaves = EnclavesHere(operators)
         public_keys = [operator.key for operator in operators]
@@ -175,7 +175,7 @@ class LocalNetwork:
             store = SealedStore(name, secret, self.configuration, attestation)
         inputs = await store.open()
         line = EnclaveHere(self._create_enclave(name, inputs), store)
-        return Operator(name, inputs.key.public, line, store)
+        return Operator(name, inputs.key.public, line)
 
     def _create_enclave(self, name: str, inputs: EnclaveInputs) -> SharingEnclave:
         enclave = SharingEnclave(
@@ -301,7 +301,8 @@ class LocalNetwork:
         is_attested = self.configuration.attesting is not None
         must_restart = is_attested and self._enclave_starts != snapshot.enclave_starts
         for operator in self.operators:
-            await operator.store.restore(snapshot.enclave_stores[operator.name])
+            if operator.name in snapshot.enclave_stores:
+                await operator.store.restore(snapshot.enclave_stores[operator.name])
             enclave = snapshot.enclaves[operator.name]
             if enclave is None:
                 operator.line.enclave = None
