@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
-from grail.contract.audit.leaves import get_leaf_classes
+from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.forms.packed import find_mutable_record
 from grail.contract.values import Number
 from grail.verification import loops, numbers, stored

@@ -11,7 +11,7 @@ from typing import Any, cast
 
 from grail.contract import source
 from grail.contract.audit import invariant
-from grail.contract.audit.leaves import get_leaf_classes
+from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.audit.named_values import KEYS, OWNERS
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from grail.contract.audit.leaves import get_leaf_classes
+from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.maps.declared import Declared
 from grail.contract.values import Number

@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from grail.contract.audit.leaves import get_leaf_classes
+from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.vacuity.names import UsedNames
 from grail.contract.held import SATS

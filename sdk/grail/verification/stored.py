@@ -8,7 +8,8 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from grail.contract import values
-from grail.contract.audit.leaves import build_stored, flatten_row, get_leaf_classes
+from grail.contract.audit.leaf_classes import flatten_row, get_leaf_classes
+from grail.contract.audit.leaves import build_stored
 from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed, find_mutable_record

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from grail.contract.audit.messages import SIGNER, MessageArgument
 from grail.contract.audit.named_values import NamedBytes
 from grail.contract.audit.steps import (
     AuditState,
+    CoinRef,
     EscrowArgument,
     OtherCoinRef,
     PriceArgument,
@@ -27,14 +28,25 @@ from grail.contract.secret import Secret
 from grail.contract.signed.parameter import MessageType
 from grail.contract.values import Condition, Number
 
-if TYPE_CHECKING:
-    from grail.contract.audit.simulation import AuditChain
-
 Reader = Callable[[Any, Any, int], Any]
 """Makes an argument of `PlainApp.run` from a step's value, the state and the app's height."""
 
 
-def make_reader(chain: AuditChain, hint: Any) -> Reader:
+class ArgumentContext(Protocol):
+    """What readers need of an `AuditChain`."""
+
+    @property
+    def app(self) -> Any:
+        """The app's class."""
+
+    def get_coin(self, state: AuditState, ref: CoinRef) -> Coin:
+        """Return the coin that a reference names."""
+
+    def encode_value(self, type_: Any, value: Any) -> int:
+        """Return the stored number of a value."""
+
+
+def make_reader(chain: ArgumentContext, hint: Any) -> Reader:
     """Return the reader for a parameter of this type."""
     if isinstance(hint, MessageType):
         return _make_message_reader(chain, hint)
@@ -67,7 +79,7 @@ def make_reader(chain: AuditChain, hint: Any) -> Reader:
     return lambda value, *_: int(value)
 
 
-def _make_list_reader(chain: AuditChain, list_type: ListType) -> Reader:
+def _make_list_reader(chain: ArgumentContext, list_type: ListType) -> Reader:
     parts = [make_reader(chain, bool if type_ is Condition else type_) for type_ in list_type.parts]
 
     def read(items: Sequence[Any], state: AuditState, height: int) -> Items:
@@ -79,7 +91,7 @@ def _make_list_reader(chain: AuditChain, list_type: ListType) -> Reader:
     return read
 
 
-def _make_message_reader(chain: AuditChain, message_type: MessageType) -> Reader:
+def _make_message_reader(chain: ArgumentContext, message_type: MessageType) -> Reader:
     parts = [
         make_reader(chain, bool if type_ is Condition else type_) for type_ in message_type.parts
     ]
@@ -92,8 +104,9 @@ def _make_message_reader(chain: AuditChain, message_type: MessageType) -> Reader
 
 
 def _get_other_coin(state: AuditState, coin: OtherCoinRef) -> Coin:
-    chain, other = state.others[coin.field]
-    return chain.get_coin(other, coin.ref)
+    other = state.others[coin.field]
+    chain: ArgumentContext = other.chain
+    return chain.get_coin(other.state, coin.ref)
 
 
 def _encode_escrow(escrow: EscrowArgument) -> Coin:

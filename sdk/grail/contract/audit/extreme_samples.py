@@ -13,7 +13,8 @@ from random import Random
 from typing import Any
 
 from grail.contract import source
-from grail.contract.audit.leaves import NUMBER_TYPES, build_stored, clamp_to_type, flatten_row
+from grail.contract.audit.leaf_classes import flatten_row
+from grail.contract.audit.leaves import NUMBER_TYPES, build_stored, clamp_to_type
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import OWNERS, NamedValue
 from grail.contract.audit.random_steps import StepGenerator

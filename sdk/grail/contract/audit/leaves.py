@@ -7,52 +7,21 @@ records hides no bug from it.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
+from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.audit.named_values import NamedValue
 from grail.contract.audit.steps import StepInput, Value
-from grail.contract.forms.packed import Packed, list_leaf_classes
+from grail.contract.forms.packed import Packed
 from grail.contract.values import Number, Signed, Wide
 
 if TYPE_CHECKING:
     from grail.contract.audit.simulation import AuditChain
 
 NUMBER_TYPES = (int, Number, Wide, Signed)
-
-
-@lru_cache(maxsize=1024)
-def get_leaf_classes(class_: Any, path: str = "") -> Mapping[str, Any]:
-    """Return the traced class of each leaf of a type, by the leaf's path."""
-    if not issubclass(class_, Packed):
-        return {path: class_}
-    paths = (leaf.path for leaf in class_.ABI.leaves(None, path))
-    return dict(zip(paths, list_leaf_classes(class_), strict=True))
-
-
-def flatten_types(classes: Mapping[str, Any]) -> dict[str, Any]:
-    """Replace each record among some named types by its leaves."""
-    leaves: dict[str, Any] = {}
-    for name, class_ in classes.items():
-        leaves |= get_leaf_classes(class_, name)
-    return leaves
-
-
-def flatten_row(classes: Iterable[Any], row: Iterable[int]) -> Iterator[tuple[Any, int]]:
-    """Yield the class and the stored number of each leaf of some values. Inside a None, it is 0."""
-    for class_, stored in zip(classes, row, strict=True):
-        if issubclass(class_, Packed):
-            yield from _unpack_leaves(class_, stored)
-        else:
-            yield class_, stored
-
-
-@lru_cache(maxsize=1024)  # most steps leave most records unchanged
-def _unpack_leaves(class_: Any, stored: int) -> tuple[tuple[Any, int], ...]:
-    numbers = (leaf.number or 0 for leaf in class_.ABI.leaves(stored))
-    return tuple(zip(get_leaf_classes(class_).values(), numbers, strict=True))
 
 
 def build_stored(class_: Any, path: str, get_leaf: Callable[[str, Any], int]) -> int:

@@ -17,13 +17,8 @@ from types import FunctionType
 from typing import Any, cast
 
 from grail.contract import source
-from grail.contract.audit.leaves import (
-    NUMBER_TYPES,
-    build_stored,
-    clamp_to_type,
-    flatten_row,
-    get_leaf_name,
-)
+from grail.contract.audit.leaf_classes import flatten_row
+from grail.contract.audit.leaves import NUMBER_TYPES, build_stored, clamp_to_type, get_leaf_name
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import (
     APP,

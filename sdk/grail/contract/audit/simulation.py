@@ -15,7 +15,7 @@ from typing import Any
 from grail.contract import source
 from grail.contract.abi.scalars import get_scalar
 from grail.contract.audit.argument_readers import make_reader
-from grail.contract.audit.leaves import flatten_row, flatten_types
+from grail.contract.audit.leaf_classes import flatten_row, flatten_types
 from grail.contract.audit.messages import SimulatedSigned
 from grail.contract.audit.named_values import (
     APP,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple, TypeAlias
 
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import NamedId
@@ -19,8 +19,8 @@ from grail.errors import RefusalKind
 from grail.zk import location
 from grail.zk.refusal_kinds import classify_rule_message
 
-if TYPE_CHECKING:
-    from grail.contract.audit.simulation import AuditChain
+ChainReference: TypeAlias = Any
+"""An `AuditChain`. That class is built on this module's data, so it cannot be imported here."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,14 +63,14 @@ class OtherCoinRef:
 class OtherDeployment(NamedId):
     """The value of a field that names an app: that app's token, its chain and its deployment."""
 
-    chain: AuditChain
+    chain: ChainReference
     step: StepInput
 
 
 class OtherState(NamedTuple):
     """The app in a field."""
 
-    chain: AuditChain
+    chain: ChainReference
     state: AuditState
 
 
@@ -146,7 +146,7 @@ class AuditState:
     waiting: PendingPayments = field(default_factory=dict)
     in_a_row: Mapping[int, Numbers] | None = field(default=None, init=False)
     """By the last sender, what he has got since a block has passed or somebody else has called."""
-    seen: tuple[AuditChain, AuditState] | None = field(default=None, init=False, repr=False)
+    seen: tuple[ChainReference, AuditState] | None = field(default=None, init=False, repr=False)
     """The last result of `AuditChain.get_visible_state`."""
     view: Any = field(default=None, init=False, repr=False)
     """The last result of `views.get_state_view`."""

@@ -10,7 +10,7 @@ from typing import Any, cast
 
 from grail.contract.abi.flat_fields import nest_value
 from grail.contract.abi.record import Record
-from grail.contract.audit.leaves import flatten_row
+from grail.contract.audit.leaf_classes import flatten_row
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import (
     KEYS,

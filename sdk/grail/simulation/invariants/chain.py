@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import cached_property, partial
 from typing import Any
 
-from grail.contract.audit.leaves import flatten_row
+from grail.contract.audit.leaf_classes import flatten_row
 from grail.contract.audit.named_values import AppOwner, NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
