@@ -221,7 +221,7 @@ def _confirm_counterexample(
     refused = None
     for steps in islice(confirmed, MAX_COUNTEREXAMPLES + 2):
         violation = counterexamples.find_violation(chain, invariant, steps)
-        note = violation.description if violation and violation.raised else ""
+        note = violation.says if violation and violation.raised else ""
         with suppress(Unreadable):
             counterexample = build_counterexample(chain, steps)
             broken = replace(verdict, verdict=BROKEN, story=counterexample, note=note)
