@@ -37,7 +37,7 @@ def go(self, tx, {parameters}):
 def promise(self, step):
     return {promise}
 """
-    head = "import dataclasses, enum, functools, grail, hashlib, math, operator, signal, typing\nfrom grail import *\nfrom proved_apps import Loan, Stage\n"
+    head = "import dataclasses, decimal, enum, fractions, functools, grail, hashlib, math, operator, signal, typing\nfrom grail import *\nfrom proved_apps import Boxes, Loan, Stage\n"
     return module_of(f"{head}class App(PooledApp):\n{textwrap.indent(members, '    ')}").App
 
 

@@ -248,6 +248,8 @@ def _build_parameter(chain: AuditChain, hint: Any) -> SymbolicParameter:
     if escrows_of(hint):
         raise Unreadable("an action that takes orders")
     if coin_classes := coins_of(hint):
+        if not set(coin_classes) <= set(chain.layout.classes):
+            raise Unreadable("a coin of another app")
         if hint in coin_classes:
             suffixes = [""]
         else:

@@ -236,6 +236,8 @@ class _Tx(Modelled):
         member = getattr(self._tx, name)
 
         def run(*args: object, **kwargs: object) -> object:
+            if name in {"mint", "burn"} and kwargs.get("token") is not None:
+                raise Unreadable(f"tx.{name} of an OwnToken")
             if "allow_zero" in kwargs and name not in {"emit", "give"}:
                 kwargs["allow_zero"] = is_true(kwargs["allow_zero"])
             return member(*args, **kwargs)

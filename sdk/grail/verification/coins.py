@@ -123,7 +123,12 @@ class SymbolicCoin(Modelled):
             (self, name), (), self._types[name], partial(self._fields.__setitem__, name)
         )
 
+    def _check_not_app(self, name: str) -> None:
+        if not self.kind and name in self._model.app_fields:
+            raise Unreadable(f"the other app `{name}`")
+
     def attribute(self, name: str) -> Any:
+        self._check_not_app(name)
         if name in self._tables:
             return SymbolicMap(self._model.maps[name], self._tables)
         if name in self._cells:
@@ -132,6 +137,7 @@ class SymbolicCoin(Modelled):
 
     def assign(self, name: str, value: Any) -> None:
         """Set a field or a whole list."""
+        self._check_not_app(name)
         references = get_current_run().references
         if name not in self._lists:
             references.write(self._locate_field(name), value)

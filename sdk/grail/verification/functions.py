@@ -9,6 +9,7 @@ import operator
 import typing
 from collections.abc import Callable, Iterator, Mapping
 from enum import Enum, Flag
+from fractions import Fraction
 from functools import cache, partial, reduce
 from typing import Any
 
@@ -326,6 +327,7 @@ _OF_NUMBERS = frozenset(
     map(id, (values.isqrt, values.ceil_div, values.Number, values.Wide, values.Signed))
 )
 _ON_CONSTANTS = frozenset(map(id, (range, len, int, bytes, abs, pow, round, math.isqrt, math.comb)))
+_ON_CONSTANTS |= frozenset(map(id, (Fraction, math.floor, math.ceil, math.gcd, math.lcm)))
 
 
 def find_function_model(function: Any, arguments: list[Any]) -> Callable[..., Any] | None:

@@ -46,7 +46,10 @@ class ProofFailure(NamedTuple):
 
     reason: str
     facts: Sequence[Term] = ()
+    """The negated goal, followed by all assumptions."""
     example: Mapping[Term, int] | None = None
+    conditions: Sequence[Term] = ()
+    """The assumptions that are the step's own rules and branches."""
 
 
 Outcome = dict[str, ProofFailure | None]
@@ -182,12 +185,12 @@ class Induction:
         goal = t.and_(*(term for term in t.conjuncts(goal) if term not in rules))
         if goal is t.TRUE:
             return None
-        cases = _split_cases(t.not_(goal)) if _find_nonlinear_terms(goal) else [t.not_(goal)]
+        cases = split_cases(t.not_(goal)) if _find_nonlinear_terms(goal) else [t.not_(goal)]
         for case in cases:
             answer = self._refute_case(case, rules, limits)
             if not answer.is_impossible:
                 reason = GAVE_UP if answer.example is None else FAILS
-                return ProofFailure(reason, [case, *rules, *limits], answer.example)
+                return ProofFailure(reason, [case, *rules, *limits], answer.example, conditions)
         return None
 
     def _refute_case(
@@ -324,7 +327,7 @@ def _find_table_names(root: Term) -> frozenset[str]:
     return frozenset(term.data.table for term in t.walk([root]) if term.op == "apply")
 
 
-def _split_cases(condition: Term) -> list[Term]:
+def split_cases(condition: Term) -> list[Term]:
     """Split a condition at its `or`s, so that it holds just if one of the results does."""
 
     def split(term: Term) -> Iterator[Term]:

@@ -101,6 +101,8 @@ def call(function: Any, /, *args: Any, **kwargs: Any) -> Any:
         return call(function.func, *function.args, *args, **function.keywords | kwargs)
     if isinstance(function, type):
         return objects.construct(call, function, *args, **kwargs)
+    if method := objects.bind_call_method(call, function):
+        return call(method, *args, **kwargs)
     if kind is not FunctionType or source.is_foreign(
         function.__globals__.get("__name__", ""), function.__code__.co_filename
     ):

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from typing import Any
 
 from grail.contract.audit.leaf_classes import get_leaf_classes
@@ -18,6 +19,14 @@ from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.stored import StorageSlot, SymbolicTable
 from grail.verification.values import Modelled, equals, is_sequence
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class KeySearch(t.Function):
+    """The key that one `after` or `up_to` finds in `entries`, or `low` if it finds none."""
+
+    entries: SymbolicTable
+    is_upward: bool
 
 
 class SymbolicMap(Modelled):
@@ -158,6 +167,34 @@ class SymbolicMap(Modelled):
     def do_remove(self, key: object) -> None:
         require_fact(self.contains(key))
         self.do_discard(key)
+
+    def do_after(self, key: object, default: object) -> Num:
+        return self._search_key("after", key, default)
+
+    def do_up_to(self, key: object, default: object) -> Num:
+        return self._search_key("up_to", key, default)
+
+    def _search_key(self, method: str, key: object, default: object) -> Num:
+        """Return the default, or any key of the map on the right side: not only the nearest."""
+        mark_may_reject(f"`.{method}`")
+        shape = self._declaration.shape
+        if not shape.is_ordered:
+            self.raise_unsupported(f"`.{method}`")
+        [start] = self._encode_key(key)
+        keys = stored.range_of(self._types[0])
+        # Each search has its own function, since the map may have changed since the last one.
+        search = KeySearch(
+            f"self.{shape.name}.{method}({{}}, ..)",
+            keys[0] - 1,
+            keys[-1],
+            entries=self._table,
+            is_upward=method == "after",
+        )
+        result = search(start)
+        exists = t.within(result, keys)
+        is_on_side = t.less(start, result) if search.is_upward else t.at_most(result, start)
+        require_fact(t.implies(exists, t.and_(self._has((result,)), is_on_side)))
+        return numbers.where(t.not_(exists), default, self._decode_key((result,)))
 
     # ---- all keys
 

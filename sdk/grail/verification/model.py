@@ -11,7 +11,8 @@ from typing import Any, NamedTuple
 from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.vacuity.names import UsedNames
-from grail.contract.held import SATS
+from grail.contract.declarations.app_values import AppId
+from grail.contract.held import SATS, get_app_fields, get_app_lists, get_own_tokens
 from grail.contract.maps.declared import Declared
 from grail.contract.plain.coins import encode_field_value
 from grail.contract.values import Number, Owner, Token
@@ -57,10 +58,12 @@ class Model:
         """Raises `Unreadable` for an app whose state the model lacks."""
         self.chain = chain
         self.classes = chain.layout.classes
-        if chain.plain.uses_others or chain.plain.children:
-            raise Unreadable("an app that uses other apps, or has an OwnToken")
-        if chain.layout.any_token:
-            raise Unreadable("an app that takes any token")
+        coin_leaves = (leaf for types in chain.leaf_types[1:] for leaf in types.values())
+        if chain.layout.any_token and any(issubclass(leaf, Token | AppId) for leaf in coin_leaves):
+            raise Unreadable("an app whose coins hold any token")
+        self.app_fields = get_app_fields(chain.app).keys() - get_own_tokens(chain.app).keys()
+        """The fields and lists that store tokens, but that code sees as other apps."""
+        self.app_fields.update(get_app_lists(chain.app))
         for coin_class in self.classes:
             check_ordinary(coin_class)
         self.maps: dict[str, Declared] = {
@@ -141,12 +144,18 @@ class Model:
         """Branch on the place of a token in `holds`. Refuses a token that the app lacks."""
         if token is SATS:
             return len(self.zero_amounts) - 1
-        places = list(enumerate(self.chain.tokens, 1))
+        places = [
+            (index, candidate)
+            for index, candidate in enumerate(self.chain.tokens, 1)
+            if candidate not in self.chain.plain.more_tokens
+        ]
         if self.chain.layout.holds_own or current().in_invariant:
             places.append((0, self.chain.token))
         for index, candidate in places:
             if decide(t.equal(id_term(Token, token), t.integer(candidate))):
                 return index
+        if self.chain.layout.any_token:  # the app may accept it
+            raise Unreadable("a token that no field names")
         raise Refused
 
 

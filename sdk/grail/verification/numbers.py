@@ -6,6 +6,7 @@ import operator
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import Enum, IntEnum, auto
+from fractions import Fraction
 from inspect import getmro
 from types import FunctionType
 
@@ -90,6 +91,8 @@ def check_ordinary(kind: type, *allowed: str) -> None:
         if base.__module__.startswith("grail.contract.") or not base.__flags__ & HEAP_TYPE:
             continue
         for name, member in vars(base).items():
+            if name == "__call__" and base not in getmro(type(kind)):
+                continue  # only an explicit call runs it, unlike that of a metaclass
             is_special = name.startswith("__") or name == "_missing_"
             if is_special and name not in _HARMLESS and name not in allowed:
                 function = source.unwrap_function(member)
@@ -125,6 +128,8 @@ def number(value: object) -> Num:
     if isinstance(value, Cond):
         check_plain(value)
         return Num(t.bit(value.term), NumberKind.PLAIN)
+    if type(value) is Fraction:
+        raise Unreadable("a Fraction beside an unknown number: use its numerator and denominator")
     if not is_number(value) or not isinstance(value, int):
         raise Unreadable("a float" if type(value) is float else "this value as a number")
     check_ordinary(type(value))

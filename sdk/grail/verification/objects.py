@@ -5,7 +5,9 @@ from __future__ import annotations
 import dataclasses
 import inspect
 from collections.abc import Callable, Sequence
+from decimal import Decimal
 from enum import Enum, Flag
+from fractions import Fraction
 from functools import partial
 from types import FunctionType, MemberDescriptorType, ModuleType, SimpleNamespace
 from typing import Any
@@ -151,6 +153,10 @@ def get_attribute(call: Caller, value: Any, name: str) -> Any:
         return _bind_member(call, _lookup(value.__mro__, name)[1], name, None, value)
     if kind in {str, ActionName} and name in {"startswith", "endswith"}:
         return Builtin(getattr(value, name))
+    if kind is Fraction and name in {"numerator", "denominator"}:
+        return getattr(value, name)
+    if kind in {Fraction, Decimal, float} and name == "as_integer_ratio":
+        return Builtin(value.as_integer_ratio)
     if value is None:
         raise Refused
     base, member = _lookup(kind.__mro__, name)
@@ -170,6 +176,16 @@ def get_attribute(call: Caller, value: Any, name: str) -> Any:
     if is_own or type(member) is MemberDescriptorType:
         return getattr(value, name)
     return _bind_member(call, member, name, value, kind)
+
+
+def bind_call_method(call: Caller, value: object) -> Any:
+    """Return the bound `__call__` of an object of the author's class, or None."""
+    kind = type(value)
+    _, member = _lookup(kind.__mro__, "__call__")
+    if type(member) not in {FunctionType, staticmethod, classmethod}:
+        return None
+    check_ordinary(kind, "__init__")
+    return _bind_member(call, member, "__call__", value, kind)
 
 
 def set_attribute(target: Any, name: str, value: object) -> None:

@@ -15,6 +15,9 @@ PROVED = "proved"
 BROKEN = "broken"
 NOT_DECIDED = "not decided"
 
+_MARKS = {PROVED: "[ok]", BROKEN: "[FAIL]", NOT_DECIDED: "[?]"}
+"""They tell the verdicts apart where there is no colour, as in a CI log."""
+
 ASSUMES = (
     "the class compiles, its circuits do what it does, and the operators check their proofs",
     "the model of Python and the solver have no fault",
@@ -35,6 +38,8 @@ class Verdict(Renderable):
     state: Mapping[str, int] = field(default_factory=dict)
     """If it is not decided, values for which the first failing step fails, if there are any."""
     note: str = ""
+    _state_texts: tuple[str, ...] = field(default=(), compare=False)
+    """The values of `state` as an author would write them, such as `Stage.OPEN`."""
 
     @property
     def counterexample(self) -> Counterexample | None:
@@ -53,7 +58,9 @@ class Verdict(Renderable):
             if reason != PROVED:
                 yield reason if len(steps) == 1 else f"{', '.join(names)}: {reason}"
         yield from filter(None, [self.note])
-        yield from (f"  {name} = {value:_}" for name, value in self.state.items())
+        texts = dict(zip(self.state, self._state_texts, strict=False))
+        for name, number in self.state.items():
+            yield f"  {name} = {texts.get(name, format(number, '_'))}"
         yield from str(self.story or "").splitlines()
 
     def _title(self) -> str:
@@ -124,10 +131,14 @@ class Verdicts(Renderable):
         return "invariant", "verdict"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [(name, each.verdict) for name, each in self.promises.items()]
+        return [
+            (f"{_MARKS[each.verdict]:6} {name}", each.verdict)
+            for name, each in self.promises.items()
+        ]
 
     def _list_unproved(self) -> list[Verdict]:
-        return [verdict for verdict in self.promises.values() if verdict.verdict != PROVED]
+        unproved = [verdict for verdict in self.promises.values() if verdict.verdict != PROVED]
+        return sorted(unproved, key=lambda verdict: verdict.verdict != BROKEN)
 
     def _format_assumptions(self) -> list[str]:
         first = "A proof holds for all inputs and any number of calls. It assumes that"

@@ -15,6 +15,7 @@ from grail.verification import stored
 from grail.verification.arguments import build_parameters
 from grail.verification.calls import make_sender_variable
 from grail.verification.induction import BLOCKS, HEIGHT, WAITING, Induction, StepPath
+from grail.verification.maps import KeySearch
 from grail.verification.model import GOT, Model, SymbolicState
 from grail.verification.paths import Unreadable
 from grail.verification.smt import terms as t
@@ -58,6 +59,8 @@ class TermEvaluator:
                 pass
             elif term.op in t.BINDERS:
                 into[term] = self._evaluate_loop(term, keys or {})
+            elif isinstance(term.data, KeySearch):
+                into[term] = self._search_key(term.data, known[term.args[0]])
             elif term.op in {"int", "bool", "variable"}:
                 into[term] = 0 if term.op == "variable" else term.data
             else:
@@ -67,6 +70,15 @@ class TermEvaluator:
             if not term.low <= into[term] <= term.high:
                 raise ModelMismatch("a number is outside its limits")
         return (inner if whole.free else known)[whole]
+
+    def _search_key(self, search: KeySearch, start: int) -> int:
+        entries = search.entries
+        written = {self(key) for (key,), _ in entries.writes}
+        candidates = self.keys[entries.sorts[0]] | written
+        keys = [key for key in candidates if self(entries.has((t.integer(key),)))]
+        if search.is_upward:
+            return min((key for key in keys if key > start), default=int(search.low))
+        return max((key for key in keys if key <= start), default=int(search.low))
 
     def _evaluate_loop(self, loop: Term, outer: Mapping[Term, int]) -> int:
         guard, body = loop.args

@@ -7,10 +7,12 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.audit.vacuity.names import ActionName, UsedNames
 from grail.contract.parameters import group_arguments
-from grail.contract.values import NOBODY, Owner
+from grail.contract.values import NOBODY, OracleKey, Owner
 from grail.verification import loops, numbers, paths
+from grail.verification.arguments import PriceParameter
 from grail.verification.calls import TermCall, make_sender_variable
 from grail.verification.coins import SymbolicCoin
 from grail.verification.interpreter import call
@@ -127,6 +129,40 @@ class SymbolicStep(StateOnly):
         names = group_arguments(tx.groups, tx.rows)
         return StepArguments({name: name for name in names}, read_argument)
 
+    def _list_price_parameters(self) -> list[tuple[PriceParameter, list[Terms]]]:
+        tx = self._call
+        if tx is None:
+            return []
+        return [
+            (parameter, tx.rows[name])
+            for name, parameter in tx.parameters.items()
+            if isinstance(parameter, PriceParameter)
+        ]
+
+    def _list_trusted_oracles(self) -> list[Term]:
+        keys = _list_oracle_keys([self.was.pool])
+        if keys or self.tx is None:
+            return keys
+        return _list_oracle_keys(self.tx.taken or self.tx.left)
+
+    def do_prices(self, within: object) -> list[Namespace]:
+        max_age = numbers.peek_number(within).term
+        prices = []
+        for parameter, rows in self._list_price_parameters():
+            _, (signed_at,), (oracle,) = rows
+            if decide(t.at_most(self.block, t.add(signed_at, max_age))):
+                # The audit may or may not trust any other key, so such a price proves nothing.
+                is_trusted = (t.equal(oracle, key) for key in self._list_trusted_oracles())
+                paths.require_fact(t.or_(*is_trusted))
+                prices.append(parameter.value(rows, self))
+        return paths.mark_owned(prices)
+
+    def do_price(self, within: object) -> Modelled:
+        prices = self.do_prices(within)
+        if prices:
+            return prices[-1]
+        return _OutdatedPrice() if self._list_price_parameters() else _MissingPrice()
+
     def do_flows(self, who: object) -> tuple[Num, ...]:
         owner = None if who is None else id_term(Owner, who)
         tx = self._call
@@ -186,6 +222,28 @@ class SymbolicStep(StateOnly):
         return loops.Bag(
             lambda: loops.spread(sorts, exists, lambda k: (*map(side, states, (k, k)),))
         )
+
+
+class _MissingPrice(Modelled):
+    """The price of a step without one. Its value is NaN, which the model lacks."""
+
+    WHAT = "a missing price"
+
+
+class _OutdatedPrice(_MissingPrice):
+    """Reading it counts as false, so a proof must show that the action rejects such a price."""
+
+    def attribute(self, _name: str) -> Any:
+        raise paths.Refused
+
+
+def _list_oracle_keys(coins: Sequence[CoinRecord]) -> list[Term]:
+    keys: list[Term] = []
+    for coin in coins:
+        for name, type_ in get_current_run().model.types[coin.kind].items():
+            cells = zip(get_leaf_classes(type_).values(), coin.fields[name], strict=True)
+            keys.extend(term for leaf, term in cells if leaf is OracleKey)
+    return keys
 
 
 def _convert_event_value(value: object) -> Any:

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from grail.contract import values
 from grail.contract.audit.leaf_classes import flatten_row, get_leaf_classes
 from grail.contract.audit.leaves import build_stored
+from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed, find_mutable_record
@@ -105,6 +106,8 @@ def decode_value(type_: Any, row: Terms) -> Any:
     if type_ in {values.Number, values.Wide, values.Signed}:
         kind = NumberKind.SIGNED if type_ is values.Signed else NumberKind.UNSIGNED
         return Num(first, NumberKind.PLAIN if is_plain else kind)
+    if issubclass(type_, AppId):
+        raise Unreadable("another app")
     if not issubclass(type_, values.Id) or not type_.__module__.startswith("grail."):
         raise Unreadable(f"a value of the type {type_.__name__}")
     return SymbolicId(first, type_)

@@ -6,6 +6,7 @@ import dataclasses
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
+from fractions import Fraction
 from types import NoneType
 from typing import Any, NoReturn
 
@@ -124,7 +125,18 @@ def is_constant(value: object) -> bool:
     if isinstance(value, Enum):
         check_ordinary(type(value))
         return True
-    return type(value) in {int, bool, str, ActionName, bytes, float, range, NoneType, Sats}
+    return type(value) in {
+        int,
+        bool,
+        str,
+        ActionName,
+        bytes,
+        float,
+        Fraction,
+        range,
+        NoneType,
+        Sats,
+    }
 
 
 def is_sequence(value: object) -> bool:

@@ -24,13 +24,13 @@ from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput
 from grail.simulation.network import simulate
 from grail.verification import counterexamples, samples
-from grail.verification.induction import FAILS, GAVE_UP, Induction, Outcome, ProofFailure
+from grail.verification.failing_state import explain_failure
+from grail.verification.induction import FAILS, GAVE_UP, Induction, Outcome
 from grail.verification.model import Model
 from grail.verification.paths import Unreadable
 from grail.verification.program import build_counterexample
 from grail.verification.report import BROKEN, NOT_DECIDED, PROVED, Verdict, Verdicts
 from grail.verification.smt import solver
-from grail.verification.smt import terms as t
 
 SAMPLES = 12
 """The number of calls of each action on which the model is checked."""
@@ -72,7 +72,9 @@ def verify(
     ignored = issue_warnings(find_ignored_invariants(Layout(app)))
     if not (names := list_invariant_names(app)):
         return Verdicts(app.__name__, {}, warnings=ignored)
-    chain = AuditChain(app)
+    search = Search(app, 1)
+    # A bare chain has no payments by other apps, which a counterexample could not replay.
+    chain = search.chain if search.chain.plain.uses_others else AuditChain(app)
     invariants = {
         invariant.name: invariant for invariant in list_invariants(app) if invariant.name in names
     }
@@ -86,7 +88,6 @@ def verify(
         step("sample calls")
         try:
             proof = Induction(Model(chain), names, effort)
-            search = Search(app, 1)
             accepted = sample_calls(search)
             count = check_model(proof, invariants, accepted)
         except (Unreadable, samples.ModelMismatch) as error:
@@ -114,7 +115,8 @@ def _check_vacuity(search: Search, proof: Induction) -> tuple[str, ...]:
     """Warn of invariants that check less than they seem to, and return the messages."""
     checker = VacuityChecker(search.chain)
     checker.observe_calls(search.accepted)
-    checker.observe_deploys(counterexamples.solve_deploys(proof))
+    if not search.chain.plain.uses_others:  # the solver cannot deploy those
+        checker.observe_deploys(counterexamples.solve_deploys(proof))
     for name, used in proof.model.used_names.items():
         checker.add_names(name, used)
     return issue_warnings(checker.list_doubts())
@@ -141,7 +143,9 @@ def check_model(
     chain = proof.model.chain
     count = 0
     calls: list[tuple[SearchNode, StepInput]] = []
-    for action_calls in accepted.values():
+    for action, action_calls in accepted.items():
+        if action and action not in proof.model.chain.plain.methods:  # a call of another app
+            continue
         stride = -(-len(action_calls) // SAMPLES)  # rounded up, to take at most SAMPLES calls
         calls.extend(action_calls[::stride])
     deploys = [node.list_steps()[0] for node, _ in calls[:SAMPLES]]
@@ -149,6 +153,7 @@ def check_model(
     for node, call in calls:
         # The model has no delays, so a late call runs at the height that the app saw.
         state = node.state.at(node.state.height - call.late)
+        state.waiting = {}  # a sample gives `tx.collect` no value
         steps.append((state, replace(call, late=0)))
     for state, call in steps:
         try:
@@ -192,6 +197,12 @@ def _decide_verdict(
     if not any(outcome.values()):
         return Verdict(invariant.name, PROVED, actions)
     verdict = Verdict(invariant.name, NOT_DECIDED, actions)
+    uses_others = proof.model.chain.plain.uses_others
+    if uses_others and violations:
+        note = "a random call broke it: run the audit, which shows the calls of all apps"
+        return replace(verdict, note=note)
+    if uses_others:  # a counterexample deploys only one app
+        return _add_failing_state(proof, verdict, outcome)
     failing = [action for action, why in actions.items() if depth and why in {FAILS, GAVE_UP}]
     solved = counterexamples.solve_counterexamples(proof, invariant.name, failing, depth)
     broken = _confirm_counterexample(
@@ -202,11 +213,17 @@ def _decide_verdict(
     if violations:
         why = "an outdated height, an order or a payment by another app"
         return replace(verdict, note=f"a random call with {why} broke it: run the audit")
+    return _add_failing_state(proof, verdict, outcome)
+
+
+def _add_failing_state(proof: Induction, verdict: Verdict, outcome: Outcome) -> Verdict:
     for action, failure in outcome.items():
-        if failure and (state := _extract_failing_state(failure)):
+        if failure and (values := explain_failure(proof, action, failure)):
+            state = {name: value.number for name, value in values.items()}
+            texts = tuple(value.text for value in values.values())
             hint = "if no calls lead here, add an invariant that excludes it"
             note = f"{action or 'waiting'} fails as below; {hint}"
-            return replace(verdict, state=state, note=note)
+            return replace(verdict, state=state, note=note, _state_texts=texts)
     return verdict
 
 
@@ -235,19 +252,3 @@ def _confirm_counterexample(
             else:
                 return broken
     return refused
-
-
-def _extract_failing_state(failure: ProofFailure) -> dict[str, int]:
-    """Return the fields, entries and arguments for which a step fails."""
-    if failure.example is None:
-        return {}
-    example = solver.shrink_example(failure.facts, failure.example)
-    state = {}
-    used = {term.data for term in t.walk(failure.facts)}
-    for term, value in example.items():
-        if term.op == "variable" and term.data in used:
-            state[term.data] = value
-        elif term.op == "apply" and term.data.table and term.data in used:
-            key = ", ".join(str(example[argument]) for argument in term.args)
-            state[term.data.name.format(key)] = value
-    return dict(sorted(state.items()))

@@ -18,6 +18,10 @@ RECORD = "@dataclasses.dataclass\nclass R:\n    x: int\n"
 TICKS = "def before(self, tx):\n    self.b += tx.blocks_since_last\n    "
 MEMBERS = "class E(enum.IntEnum):\n    A = 1\n"
 ECHO = "def _echo(self, x):\n    return x"
+FEE = "FEE = fractions.Fraction(2, 6)"
+CURVE = RECORD + "    def __call__(self, n):\n        return n % self.x\n"
+HOOK = "class Hook(Interface):\n    @action\n    def ask(self, tx): ...\nhook: Hook\ngold: Token"
+PAPER = "paper: Token = OwnToken()"
 
 # The action, the invariant and other members; what fills their gap to make it true, and false.
 TRAPS = {
@@ -68,7 +72,7 @@ TRAPS = {
     "a method gets a copy": ("self._add([])", "(x := []) or {} or len(x)", "def _add(self, x):\n    x.append(1)", "x.append(1)", "self._add(x)"),
     "so does a static one": ("self._add([])", "(x := []) or {} or len(x)", "@staticmethod\ndef _add(x):\n    x.append(1)", "x.append(1)", "self._add(x)"),
     "a condition's product stays signed": (BUYS, BACKED, "", "", "cost = -(-((n != None) * n)) // U64(3)"),
-    "an unreadable action": ("self.a = self.m.after(n, 0)", "{} or self.a == step.before.a", MAP, "step.action", "False"),
+    "an unreadable action": ("self.a = n.bit_length()", "{} or self.a == step.before.a", MAP, "step.action", "False"),
     "a missing member is an error": ("self.m[n] = Stage.OPEN", "[self.m{}]", "m: Map[U64, Stage] = Map()", ".get(1)", "[1]"),
     "a print empties an iterator": ("x = {}\nprint(sum(x) / 2)\nself.a = 1 - sum(x)", "self.a == 0", "", "[1]", "map(abs, [1])"),
     "a print's helper extends a list": ("x = []\nprint(self._f(x))\nself.a = len(x)", "self.a == 0", "def _f(self, x):\n    n = 0\n    {}", "n += len(x)", "x += [1]"),
@@ -87,6 +91,28 @@ TRAPS = {
     "Python's bytes give a bool": ("h = {}(sha256(b''))\nself.a = 1 if ~(h == h) else 0", "self.a == 0", "", "", "bytes"),
     "two readers of an iterator": ("self.m[n] = n", "[g := map(abs, [0, *{}]), h := map(abs, g), next(h), any(g), sum(h)][-1] == 0", MAP, "[1]", "self.m.values()"),
     "a misuse refuses `before`": ("self.a = n", "self.b == step.height", "def before(self, tx):\n    self.b = tx.height\n    self.a = {}", 1, "self.a > 0"),
+    "a count of zero": ("self.m[n] = n", "step.height < 0 or sum({} for v in self.m.values()) or not any(v > 5 for v in self.m.values())", MAP, "v > 5", "(v > 5) - (v < 5)"),
+    "a fraction is reduced": ("self.a = self.FEE.denominator + self.FEE.numerator", "self.a in (0, {})", FEE, 4, 8),
+    "arithmetic of fractions": ("self.a = math.{}((1 - self.FEE) / fractions.Fraction(1, 10))", "self.a < 7", FEE, "floor", "ceil"),
+    "a fraction is no integer": ("self.a = 1", "self.a * {} == 0", FEE, "int(self.FEE)", "self.FEE"),
+    "the ratio of a float": ("self.a = {}('0.1').as_integer_ratio()[0]", "self.a < 2", "", "fractions.Fraction", "(lambda _: 0.1)"),
+    "the ratio of a decimal": ("self.a = self.D.as_integer_ratio()[0]", "self.a < 2", "D = decimal.Decimal({})", "'0.1'", 0.1),
+    "common factors": ("self.a = math.{}(4, 6)", "self.a < 3", "", "gcd", "lcm"),
+    "a callable object": ("self.a = self.F(n)", "self.a < 5", CURVE + "F = R({})", 5, 6),
+    "only its class makes it callable": ("self.a = self.F(n)", "self.a == 0", CURVE + "F = R(5)\n{}.__call__ = lambda *_: 0", "R", "F"),
+    "a callable that counts": ("self.a = self.F() - self.F()", "self.a == 0", RECORD + "    def __call__(self):\n        {}\n        return self.x\nF = R(9)", "pass", "self.x -= 1"),
+    "a callable metaclass": ("self.a = self.R(0).x", "self.a == 0", "class M(type):\n    def {}(cls, x):\n        return type.__call__(cls, 1)\n" + RECORD.replace("R:", "R(metaclass=M):"), "other", "__call__"),
+    "a search may find its own key": ("self.a = 1 if self.m.{}(n, n + 1) == n else 0", "self.a == 0", "m: Map[U64, U64]", "after", "up_to"),
+    "a search may find nothing": ("self.m[n % 5] = 1\nself.a = self.m.after(n, {})", "self.a < 5 and all(k < 5 for k in self.m)", MAP, 4, 5),
+    "a search sees a write": ("x = self.m.after(0, 0)\nself.m[n] = 1\nself.a = 0 if x == {} else 1", "self.a == 0", MAP, "x", "self.m.after(0, 0)"),
+    "a search finds the lowest key": ("self.a = 1 if self.m.up_to(0, 1) {} -2**63 else 0", "self.a == 0", "m: Map[I64, U64]", "<", "=="),
+    "an invariant's search": ("self.m[n] = 1", "self.m.{}(0, 0) < 2 and all(v == 1 for v in self.m.values())", MAP, "get", "after"),
+    "a callee takes sats": ("tx.pay_in(SATS, n)\nself.a += n\n{}", "self.a == self.holds(SATS)", "other: Boxes", "", "tx.call(self.other.fill(n))"),
+    "an app is no token": ("self.a = n", "self.holds(self.other) >= 0", "other: {}", "Token", "Boxes"),
+    "nor in a list": ("self.a = n", "self.holds(self.others[0]) >= 0", "others: list[{}] = [...] * 2", "Token", "Boxes"),
+    "an open app takes any token": ("assert self.m[n] != self.gold\ntx.pay_in(self.m[n], 0)\nself.a = 1", "self.a == 0", "m: Map[U64, Token]\n{}", "gold: Token", HOOK),
+    "an OwnToken has a supply": ("tx.mint(n{})", "self.paper_supply == 0", PAPER, "", ", token=self.paper"),
+    "which a burn lowers": ("tx.burn(n{})", "self.paper_supply >= step.before.paper_supply", PAPER, "", ", token=self.paper"),
 }  # fmt: skip
 
 
@@ -152,6 +178,27 @@ def test_an_oracle_may_sign_any_price():
     go = "p.require_signed(self.key, within=1)\nself.c = p.value"
     fields, promises = "key: OracleKey\nc: U64 = 1", ("self.c > 0", "self.c < 2**63")
     twins = [written(go, each, fields, "p: MedianPrice") for each in promises]
+    assert [proved(induction(each)) for each in twins] == [{"promise"}, set()]
+
+
+SIGNED = "p.require_signed(self.key, within=2)\nq.require_signed(self.key, within=0)\n"
+OFFER = "class Offer(Guarded):\n    key: OracleKey"
+PRICE_TRAPS = {
+    "the last price": (SIGNED + "self.a = {}.value", "step.price(2).value == self.a", "key: OracleKey", "q", "p"),
+    "an old price": (SIGNED, "len(step.prices(within={})) == 2", "key: OracleKey", 2, 1),
+    "a missing price is NaN": (SIGNED, "step.price({}).value >= 0", "key: OracleKey", 5, -1),
+    "the caller's oracle": (SIGNED.replace("self.key", "{0}"), "len(step.prices(2)) == 2", "key: OracleKey", "self.key", "k"),
+    "a coin's oracle": (SIGNED.replace("self.key", "k") + "{}", "len(step.prices(2)) == 2", OFFER, "tx.open(self.Offer(key=k))", ""),
+    "an unreadable action has prices": (SIGNED + "self.a = p.value.bit_length()", "not {}", "key: OracleKey", "[]", "step.prices(2)"),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("trap", PRICE_TRAPS)
+def test_only_the_true_twin_about_prices_is_proved(trap):
+    go, promise, members, *gaps = PRICE_TRAPS[trap]
+    promise = f"not step.action or {promise}"
+    parameters = "p: Price, q: Price, k: OracleKey"
+    twins = [written(go.format(gap), promise.format(gap), members, parameters) for gap in gaps]
     assert [proved(induction(each)) for each in twins] == [{"promise"}, set()]
 
 

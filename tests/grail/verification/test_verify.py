@@ -16,6 +16,7 @@ from grail import browser
 from grail.commands import app as commands
 from grail.errors import InvalidInput, Unavailable
 from grail.verification import numbers
+from grail.verification.report import Verdict, Verdicts
 from grail.verification.smt import solver
 from grail.verification.smt import terms as t
 
@@ -61,6 +62,39 @@ def test_a_story_replays_each_type(parameters, rule, fields, capsys):
 def test_an_unreachable_state_is_shown_and_breaks_nothing():
     one = verdict("self.a += 2", "self.a != 501")
     assert (one.verdict, one.state) == ("not decided", {"self.a": 499})
+
+
+def test_a_failing_state_has_only_what_matters_under_the_authors_names():
+    fields = (
+        "stage: Stage = Stage.OPEN\nm: Map[Owner, Map[str, U64]] = Map()\nv: list[U64] = [0, 0]"
+    )
+    go = "assert self.stage is Stage.CLOSED\nself.b += n\nself.v[1] = self.m[tx.sender]['fee']"
+    one = grail.verify(written(go, "self.v[1] != 7", fields), depth=0).invariants["promise"]
+    assert one.state == {"self.m[tx.sender]['fee']": 7, "self.stage": 1}
+    assert "self.stage = Stage.CLOSED" in str(one)
+
+
+def test_each_verdict_has_its_own_mark():
+    verdicts = {name: Verdict(name, name, {}) for name in ("proved", "broken", "not decided")}
+    table = str(Verdicts("App", verdicts)).split("\n\n")[0]
+    marks = {row.split()[0] for row in table.splitlines()[-3:]}
+    assert marks == {"[ok]", "[FAIL]", "[?]"}
+
+
+def test_samples_supply_the_key_that_a_search_finds():
+    go = "self.m[n % 9 - 4] = 1\ndel self.m[n % 5]\nself.c = self.m.after(0, -4) + self.m.up_to(0, 0)"
+    promise = "-9 < self.c < 5 and all(-5 < key < 5 for key in self.m)"
+    report = grail.verify(written(go, promise, "m: Map[I64, U64] = Map()\nc: I64 = 0", "n: I64"))
+    assert report.proved
+    assert report.samples > 20
+
+
+@pytest.mark.parametrize("field", ["other: Boxes", "paper: Token = OwnToken()"])
+def test_an_action_beside_another_app_is_read(field):
+    assert verdict("self.a = (n + tx.collect(SATS)) % 5", "self.a < 5", field)
+    false_twin = verdict("self.a = n % 6", "self.a < 5", field)
+    assert not false_twin
+    assert "audit" in false_twin.note
 
 
 def test_an_invented_collision_breaks_nothing():

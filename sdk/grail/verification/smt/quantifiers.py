@@ -115,7 +115,18 @@ def loop_facts(query: Sequence[Term]) -> list[Term]:
                 t.implies(loop, t.implies(*_instantiate_loop(loop, key)))
                 for key in _find_accessed_keys([loop], reads)
             ]
+        for loop in with_op("sum") if alls else ():
+            facts.extend(_bound_count(loop, reads))
     return list(dict.fromkeys(facts))
+
+
+def _bound_count(loop: Term, reads: Sequence[Term]) -> Iterator[Term]:
+    """Yield that a count includes each key, also one that only shows an `all` to be false."""
+    _, body = loop.args
+    if body.low >= 0 and body.high <= 1:
+        for key in _find_accessed_keys([loop], reads):
+            guard, addend = _instantiate_loop(loop, key)
+            yield t.implies(guard, t.at_most(addend, loop))
 
 
 def _split_sum(loop: Term, keys: Sequence[Terms], has_alls: bool) -> Iterator[Term]:
