@@ -63,6 +63,11 @@ class Airdrop(grail.PooledApp):
         return step.action != "claim" or step.height < self.ends_at
 
     @invariant
+    def it_lasts_five_years_at_most(self, _: Step) -> bool:
+        """The deadline is at most five years after `last_block`, which is the deploy's height."""
+        return self.ends_at <= self.last_block + 5 * YEAR
+
+    @invariant
     def the_deadline_is_near(self, step: Step) -> bool:
         """Between calls, the deadline is at most five years away. A call may see an old height."""
         return step.action != "" or self.ends_at <= step.height + 5 * YEAR

@@ -62,6 +62,14 @@ class EnglishAuction(grail.PooledApp):
         return is_set and step.args.blocks <= YEAR and step.gets(self.seller, self.lot) == -1
 
     @invariant
+    def the_pool_holds_the_highest_bid(self, _: Step) -> bool:
+        """From the first bid until the sale, the pool holds the lot and the highest bid."""
+        if self.leader == NOBODY:
+            return self.holds(SATS) == 0
+        holdings = self.holds(self.lot), self.holds(SATS)
+        return self.ends_at > 0 and holdings in ((1, self.highest), (0, 0))
+
+    @invariant
     def only_the_leader_has_paid(self, step: Step) -> bool:
         """Until the sale, the pool holds the leader's bid, and all others have their sats back."""
         if not self.holds(self.lot):

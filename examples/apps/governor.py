@@ -128,7 +128,12 @@ class Governor(grail.PooledApp):
     def times_are_sane(self, step: Step) -> bool:
         """The period and the delay, and proposals for them, are between 6 blocks and a month."""
         proposed = [p.value for p in step.coins(self.Proposal) if p.subject in {"period", "delay"}]
-        return all(6 <= blocks <= MONTH for blocks in (self.period, self.delay, *proposed))
+        return all(6 <= blocks <= MONTH for blocks in (*proposed, self.period, self.delay))
+
+    @grail.invariant
+    def proposals_hold_no_sats(self, step: Step) -> bool:
+        """Closing a proposal pays its sender nothing."""
+        return all(proposal.holds(SATS) == 0 for proposal in step.coins(self.Proposal))
 
     @grail.invariant
     def only_holders_act(self, step: Step) -> bool:

@@ -70,10 +70,12 @@ class Htlc(grail.PooledApp):
     @invariant
     def a_lock_holds_its_sats_until_it_ends(self, step: Step) -> bool:
         """A new lock has the stated sats. A claim or a refund ends its lock."""
-        locks = {each.serial: each.holds(SATS) for each in step.coins(self.Lock)}
+        locks = step.coins(self.Lock)
         if step.action in ("claim", "refund"):
-            return step.args.lock.serial not in locks
-        return step.action != "lock" or locks.get(self.opened) == step.args.sats
+            return all(lock.serial != step.args.lock.serial for lock in locks)
+        return step.action != "lock" or any(
+            lock.serial == self.opened and lock.holds(SATS) == step.args.sats for lock in locks
+        )
 
     @invariant
     def a_claim_publishes_the_preimage(self, step: Step) -> bool:

@@ -82,6 +82,14 @@ class Multisig(grail.PooledApp):
         return 1 <= self.required <= len(set(self.owners) - {NOBODY}) == SEATS
 
     @invariant
+    def proposals_are_well_formed(self, step: Step) -> bool:
+        """Each open proposal is of one of the three kinds, and holds no sats."""
+        return all(
+            each.kind in {"pay", "seat", "require"} and each.holds(SATS) == 0
+            for each in step.coins(self.Proposal)
+        )
+
+    @invariant
     def owners_speak_for_themselves(self, step: Step) -> bool:
         """An owner gives or takes back his own confirmation, and nobody else's."""
         if step.action == "propose":

@@ -105,6 +105,16 @@ class Pair(grail.PooledApp):
         return self.shares + self.locked_shares
 
     @invariant
+    def reserves_are_never_empty(self, _: Step) -> bool:
+        """The pair always holds both tokens, so it always has a price."""
+        return self.holds(self.token0) > 0 and self.holds(self.token1) > 0
+
+    @invariant
+    def the_root_has_not_fallen(self, _: Step) -> bool:
+        """The growth since the last protocol fee is never negative."""
+        return self.last_root**2 <= self.holds(self.token0) * self.holds(self.token1)
+
+    @invariant
     def trades_keep_the_product(self, step: Step) -> bool:
         """A trade keeps the product after a fee of 0.3 %, and no better trade would."""
         if step.action not in {"sell", "buy"}:

@@ -224,6 +224,11 @@ class Bank(grail.PooledApp):
         return self.debt == sum(loan.debt for loan in loans) and self.lost == lost
 
     @grail.invariant
+    def the_index_is_at_least_one(self, _: Step) -> bool:
+        """A unit of a loan's `debt` is worth at least a unit of the asset."""
+        return self.index >= ONE
+
+    @grail.invariant
     def debts_grow(self, step: Step) -> bool:
         """Only time makes debts grow: by 2 % a year if little is lent, by 300 % if all is."""
         grown: int = self.index - step.before.index
@@ -289,7 +294,8 @@ class Bank(grail.PooledApp):
         """A price is at most 4 times the last one, and at least 1/4; each hour adds 1 to the 4."""
         last, blocks = step.before.last_price, self.priced - step.before.priced
         used = [each.value for each in step.prices(within=1)]
-        near = all(not last or max(last / v, v / last) <= FAR + blocks // HOUR for v in used)
+        factor = FAR + blocks // HOUR
+        near = all(not last or (last <= v * factor and v <= last * factor) for v in used)
         return near and self.last_price == [last, *used][-1]
 
     @grail.invariant

@@ -91,6 +91,11 @@ class Pool(PooledApp):
         return 1 <= self.fee <= MAX_FEE
 
     @invariant
+    def reserves_cover_the_shares(self, _: Step) -> bool:
+        """The product of the reserves is at least the square of all shares, as at the deploy."""
+        return self.holds(self.asset_a) * self.holds(self.asset_b) >= (self.shares + LOCKED) ** 2
+
+    @invariant
     def product_per_share_never_falls(self, step: Step) -> bool:
         """The product of the reserves, divided by the square of all shares, never falls."""
         had, has = (p.holds(p.asset_a) * p.holds(p.asset_b) for p in (step.before, self))
