@@ -15,18 +15,15 @@ from typing import Any, cast
 from grail.bitcoin import addresses
 from grail.client.app_arguments import CoinHandle
 from grail.client.apps import owners
+from grail.client.apps.result_types import find_result_type
 from grail.client.maps.views import MapView, Read, Record, SetView, plain, published, told
 from grail.client.record_frames import build_field_columns
-from grail.contract.abi import scalars
-from grail.contract.abi.composites import ListOf
 from grail.contract.abi.results import parse_result_type
 from grail.contract.abi.scalars import OWNER, U64
-from grail.contract.abi.types import AbiType, Scalar, join_path
-from grail.contract.app_bytes import IMPLICIT_RESULT_TYPES
+from grail.contract.abi.types import Scalar, join_path
 from grail.contract.bytes32.halves import join_field_pieces
 from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payout
 from grail.contract.maps.journal import Column
-from grail.contract.own_tokens import identity
 from grail.display import Cell, Renderable, Table, amount, text_of
 from grail.display.frames import frame, rows_to_columns
 from grail.draft.app_call import NO_COIN, AppOnChain, Planned
@@ -36,7 +33,6 @@ from grail.errors import InvalidInput, escaped
 from grail.markup import is_enum_member
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, App, script_fe
-from grail.protocol.charms.fact_list import Fact, Name
 from grail.types import OutPoint, TxOut
 from grail.wallet.coins import Coin
 from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
@@ -234,21 +230,14 @@ class CoinViews:
         return cast(Answer, type_.to_python(value, self))
 
     def _infer_return_type(self, method: Method, outcome: Outcome, value: int) -> Scalar:
-        """The type of the input that a method returned. Methods cannot compute owners or tokens."""
-        for source, input_value in (*outcome.facts.items(), *outcome.private.items()):
-            if input_value != value or value < HASHES:
-                continue
-            type_ = _find_input_type(method, source) if isinstance(source, str) else None
-            if isinstance(source, Fact) and source.number == Name.SIGNER:
-                type_ = OWNER
-            elif isinstance(source, Fact) and source.number == Name.STATE:
-                _, kind, _, index = cast("tuple[int, ...]", source.args)
-                coin = self._app.description.coins[kind]
-                identity_types = {identity.ADDRESS: OWNER, identity.TOKEN: scalars.TOKEN}
-                type_ = identity_types.get(coin.fields[index][0], coin.types[index])
-            if isinstance(type_, Scalar) and type_.name in IMPLICIT_RESULT_TYPES:
-                return type_
-        return U64
+        """The type of a result for which the description states none."""
+        if value < HASHES:
+            return U64
+        type_ = find_result_type(self._app.description, method, outcome)
+        if type_ is not None:
+            return type_
+        # The description has no types for what a method reads from other apps.
+        return U64 if self._session.ledger.owner_script(value) is None else OWNER
 
     def gets(self, planned: Planned) -> dict[str, int]:
         """What the sender of an action receives, by token; negative for what the sender pays."""
@@ -364,14 +353,6 @@ class CoinViews:
         """An output's units by token name, and its sats beyond the 1,000 that carry tokens."""
         units_by_name = {self._app.shown(app): n for app, n in units.items()}
         return self._make_gets(units_by_name | ({"sats": sats - CARRIER} if sats > CARRIER else {}))
-
-
-def _find_input_type(method: Method, name: str) -> AbiType | None:
-    """The type of a private input that is a parameter, or a value in a list."""
-    parameter, *indices = name.replace("]", "").split("[")
-    if indices and isinstance(list_type := method.types.get(parameter), ListOf):
-        return list_type.types[int(indices[1]) if len(indices) > 1 else 0]
-    return method.types.get(name)
 
 
 def serial_of(coin: CoinView) -> tuple[int, int]:

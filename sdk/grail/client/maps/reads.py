@@ -8,6 +8,7 @@ from itertools import islice
 from grail.client.leaf_values import collect_numbers, iter_row_leaves
 from grail.contract.abi.defined import count_words
 from grail.contract.abi.scalars import HASH
+from grail.contract.abi.types import Leaf
 from grail.contract.bytes32.halves import count_elements, join_row
 from grail.contract.description import Outcome
 from grail.contract.maps.journal import MapShape, Numbers
@@ -25,6 +26,19 @@ def _iter_accesses(
     for index, access in enumerate(outcome.way.accesses):
         if access.is_executed(maps[access.map], outcome.value):
             yield index, access, join_row(maps[access.map].keys, map(outcome.value, access.numbers))
+
+
+def iter_read_leaves(outcome: Outcome, maps: Sequence[MapShape]) -> Iterator[Leaf]:
+    """Yield the leaves of the values that a call reads; for a missing key, its predecessor's."""
+    for index, access, _ in _iter_accesses(outcome, maps):
+        if access.is_write:
+            continue
+        columns = maps[access.map].values
+        elements = [
+            outcome.private.get(make_access_input_name(index, _FIRST_VALUE_INPUT + offset), 0)
+            for offset in range(count_elements(columns))
+        ]
+        yield from iter_row_leaves(columns, join_row(columns, elements))
 
 
 def reads_existing_hash_key(outcome: Outcome, maps: Sequence[MapShape]) -> bool:
