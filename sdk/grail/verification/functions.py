@@ -17,6 +17,7 @@ from grail.contract import values
 from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.functions import fixed_point, hashing, text_length
+from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.contract.maps import hashes
 from grail.contract.plain.brought import compute_plain_hash
 from grail.contract.plain.ids import PlainHash
@@ -270,7 +271,21 @@ def _model_fixed_point(function: Callable[..., int], kind: NumberKind) -> Callab
     return apply
 
 
+def _build_length_facts(length: Term, text: Term) -> Term:
+    if text.op == "int":
+        return t.equal(length, t.integer(text_length.count_characters(text.data)))
+    return t.implies(t.equal(text, t.ZERO), t.equal(length, t.ZERO))
+
+
+_TEXT_LENGTH = t.Function(
+    "len", 0, MAX_LONG_TEXT, facts=_build_length_facts, compute=text_length.count_characters
+)
+
+
 def _length(value: object, /) -> Any:
+    if isinstance(value, SymbolicId) and issubclass(value.type, values.Text):
+        kind = NumberKind.PLAIN if current().in_invariant else NumberKind.UNSIGNED
+        return Num(_TEXT_LENGTH(value.term), kind)
     return as_container(value).length()
 
 

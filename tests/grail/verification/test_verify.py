@@ -59,6 +59,14 @@ def test_a_story_replays_each_type(parameters, rule, fields, capsys):
     assert story.replay(grail.simulate()).state.a == 1
 
 
+@pytest.mark.parametrize(("minimum", "expected"), [(3, "proved"), (5, "broken")])
+def test_methods_and_invariants_take_the_length_of_a_string(minimum, expected):
+    register = "assert len(label) >= 3\nself.m[label] = 1"
+    invariant = f"all(len(label) >= {minimum} for label in self.m)"
+    result = verdict(register, invariant, "m: Map[str, U64] = Map()", "label: str")
+    assert result.verdict == expected
+
+
 def test_an_unreachable_state_is_shown_and_breaks_nothing():
     one = verdict("self.a += 2", "self.a != 501")
     assert (one.verdict, one.state) == ("not decided", {"self.a": 499})

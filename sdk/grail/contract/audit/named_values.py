@@ -74,6 +74,9 @@ class NamedText(NamedId):
     def __hash__(self) -> int:
         return hash(self.text)
 
+    def __len__(self) -> int:
+        return len(self.text)
+
 
 class NamedBytes(NamedId):
     """The number of a `Bytes32`. It equals its bytes too, and its name is their Python."""

@@ -38,12 +38,12 @@ def length(value: Any, /) -> Any:
     if isinstance(value, Text):
         return Number(UInt(count_traced_characters(value.field), 32))
     if isinstance(value, PlainText):
-        return Unsigned(_count_characters(value.number))
+        return Unsigned(count_characters(value.number))
     value = value._get_flat_map() if isinstance(value, FormedMap) else value  # noqa: SLF001
     return entries.count_keys(value) if isinstance(value, entries.Entries) else len(value)
 
 
-def _count_characters(number: int) -> int:
+def count_characters(number: int) -> int:
     """Count the bytes that begin a character in UTF-8: all but 0 and 0b10xxxxxx.
 
     So a number that is no text, which only a dishonest prover can give, also has one length.
@@ -54,9 +54,9 @@ def _count_characters(number: int) -> int:
 
 
 def count_traced_characters(text: Field, width: int = ID_BITS) -> Field:
-    """Count a string's characters in a circuit, as `_count_characters` does."""
+    """Count a string's characters in a circuit, as `count_characters` does."""
     if text.is_constant:
-        return Field.constant(_count_characters(text.value))
+        return Field.constant(count_characters(text.value))
     circuit = existing_circuit(text)
     count = Field.constant(0)
     with circuit.statement(NO_TEXT):
