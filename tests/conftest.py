@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import atexit
 import gc
 import os
 import sys
@@ -148,7 +149,11 @@ def _no_shell_is_left():
     had_one = shell_class() is not None
     yield
     if not had_one and (made := shell_class()):
-        type(made.instance()).clear_instance()
+        shell = made.instance()
+        # At exit the shell would write its history into a folder that `own_state` has deleted.
+        atexit.unregister(shell.atexit_operations)
+        shell.atexit_operations()
+        type(shell).clear_instance()
 
 
 RECURSION_LIMIT = sys.getrecursionlimit()
