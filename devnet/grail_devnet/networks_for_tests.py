@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
-from typing import cast
+from dataclasses import dataclass
+from typing import Any, cast
 
 from grail.apps.shipped import shipped
 from grail.calls.sync_calls import Portal
 from grail.connection.connection import Connection
+from grail.node.node import Node
 from grail.payments.session import Session
 from grail.simulation.network import simulate
 from grail.simulation.unsupported_features import raise_needs_chain
@@ -30,15 +32,21 @@ Faults = LocalNetwork | Devnet
 """A network whose operators a test can kill, restart, pause and resume by name."""
 
 
+@dataclass(frozen=True)
+class NetworkOptions:
+    """What a test can choose about its network."""
+
+    operators: int
+    quorum: int
+    automine: bool = False
+
+
 class OnLocal:
-    """A network in this process. It is reset after each test.
+    """A network in this process. It is reset after each test."""
 
-    A `quick` network has a single operator, and makes no real proofs.
-    """
-
-    def __init__(self, quick: bool = False) -> None:
-        self._quick = quick
-        self._size = (1, 1) if quick else (OPERATORS, QUORUM)
+    def __init__(self, options: NetworkOptions, *, proofs: bool) -> None:
+        self._options = options
+        self._proofs = proofs
         self._base_connection: LocalConnection | None = None
 
     @property
@@ -55,18 +63,37 @@ class OnLocal:
         test.
         """
         if self._base_connection is None:
-            self._base_connection = local(*self._size, proofs=not self._quick)
+            self._base_connection = local(
+                self._options.operators,
+                self._options.quorum,
+                proofs=self._proofs,
+                automine=self._options.automine,
+            )
         with self._base_connection.undo(), self._base_connection.connect() as net:
             yield net
 
     def logs(self) -> str:
         """Return the last lines of the operators' logs."""
-        return _format_operator_logs(self.operators, self._size[0])
+        return _format_operator_logs(self.operators, self._options.operators)
 
     def close(self) -> None:
         """End the network."""
         if self._base_connection is not None:
             self._base_connection.close()
+
+
+class _AutominingNode(Node):
+    """A client that mines a block after each broadcast, since bitcoind has no such option."""
+
+    reward_script: bytes | None = None
+    """Receives the blocks' rewards. Nothing is mined until it is set."""
+
+    async def call(self, method: str, *params: Any, patience: float | None = None) -> Any:
+        result = await super().call(method, *params, patience=patience)
+        is_broadcast = method in ("sendrawtransaction", "submitpackage")
+        if is_broadcast and self.reward_script and await super().call("getrawmempool"):
+            await self.generatetodescriptor(1, self.reward_script)
+        return result
 
 
 class OnDevnet:
@@ -75,7 +102,8 @@ class OnDevnet:
     Its chain continues from test to test, but each test has new wallets.
     """
 
-    def __init__(self, *, containers: bool = False) -> None:
+    def __init__(self, options: NetworkOptions, *, containers: bool = False) -> None:
+        self._options = options
         self._containers = containers
         self._devnet: Devnet | None = None
 
@@ -94,8 +122,8 @@ class OnDevnet:
         if self._devnet is None or not self._is_healthy(self._devnet):
             self.close()
             self._devnet = Devnet(
-                operators=OPERATORS,
-                quorum=QUORUM,
+                operators=self._options.operators,
+                quorum=self._options.quorum,
                 progress=lambda _: None,
                 containers=self._containers,
             )
@@ -104,7 +132,13 @@ class OnDevnet:
         folder = self._devnet.file.folder
         store.write(FAUCET, read_private(folder / FAUCET, secret=True) or b"")
         portal = Portal()
-        session = portal.call(Session.open, self._devnet.file, shipped(), "full", store)
+        file = self._devnet.file
+        node = _AutominingNode(file.node_url, file.node_cookie) if self._options.automine else None
+        session = portal.call(Session.open, file, shipped(), "full", store, node)
+        if node is not None:
+            node.reward_script = session.faucet().script
+            session.automine = True
+            portal.hooks.automine = True
         with DevnetConnection(session, portal, shown=False, funds=FUNDS) as net:
             yield net
 
@@ -114,7 +148,7 @@ class OnDevnet:
 
     def logs(self) -> str:
         """Return the last lines of the operators' logs."""
-        return _format_operator_logs(self.operators, OPERATORS)
+        return _format_operator_logs(self.operators, self._options.operators)
 
     def close(self) -> None:
         """End the devnet."""
@@ -123,9 +157,10 @@ class OnDevnet:
 
 
 class OnSimulation:
-    """A new simulation for each test. As on the other networks, only `mine` makes a block."""
+    """A new simulation for each test. It has no operators, whatever the options say."""
 
-    def __init__(self, *, invariants: bool = False) -> None:
+    def __init__(self, options: NetworkOptions, *, invariants: bool = False) -> None:
+        self._options = options
         self._invariants = invariants
 
     @property
@@ -136,7 +171,8 @@ class OnSimulation:
     @contextlib.contextmanager
     def fresh(self) -> Iterator[Connection]:
         """Yield a new simulation."""
-        yield cast(Connection, simulate(automine=False, invariants=self._invariants))
+        simulation = simulate(automine=self._options.automine, invariants=self._invariants)
+        yield cast(Connection, simulation)
 
     def logs(self) -> str:
         """Return nothing: there are no operators."""

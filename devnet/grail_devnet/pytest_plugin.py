@@ -12,6 +12,8 @@
     devnet       real processes and a real Bitcoin node
     containers   like devnet, in containers
 
+`@pytest.mark.grail_network(operators=4, quorum=3, automine=True)` sets a test's own options.
+
 `module_net` is such a network for all tests of a module, for a set-up that they share. A test that
 makes a call which its network does not have is skipped, with the reason.
 
@@ -26,22 +28,25 @@ that would damage this devnet should use `fresh_devnet` instead.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from grail_devnet import pytest_coverage
+from grail_devnet import pytest_assertions, pytest_coverage, pytest_marker
 
 if TYPE_CHECKING:
     from grail.connection.connection import Connection
     from grail_devnet.devnet import Devnet
-    from grail_devnet.networks_for_tests import NetworkForTests
+    from grail_devnet.networks_for_tests import NetworkForTests, NetworkOptions
 
 NETWORKS: pytest.StashKey[dict[str, NetworkForTests]] = pytest.StashKey()
 """The network behind each of the fixtures `net` and `module_net`."""
+
+_MAX_OPEN_NETWORKS = 3
+"""How many networks with different options keep running for later tests."""
 
 USED = "grail_network_used"
 """An attribute of a test's report. Reports also reach the main process of pytest-xdist."""
@@ -67,7 +72,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Measure the coverage of apps, if an option asks for it."""
+    """Register the marker, and measure the coverage of apps if an option asks for it."""
+    config.addinivalue_line("markers", pytest_marker.HELP)
     if config.getoption("--grail-invariants") and config.getoption("--grail-network") != "simulate":
         raise pytest.UsageError(
             "--grail-invariants works only in a simulation: add --grail-network=simulate"
@@ -81,36 +87,53 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(pytest_coverage.CoveragePlugin(config))
 
 
-@contextmanager
-def _open_selected_network(config: pytest.Config, fixture: str) -> Iterator[NetworkForTests]:
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Reject a marker that cannot take effect."""
+    pytest_marker.check_module_options(item)
+
+
+def _create_network(config: pytest.Config, options: NetworkOptions) -> NetworkForTests:
     from grail_devnet.networks_for_tests import OnDevnet, OnLocal, OnSimulation
 
     kind = config.getoption("--grail-network")
-    network: NetworkForTests
     if kind in ("devnet", "containers"):
-        network = OnDevnet(containers=kind == "containers")
-    elif kind == "simulate":
-        network = OnSimulation(invariants=config.getoption("--grail-invariants"))
-    else:
-        network = OnLocal(kind == "quick")
-    config.stash.setdefault(NETWORKS, {})[fixture] = network
-    with closing(network):
-        yield network
+        return OnDevnet(options, containers=kind == "containers")
+    if kind == "simulate":
+        return OnSimulation(options, invariants=config.getoption("--grail-invariants"))
+    return OnLocal(options, proofs=kind != "quick")
 
 
 @pytest.fixture(scope="session")
-def _grail_network(request: pytest.FixtureRequest) -> Iterator[NetworkForTests]:
-    with _open_selected_network(request.config, "net") as network:
-        yield network
+def _grail_open_networks() -> Iterator[dict[NetworkOptions, NetworkForTests]]:
+    """The running networks, the least recently used first."""
+    networks: dict[NetworkOptions, NetworkForTests] = {}
+    yield networks
+    with ExitStack() as stack:  # closes the others even if one fails
+        for network in networks.values():
+            stack.callback(network.close)
+
+
+@pytest.fixture
+def _grail_network(
+    request: pytest.FixtureRequest, _grail_open_networks: dict[NetworkOptions, NetworkForTests]
+) -> NetworkForTests:
+    networks = _grail_open_networks
+    options = pytest_marker.read_options(request.node)
+    network = networks.pop(options, None) or _create_network(request.config, options)
+    networks[options] = network
+    if len(networks) > _MAX_OPEN_NETWORKS:
+        oldest = next(iter(networks))
+        networks.pop(oldest).close()
+    request.config.stash.setdefault(NETWORKS, {})["net"] = network
+    return network
 
 
 @pytest.fixture(scope="module")
 def module_net(request: pytest.FixtureRequest) -> Iterator[Connection]:
     """A network that the tests of one module share. Each test uses `with module_net.undo():`."""
-    with (
-        _open_selected_network(request.config, "module_net") as network,
-        network.fresh() as connection,
-    ):
+    network = _create_network(request.config, pytest_marker.read_options(request.node))
+    request.config.stash.setdefault(NETWORKS, {})["module_net"] = network
+    with closing(network), network.fresh() as connection:
         yield connection
 
 
@@ -131,13 +154,17 @@ def operators(net: Connection, _grail_network: NetworkForTests) -> object:  # no
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Add the operators' logs to a failed test's report, and shorten the traceback."""
+    """Add the operators' logs to a failed test's report, and make its error easier to read."""
     if call.excinfo is not None and not item.config.getoption("fulltrace"):
         _trim_traceback(call.excinfo.value, item.config.rootpath)
-    report = yield
     names = getattr(item, "fixturenames", ())
     networks = item.config.stash.get(NETWORKS, {})
     used_networks = [network for name, network in networks.items() if name in names]
+    if call.excinfo is not None:
+        _format_failed_assertion(call.excinfo)
+        if used_networks:
+            pytest_marker.explain_missing_operator(call.excinfo.value, item)
+    report = yield
     setattr(report, USED, bool(used_networks))
     if (
         used_networks
@@ -152,6 +179,13 @@ def pytest_runtest_makereport(
             ("operators' logs", logs) for logs in map(_read_operator_logs, used_networks) if logs
         ]
     return report
+
+
+def _format_failed_assertion(failure: pytest.ExceptionInfo[BaseException]) -> None:
+    match failure.value:
+        case AssertionError(args=[str(message)]) as error:
+            values = list(failure.traceback[-1].locals.values())
+            error.args = (pytest_assertions.format_assertion(message, values),)
 
 
 def _get_skip_reason(call: pytest.CallInfo[None]) -> str:

@@ -63,6 +63,7 @@ class LocalConnection(Connection):
         check_history(history)
         connection = LocalConnection(self.network, history, self.funds)
         connection._saved = self._saved
+        connection.session.automine = self.session.automine
         return connection
 
     # ---- back in time
