@@ -45,7 +45,7 @@ ELSEWHERE = {
     "docs/privacy.md": "grail/client/maps/test_pages.py",
     "docs/quickstart.md": "test_readme.py",
     "docs/safe-apps.md": "test_readme.py",
-    "docs/testing.md": "test_readme.py",
+    "docs/testing.md": "grail/commands/test_init.py",
     "docs/together.md": "grail/client/together/test_page.py",
     "docs/zk.md": "grail/commands/test_zk.py",
 }

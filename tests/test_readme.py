@@ -53,10 +53,9 @@ def test_python_of_the_page_about_lost_wallets_runs(capsys: pytest.CaptureFixtur
 
 
 @pytest.mark.docs
-@pytest.mark.parametrize("page", ["README.md", "docs/testing.md"])
-def test_tests_that_pages_show_pass(page: str, tmp_path: Path) -> None:
+def test_tests_of_the_readme_pass(tmp_path: Path) -> None:
     """As a reader runs them: in a folder of his own, by pytest as it comes."""
-    snippets = PYTHON.findall((ROOT / page).read_text())
+    snippets = PYTHON.findall(README)
     shown = "\n".join(each for each in snippets if "def test_" in each)
     (tmp_path / "test_shown.py").write_text(shown)
     command = [sys.executable, "-m", "pytest", "-q", "test_shown.py"]

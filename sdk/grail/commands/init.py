@@ -10,6 +10,7 @@ from typing import Annotated
 
 import typer
 
+from grail.commands.install_source import InstallSource, read_install_source
 from grail.commands.shared_options import format_epilog
 from grail.commands.terminal import LOCAL_EXITS, Json, emit
 from grail.errors import InvalidInput
@@ -35,11 +36,23 @@ def init(name: Name, *, as_json: Json = False) -> None:
     All of it works as it is. Change the app, and let the tests and the audit tell what breaks.
     """
     check_project_name(name)
-    files = write_project(Path(name), name)
-    text = f"{name}: {', '.join(files)}\nnext: cd {name}, then pytest"
+    source = read_install_source()
+    files = write_project(Path(name), name, source)
+    text = f"{name}: {', '.join(files)}"
+    if source.requirement:
+        text += f"\nCI installs: {source.requirement}"
+    if source.warning:
+        text += f"\nwarning: {source.warning}"
+    text += f"\nnext: cd {name}, then pytest"
     if not _is_importable("pytest"):
         text += "\npytest is not installed: pip install pytest. Grail Pro's extra `test` brings it"
-    emit({"folder": name, "files": files}, as_json=as_json, text=text)
+    result = {
+        "folder": name,
+        "files": files,
+        "requirement": source.requirement,
+        "warning": source.warning,
+    }
+    emit(result, as_json=as_json, text=text)
 
 
 def check_project_name(name: str) -> None:
@@ -82,7 +95,9 @@ def _suggest_project_name(name: str) -> str:
     return slug if is_free and not _is_importable(slug) else f"{slug[: MAX_NAME_LENGTH - 4]}_app"
 
 
-def write_project(folder: Path, name: str) -> list[str]:
+def write_project(
+    folder: Path, name: str, install_source: InstallSource | None = None
+) -> list[str]:
     """Copy the template `grail/starter` to a folder, and rename its app. Returns the paths."""
     from importlib.resources import files
 
@@ -93,6 +108,8 @@ def write_project(folder: Path, name: str) -> list[str]:
             contents[_substitute_app_name(path, name)] = _substitute_app_name(
                 source.read_text("utf-8"), name
             )
+    install_source = install_source or read_install_source()
+    contents["requirements.txt"] = install_source.format_requirements()
     return write_files(folder, contents)
 
 

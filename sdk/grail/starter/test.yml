@@ -2,10 +2,6 @@ name: tests
 on: [push, pull_request]
 permissions:
   contents: read
-env:
-  # The URL of Grail Pro: a wheel's, or git+https://...@COMMIT for its repository. Set the variable
-  # at Settings > Secrets and variables > Actions > Variables.
-  GRAIL_PRO: ${{ vars.GRAIL_PRO }}
 jobs:
   test:
     runs-on: ubuntu-latest
@@ -15,16 +11,27 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.12"
-      - name: cache packages, circuits and keys
+      - name: restore packages
+        id: packages
+        uses: actions/cache/restore@v5
+        with:
+          path: ~/.cache/pip
+          key: packages-${{ hashFiles('requirements.txt') }}
+      - name: install
+        run: pip install -r requirements.txt
+      # A git URL takes minutes to compile. Save the wheel now, in case a later step fails.
+      - name: save packages
+        if: steps.packages.outputs.cache-hit != 'true'
+        uses: actions/cache/save@v5
+        with:
+          path: ~/.cache/pip
+          key: ${{ steps.packages.outputs.cache-primary-key }}
+      - name: cache circuits and keys
         uses: actions/cache@v5
         with:
-          path: |
-            ~/.cache/pip
-            ~/.cache/grail-pro
-          key: test-${{ hashFiles('fund.py') }}-${{ vars.GRAIL_PRO }}
+          path: ~/.cache/grail-pro
+          key: test-${{ hashFiles('fund.py', 'requirements.txt') }}
           restore-keys: test-
-      - name: install
-        run: pip install "grail-pro[test,verify] @ ${GRAIL_PRO:?set this variable to the URL of Grail Pro}"
       - name: types
         run: mypy --strict .
       - name: tests and coverage
@@ -43,6 +50,7 @@ jobs:
           name: coverage
           path: lcov.info
   devnet:
+    needs: test # reuses the wheel that the first job compiled
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
@@ -50,15 +58,18 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.12"
-      - name: cache packages, circuits, keys and the Bitcoin node
+      - name: restore packages
+        uses: actions/cache/restore@v5
+        with:
+          path: ~/.cache/pip
+          key: packages-${{ hashFiles('requirements.txt') }}
+      - name: install
+        run: pip install -r requirements.txt
+      - name: cache circuits, keys and the Bitcoin node
         uses: actions/cache@v5
         with:
-          path: |
-            ~/.cache/pip
-            ~/.cache/grail-pro
-          key: devnet-${{ hashFiles('fund.py') }}-${{ vars.GRAIL_PRO }}
+          path: ~/.cache/grail-pro
+          key: devnet-${{ hashFiles('fund.py', 'requirements.txt') }}
           restore-keys: devnet-
-      - name: install
-        run: pip install "grail-pro[test] @ ${GRAIL_PRO:?set this variable to the URL of Grail Pro}"
       - name: tests with real proofs, operators and a Bitcoin node
         run: pytest --grail-network=devnet

@@ -26,6 +26,7 @@ FILES = [
     "README.md",
     "costs.json",
     "pytest.ini",
+    "requirements.txt",
     "tip_jar.ipynb",
     "tip_jar.py",
     "test_tip_jar.py",
@@ -148,9 +149,32 @@ def test_its_ci_installs_an_extra_that_has_the_tools_of_its_steps(project: Path)
     extras = tomllib.loads((root / "pyproject.toml").read_text())["project"][
         "optional-dependencies"
     ]
-    names = re.findall(r"grail-pro\[([\w,]+)\]", (project / FILES[0]).read_text())[0].split(",")
+    names = re.findall(r"grail-pro\[([\w,]+)\]", (project / "requirements.txt").read_text())[
+        0
+    ].split(",")
     packages = {re.split(r"[<>=]", each)[0] for name in names for each in extras[name]}
-    assert packages >= {"pytest", "mypy", "nbclient", "ipykernel", "z3-solver"}
+    assert packages >= {"pytest", "mypy", "nbclient", "ipykernel", "z3-solver", "hypothesis"}
+
+
+def test_each_ci_job_installs_the_requirements_without_settings(project: Path) -> None:
+    workflow = (project / FILES[0]).read_text()
+    assert not re.search(r"\b(vars|secrets)\.", workflow)  # a fork's pull request has neither
+    for job in yaml.safe_load(workflow)["jobs"].values():
+        assert {"name": "install", "run": "pip install -r requirements.txt"} in job["steps"]
+
+
+@pytest.mark.docs
+@pytest.mark.parametrize(
+    "command",
+    ["pytest test_example_*.py", pytest.param("mypy --strict .", marks=pytest.mark.nightly)],
+)
+def test_each_example_of_the_page_about_tests_passes_in_it(project: Path, command: str) -> None:
+    page = (Path(__file__).resolve().parents[3] / "docs" / "testing.md").read_text()
+    for number, example in enumerate(re.findall(r"```python\n(.*?)```", page, re.DOTALL)):
+        (project / f"test_example_{number}.py").write_text(example)
+    result = run_step(project, command)
+    assert result.returncode == 0, result.stdout
+    assert "skipped" not in result.stdout
 
 
 def test_it_says_how_to_get_pytest_where_that_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:

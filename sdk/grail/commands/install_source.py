@@ -1,0 +1,100 @@
+"""Turns the origin of this installation into a new project's requirements.txt.
+
+Installers record the origin in `direct_url.json` (PEP 610), unless it is a package index.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from textwrap import wrap
+from typing import Any
+from urllib.parse import urlsplit
+
+PACKAGE = "grail-pro[test,verify]"
+
+REPLACE_HINT = (
+    "Before you push, replace the requirement in requirements.txt with "
+    f"`{PACKAGE} @ git+https://HOST/REPOSITORY@FULL_COMMIT`, or put the URL of a wheel for "
+    "x86-64 Linux after the first @."
+)
+
+
+@dataclass(frozen=True)
+class InstallSource:
+    """A requirement for pip, and a warning if CI probably cannot install it."""
+
+    requirement: str | None
+    warning: str | None = None
+
+    def format_requirements(self) -> str:
+        """Return the contents of requirements.txt."""
+        lines = ["# The version of Grail Pro for this project: pip install -r requirements.txt"]
+        if self.warning:
+            lines += [f"# {line}" for line in wrap(self.warning, 98, break_on_hyphens=False)]
+        if self.requirement:
+            lines.append(self.requirement)
+        return "\n".join(lines) + "\n"
+
+
+def read_install_source() -> InstallSource:
+    """Return where the running Grail Pro was installed from."""
+    from importlib import metadata
+
+    for distribution in metadata.distributions(name="grail-pro"):
+        if distribution.read_text("METADATA") is None:
+            continue  # the .egg-info that a build leaves in a clone is not an installation
+        direct_url = distribution.read_text("direct_url.json")
+        if direct_url is None:
+            return InstallSource(f"{PACKAGE}=={distribution.version}")
+        try:
+            return _parse_direct_url(json.loads(direct_url))
+        except (ValueError, KeyError, TypeError, AttributeError):
+            break  # the error is not shown, because it could quote credentials
+    # A bare name would install whatever package has that name on the index.
+    return InstallSource(None, f"The source of this Grail Pro is unknown. {REPLACE_HINT}")
+
+
+def _parse_direct_url(origin: Mapping[str, Any]) -> InstallSource:
+    url = _remove_credentials(origin["url"])
+    if vcs := origin.get("vcs_info"):
+        # pip caches the compiled wheel only for a full commit hash.
+        url = f"{vcs['vcs']}+{url}@{vcs['commit_id']}"
+    fragments = []
+    hashes = origin.get("archive_info", {}).get("hashes", {})
+    if "sha256" in hashes:
+        fragments.append(f"sha256={hashes['sha256']}")
+    if "subdirectory" in origin:
+        fragments.append(f"subdirectory={origin['subdirectory']}")
+    if fragments:
+        url += "#" + "&".join(fragments)
+    return InstallSource(f"{PACKAGE} @ {url}", _explain_unusable_url(origin["url"]))
+
+
+def _remove_credentials(url: str) -> str:
+    """Drop the user, the password and the query, each of which can be a token."""
+    parts = urlsplit(url)
+    if not parts.scheme:
+        raise ValueError("expected a URL with a scheme")
+    host = parts.netloc.rpartition("@")[2]
+    if parts.scheme == "ssh" and parts.username == "git":
+        host = f"git@{host}"  # the account that all users of a git host share
+    return f"{parts.scheme}://{host}{parts.path}"
+
+
+def _explain_unusable_url(url: str) -> str | None:
+    """Return why the project's CI cannot install from this URL, and what to do."""
+    parts = urlsplit(url)
+    if parts.scheme == "file" or parts.hostname in ("localhost", "127.0.0.1", "::1"):
+        source = "a local path, which CI and other machines cannot reach"
+    elif parts.scheme == "ssh":
+        source = "an SSH URL, for which CI has no key"
+    elif "@" in parts.netloc or parts.query:
+        source = "a URL with credentials or a query, which were left out and which CI may need"
+    elif parts.path.endswith(".whl") and not re.search(r"manylinux\w*_x86_64", parts.path):
+        source = "a wheel for another platform than CI's"
+    else:
+        return None
+    return f"Grail Pro was installed from {source}. {REPLACE_HINT}"

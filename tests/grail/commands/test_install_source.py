@@ -1,0 +1,72 @@
+"""`grail init` records where Grail Pro was installed from."""
+
+import json
+from pathlib import Path
+
+import pytest
+import shell
+from packaging.requirements import Requirement
+
+COMMIT = "0123456789" * 4
+GIT = {"vcs_info": {"vcs": "git", "commit_id": COMMIT, "requested_revision": "main"}}
+LINUX = "https://example.org/grail_pro-9.1-cp311-abi3-manylinux_2_28_x86_64.whl"
+MAC = "https://example.org/grail_pro-9.1-cp311-abi3-macosx_11_0_arm64.whl"
+
+
+@pytest.fixture
+def direct_url(tmp_path, monkeypatch):
+    """The path of `direct_url.json` in an installation that comes before the real one."""
+    folder = tmp_path / "site" / "grail_pro-9.1.dist-info"
+    folder.mkdir(parents=True)
+    (folder / "METADATA").write_text("Name: grail-pro\nVersion: 9.1\n")
+    monkeypatch.syspath_prepend(folder.parent)
+    monkeypatch.chdir(tmp_path)
+    return folder / "direct_url.json"
+
+
+def read_requirements():
+    lines = Path("tip_jar/requirements.txt").read_text().splitlines()
+    return [Requirement(line) for line in lines if not line.startswith("#")]
+
+
+@pytest.mark.parametrize(
+    ("url", "details", "expected", "warns"),
+    [
+        # "fund" is the template's name, which is replaced in all other files.
+        ("https://example.org/fund", GIT, f"git+https://example.org/fund@{COMMIT}", False),
+        (
+            "https://example.org/g",
+            {**GIT, "subdirectory": "sub"},
+            f"git+https://example.org/g@{COMMIT}#subdirectory=sub",
+            False,
+        ),
+        ("https://me:SECRET@example.org:8/g", GIT, f"git+https://example.org:8/g@{COMMIT}", True),
+        ("https://SECRET@example.org/g", GIT, f"git+https://example.org/g@{COMMIT}", True),
+        ("ssh://git:SECRET@example.org/g", GIT, f"git+ssh://git@example.org/g@{COMMIT}", True),
+        ("file:///src/g", GIT, f"git+file:///src/g@{COMMIT}", True),
+        ("file:///my%20src", {"dir_info": {"editable": True}}, "file:///my%20src", True),
+        (LINUX, {"archive_info": {"hashes": {"sha256": "ab"}}}, f"{LINUX}#sha256=ab", False),
+        (f"{LINUX}?token=SECRET", {"archive_info": {}}, LINUX, True),
+        (MAC, {"archive_info": {}}, MAC, True),
+    ],
+)
+def test_a_url_is_pinned_without_credentials(direct_url, url, details, expected, warns):
+    direct_url.write_text(json.dumps({"url": url, **details}))
+    output = shell.grail("init", "tip_jar").stdout
+    [requirement] = read_requirements()
+    assert requirement.url == expected
+    assert ("warning:" in output) == warns
+    assert "SECRET" not in output + Path("tip_jar/requirements.txt").read_text()
+
+
+@pytest.mark.usefixtures("direct_url")
+def test_an_install_from_an_index_is_pinned_to_its_version():
+    assert shell.told("init", "tip_jar")["warning"] is None
+    assert read_requirements() == [Requirement("grail-pro[test,verify]==9.1")]
+
+
+@pytest.mark.parametrize("damaged", ["{", "[]", "{}", '{"url": "SECRET@example.org:g"}'])
+def test_an_unknown_source_gives_a_warning_and_no_requirement(direct_url, damaged):
+    direct_url.write_text(damaged)
+    assert "requirements.txt" in shell.told("init", "tip_jar")["warning"]
+    assert read_requirements() == []
