@@ -60,6 +60,7 @@ def read_install_source() -> InstallSource:
 def _parse_direct_url(origin: Mapping[str, Any]) -> InstallSource:
     url = _remove_credentials(origin["url"])
     if vcs := origin.get("vcs_info"):
+        url = url.replace("file:///", "file://localhost/")  # pip 23 rejects a git URL without host
         # pip caches the compiled wheel only for a full commit hash.
         url = f"{vcs['vcs']}+{url}@{vcs['commit_id']}"
     fragments = []

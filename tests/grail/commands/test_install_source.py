@@ -43,7 +43,7 @@ def read_requirements():
         ("https://me:SECRET@example.org:8/g", GIT, f"git+https://example.org:8/g@{COMMIT}", True),
         ("https://SECRET@example.org/g", GIT, f"git+https://example.org/g@{COMMIT}", True),
         ("ssh://git:SECRET@example.org/g", GIT, f"git+ssh://git@example.org/g@{COMMIT}", True),
-        ("file:///src/g", GIT, f"git+file:///src/g@{COMMIT}", True),
+        ("file:///src/g", GIT, f"git+file://localhost/src/g@{COMMIT}", True),
         ("file:///my%20src", {"dir_info": {"editable": True}}, "file:///my%20src", True),
         (LINUX, {"archive_info": {"hashes": {"sha256": "ab"}}}, f"{LINUX}#sha256=ab", False),
         (f"{LINUX}?token=SECRET", {"archive_info": {}}, LINUX, True),
