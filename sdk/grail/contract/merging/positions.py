@@ -115,6 +115,8 @@ def read_slice(
         )
     if reduce is identity:
         _check_length_count(range(len(items)), starts, stops, step)
+        # Only the fallback knows that the lengths of `items[:n]` and `items[n:]` add up.
+        get_flow().plan.request_fallback()
 
     def read_from(first: int | None) -> Any:
         return stops.choose(lambda end: reduce(items[first:end:step]))
@@ -139,7 +141,7 @@ def reduce_slice(
     items, start, stop, step = parts
     is_builtin = any(function is reducer for reducer in _REDUCERS)
     # The author's code may change what no branch here saves, or catch the error of an empty slice.
-    if not is_builtin or "key" in options or get_flow().is_in_try():
+    if not is_builtin or get_flow().is_in_try():
         return merging_function(read_slice(items, start, stop, step), **options)
 
     def reduce_items(part: Any) -> Any:
@@ -147,6 +149,8 @@ def reduce_slice(
             reject_call(NO_ITEM)
         return merging_function(part, **options)
 
+    if "key" in options:  # also the author's code
+        return reduce_items(read_slice(items, start, stop, step))
     return read_slice(items, start, stop, step, reduce_items)
 
 

@@ -278,13 +278,19 @@ def to_signed(value: object) -> Signed:
     return Signed(number)
 
 
+def _reject_out_of_range(message: str, value: int) -> NoReturn:
+    rejection = Refusal(message, {"value": int(value)})
+    rejection.is_plain_int = not isinstance(value, PlainNumber)
+    raise rejection
+
+
 def to_unsigned(value: Any) -> Any:
     """Return a non-negative number, or reject the call. A quotient is not rounded yet."""
     if type(value) is Unsigned or type(value) is Quotient:
         return value
     number = int(finalize_number(value))
-    if number < 0 and type(value) is Signed:
-        raise Refusal("the number must not be negative here", {"value": number})
+    if number < 0 and (type(value) is Signed or not is_inspecting()):
+        _reject_out_of_range("the number must not be negative here", value)
     if not 0 <= number <= MAX_UINT:
         values.as_number(number)  # raises
     return Unsigned(number)
@@ -390,6 +396,8 @@ def _borrow_compiler_operator(name: str) -> Callable[..., Any]:
 
     def apply(number: Any, *others: Any) -> Any:
         if not is_inspecting():
+            if name in {"__lshift__", "__rshift__"} and type(others[0]) is int:
+                to_unsigned(others[0])  # rejects a negative shift
             return vars(values.Number)[name](number, *others)
         operands = int(number), *map(_unwrap_number, others)
         if name.startswith("__r") and not hasattr(operator, name):
@@ -491,9 +499,9 @@ def make_unsigned_converter(bits: int) -> Callable[[Any], Any]:
         if type(value) is not Unsigned:
             number = finalize_number(value if type(value) is Quotient else to_unsigned(value))
         if number.bit_length() > bits:
-            if type(value) is int:
-                type_.assigned(value)  # raises: no call could store this constant
-            raise Refusal(f"the number does not fit {bits} bits", {"value": number})
+            if type(value) is int and is_inspecting():
+                type_.assigned(value)  # raises: there is no call to reject
+            _reject_out_of_range(f"the number does not fit {bits} bits", value)
         return number
 
     return fit

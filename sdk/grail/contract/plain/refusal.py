@@ -14,7 +14,7 @@ from grail.contract.debug.recorded import record_call_inputs
 from grail.contract.forms.enums import explain_missing_member
 from grail.contract.language.running import NEGATIVE_ROOT, NO_ITEM
 from grail.contract.values import current_plain_call
-from grail.errors import AmountTooLarge, RefusalKind, Unsatisfied
+from grail.errors import AmountTooLarge, InvalidInput, RefusalKind, Unsatisfied
 from grail.zk import location
 from grail.zk.gadgets.wide import DIVISION_BY_ZERO
 from grail.zk.refusal_kinds import classify_rule_message, insert_field_name
@@ -26,18 +26,28 @@ FailedComparison = tuple[int, str, int]
 AMOUNT_OVERFLOW = "the amount in a coin does not fit 64 bits"
 
 
+class IntOutOfRange(Unsatisfied, InvalidInput):
+    """A plain `int` is negative or too large for its use.
+
+    If it is computed, as by `math.isqrt(n) - 9`, the circuit rejects the call. If it is a constant,
+    the class does not compile. A simulation cannot tell which, so this error has both types.
+    """
+
+
 class Refusal(Exception):
     """The app rejects a call. This is cheap to raise; `error` builds the user's exception.
 
     - `values`: the operands of the operation that failed, by their roles.
     - `field`: the field whose new value does not fit, if that is the cause.
     - `raised`: the author's exception, if a `raise` refuses.
+    - `is_plain_int`: whether the user gets an `IntOutOfRange`.
     - `call`: the `PlainCall` that it ends.
     - `callers`: if another app has refused, the lines that led to it, the innermost first.
     """
 
     field = ""
     raised: Exception | None = None
+    is_plain_int = False
     _is_asserted = False
     callers: tuple[tuple[str, int], ...] = ()
     _place: tuple[str, int] | None = None
@@ -123,6 +133,9 @@ class Refusal(Exception):
             error.args = ("; ".join([error.args[0], *lines]),)
         if error.kind is RefusalKind.AMOUNT:
             error = AmountTooLarge(str(error), file=error.file, line=error.line, values=values)
+        elif self.is_plain_int:
+            error = IntOutOfRange(str(error), file=error.file, line=error.line, values=values)
+            error.kind = self.kind
         error.__cause__ = None if has_secrets else self.raised  # its frames show their arguments
         if call is not None:
             error.call = call

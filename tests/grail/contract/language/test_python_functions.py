@@ -14,11 +14,12 @@ from typing import NamedTuple
 import pytest
 from merged_methods import Traced, class_of, compare
 
+import grail
 from grail.contract import branches, syntax
 from grail.contract.layout import Layout
 from grail.contract.plain.refusal import Refusal
 from grail.contract.values import BIAS
-from grail.errors import InvalidInput
+from grail.errors import InvalidInput, RefusalKind, Unsatisfied
 
 APP = """import math
 from grail import I64, SATS, U64, U128, Map, PooledApp, Set, action
@@ -174,6 +175,9 @@ COMBINATIONS = {
     "a slice in a branch": "sum(T[a - 2 :]) if a > 1 else 0",
     "a slice is a copy": "x = self.v[:a]; x.append(1); sum(x), sum(self.v)",
     "the author's own sum": "sum = lambda x: 2 * len(x); sum(T[a:])",
+    "a rotation": "self.v = self.v[a:] + self.v[:a]; tuple(self.v)",
+    "a key for a slice": "min(T[a:], key=lambda x: x % 7)",
+    "a negative shift": "b >> (a.bit_length() - 1)",
     "a signed root": "math.isqrt(c)",
     "an int as a divisor": "100 // math.isqrt(a)",
     "an int as an index": "self.v[a.bit_length()] += 1; tuple(self.v)",
@@ -271,6 +275,23 @@ def test_it_computes_what_python_computes(name):
     assert counts["calls accepted"] >= 2
     expected = [run_on_builtins(build_app(ROWS[name]), arguments) for arguments in ARGUMENTS]
     assert [simulate(merged.sampled.plain, call) for call in calls] == expected
+
+
+@pytest.mark.parametrize(
+    ("statement", "kind"),
+    [
+        ("tx.mint(math.isqrt(a) - 1000)", RefusalKind.UNDERFLOW),
+        ("self.m[int(c)] = 1", RefusalKind.UNDERFLOW),
+        ("self.n = int(a) * 2**63", RefusalKind.OVERFLOW),
+    ],
+)
+def test_a_computed_int_out_of_range_rejects_a_simulated_call(statement, kind):
+    alice = grail.simulate().wallet("alice")
+    app = alice.deploy(build_app(f"{statement}; a + c")())
+    with pytest.raises(Unsatisfied) as caught:
+        alice.use(app.run(4, 0, -1))
+    assert (caught.value.kind, caught.value.line) == (kind, ROW_LINE)
+    assert isinstance(caught.value, InvalidInput)  # released programs may catch this type
 
 
 def trace(app):
