@@ -91,6 +91,8 @@ def call(function: Any, /, *args: Any, **kwargs: Any) -> Any:
     if function is type and len(args) == 1 and is_dataclass(*args):
         return type(args[0])
     if function is copy.copy and is_dataclass(*args):
+        if hasattr(type(args[0]), "__copy__"):
+            return call(type(args[0]).__copy__, *args)
         return mark_owned(stored.build_record(type(args[0]), get_field_values(args[0])))
     kind: Any = type(function)
     if kind is NewType and len(args) == 1:

@@ -87,5 +87,13 @@ class AppList(Sequence[Any]):
     def __setitem__(self, _index: object, _value: object) -> NoReturn:
         _reject_change(self._name)
 
+    def __eq__(self, _other: object) -> NoReturn:
+        misused(f"{self._name} cannot be compared as a whole", "compare the tokens of its apps")
+
+    __hash__ = None  # type: ignore[assignment]
+
+    def __deepcopy__(self, _memo: object) -> NoReturn:
+        misused(f"the apps of {self._name} cannot be copied", "keep their fields in variables")
+
     def __repr__(self) -> str:
         return repr(self._apps)

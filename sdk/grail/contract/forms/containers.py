@@ -7,6 +7,7 @@ Each wraps the flat container that stores the data, which is traced, plain, or a
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, MutableSequence, Sequence
+from copy import deepcopy
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, NoReturn
@@ -16,7 +17,7 @@ from grail.contract.forms.app_list import AppListField
 from grail.contract.forms.packed import Packed, find_mutable_record, unpack_value
 from grail.contract.forms.references import Value, get_record_tracker
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import current_plain_call, current_traced_call
+from grail.contract.language.running import current_plain_call, current_traced_call, mark_as_stored
 from grail.contract.list_fields import Cells
 from grail.contract.maps import methods
 from grail.contract.maps.declared import Declared
@@ -223,6 +224,11 @@ class PackedList(MutableSequence[Any]):
     def __copy__(self) -> Sequence[Any]:
         return self.copy() if Correction.LIST_COPIES.applies else PackedList(self._of, self._items)
 
+    def __deepcopy__(self, memo: dict[int, Any]) -> Sequence[Any]:
+        if not Correction.RECORD_COPIES.applies:
+            return PackedList(self._of, deepcopy(self._items, memo))
+        return [deepcopy(item, memo) for item in self]
+
     def __add__(self, other: Sequence[Any]) -> list[Any]:
         return [*self, *other]
 
@@ -267,7 +273,7 @@ class _RecordEntry:
     def value(self) -> Any:
         if self.form.IS_MUTABLE:
             return get_record_tracker().read_record(self, self.form)
-        return self.form.record(map(unpack_value, self.load()))
+        return mark_as_stored(self.form.record(map(unpack_value, self.load())))
 
     def put(self, value: object, write: Callable[[], None]) -> None:
         if self.form.IS_MUTABLE:

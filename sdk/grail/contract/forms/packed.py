@@ -40,6 +40,7 @@ from grail.contract.language.running import (
     current_plain_call,
     current_traced_call,
     get_branch_guard,
+    mark_as_stored,
     resolve_condition,
 )
 from grail.contract.maps.hashes import to_checked_elements
@@ -196,7 +197,7 @@ def unpack_value(value: Any, name: str = "", *, is_argument: bool = False) -> An
     record = packed_class.record(parts)
     if is_argument and hasattr(record, "__post_init__"):
         _run_post_init(packed_class, record)
-    return record
+    return record if is_argument else mark_as_stored(record)
 
 
 def _mark_present(value: Any) -> Any:

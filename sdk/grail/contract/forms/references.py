@@ -18,6 +18,7 @@ from typing import Any, Protocol
 from grail.contract.bytes32.traced import Split
 from grail.contract.forms import runs
 from grail.contract.forms.packed import Packed, unpack_value
+from grail.contract.language.edition import Correction
 from grail.contract.language.running import (
     current_flow,
     current_plain_call,
@@ -171,6 +172,32 @@ class RecordTracker:
             test = holds if isinstance(holds, int) else Condition(Bool(holds))
             runs.run_branch(test, partial(slot.place.store, record, name), lambda: None)
 
+    def find_copy_of_alias(self, record: object, memo: dict[int, Any]) -> Any:
+        """Return the copy that this `deepcopy` has of the same record, or None. This may fork."""
+        tracked = self._tracked.get(id(record))
+        if tracked is None:
+            return None
+        for other_id, other in self._tracked.items():
+            if other_id not in memo or not self._may_be_aliases(tracked.slot, other.slot):
+                continue
+            is_alias = _are_keys_equal([tracked.slot.identity], [other.slot.identity])
+            test = is_alias if isinstance(is_alias, int) else Condition(Bool(is_alias))
+            if test:
+                return memo[other_id]
+        return None
+
+    def _may_be_aliases(self, first: _Slot, second: _Slot) -> bool:
+        if first.form.ABI != second.form.ABI:
+            return False
+        sharing_containers = {slot.place.container for slot in self._slots if slot.is_shared}
+        if {first.place.container, second.place.container} <= sharing_containers:
+            return True
+        if first.place.container != second.place.container:
+            return False
+        key_parts = zip(first.place.key, second.place.key, strict=True)
+        differences = (_fold_constant(a - b) for a, b in key_parts)
+        return not any(isinstance(difference, int) and difference for difference in differences)
+
     def release(self) -> None:
         """End the run, and restore the records that it stored: they may be shared constants."""
         for record, record_class, parts in self._borrowed:
@@ -231,15 +258,30 @@ def _make_tracking_class(record_class: type, packed_class: type[Packed]) -> type
     def create_untracked(_: type, /, *args: object, **kwargs: object) -> object:
         return record_class(*args, **kwargs)  # the result of `type(self)(..)` is not stored yet
 
-    def copy_record(record: Any, _memo: object = None) -> Any:
+    def copy_parts(record: Any) -> Any:
         return packed_class.record(getattr(record, name) for name in packed_class.PARTS)
+
+    def copy_record(record: Any) -> Any:
+        if hasattr(record_class, "__copy__") and Correction.RECORD_COPIES.applies:
+            return record_class.__copy__(record)
+        return copy_parts(record)
+
+    def deepcopy_record(record: Any, memo: dict[int, Any]) -> Any:
+        if not (Correction.RECORD_COPIES.applies and _is_method_running()):
+            return copy_parts(record)
+        earlier_copy = get_record_tracker().find_copy_of_alias(record, memo)
+        if earlier_copy is not None:
+            return earlier_copy
+        if hasattr(record_class, "__deepcopy__"):
+            return record_class.__deepcopy__(record, memo)
+        return copy_parts(record)
 
     members = {
         "__getattribute__": get_attribute,
         "__setattr__": _set_tracked_attribute,
         "__new__": create_untracked,
         "__copy__": copy_record,
-        "__deepcopy__": copy_record,
+        "__deepcopy__": deepcopy_record,
         "__slots__": (),
         "__module__": __name__,
         runs.ORIGINAL_CLASS_ATTRIBUTE: runs.get_original_class(record_class),

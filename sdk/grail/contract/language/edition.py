@@ -73,6 +73,9 @@ class Correction(Enum):
     CAUGHT_ERRORS = Edition.CURRENT, "no rule is lost to code that catches a compile error"
     ALL_PRINTS = Edition.CURRENT, "a `print` behind `super()` or an object is no part of the app"
     LIST_COPIES = Edition.CURRENT, "`copy.copy` of a list field of records is a new list"
+    RECORD_COPIES = Edition.CURRENT, "copies of stored records keep aliases and use `__copy__`"
+    MERGED_IDENTITY = Edition.CURRENT, "`is` does not test the compiler's copy of a record or list"
+    MESSAGE_TESTS = Edition.CURRENT, "`if` and `match` do not test the wrapper of a signed message"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

@@ -81,6 +81,13 @@ def require_fork(effect: str) -> None:
         flow.fork(effect)
 
 
+def mark_as_stored(record: Any) -> Any:
+    """Return a record that a read has built. Each read builds another, so `is` must reject it."""
+    if (flow := current_flow.get()) is not None:
+        flow.stored_records[id(record)] = record
+    return record
+
+
 def get_branch_guard() -> Field | None:
     """Return the value that is 1 if the call reaches the running line, or None if all calls do."""
     flow = current_flow.get()

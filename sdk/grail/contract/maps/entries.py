@@ -18,7 +18,7 @@ from typing import Any, NoReturn, cast
 from grail.contract.bytes32.halves import count_elements, split_row
 from grail.contract.bytes32.traced import Split
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import current_flow, get_branch_guard
+from grail.contract.language.running import current_flow, get_branch_guard, mark_as_stored
 from grail.contract.maps import methods
 from grail.contract.maps.declared import Declared, Size
 from grail.contract.maps.hashes import to_checked_elements
@@ -275,7 +275,7 @@ class Entries:
     def __getitem__(self, key: object) -> Any:
         self._check_supported("[..]", is_set=False)
         values = self._at(key).values
-        return self._of.record(*values) if self._of.record else values[0]
+        return mark_as_stored(self._of.record(*values)) if self._of.record else values[0]
 
     def __setitem__(self, key: object, value: Any) -> None:
         self._check_supported("[..]", is_set=False)

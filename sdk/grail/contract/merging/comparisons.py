@@ -13,6 +13,7 @@ from typing import Any
 from grail.contract import source
 from grail.contract.forms.containers import FormedMap, PackedList
 from grail.contract.forms.enums import Choice, Flags
+from grail.contract.language.edition import Correction
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
 from grail.contract.merging import bools, by_value, enum_tests
@@ -31,7 +32,7 @@ from grail.contract.merging.numbers import Kind, split_by_kind, unmask_operands
 from grail.contract.merging.plan import CannotMerge, ExactOption, get_merge_origins
 from grail.contract.merging.states import MaybeNone
 from grail.contract.other_apps.reads import OtherMap
-from grail.contract.values import Condition, Id, Number, Text
+from grail.contract.values import Condition, Id, Number, Text, misused
 from grail.zk.gadgets.bits import Bool
 
 
@@ -154,6 +155,21 @@ def _compare_enum_members(op_name: str, a: Any, b: Any) -> Any:
     return member._cases(compare_case)  # noqa: SLF001
 
 
+def _require_original_objects(a: object, b: object) -> None:
+    """Fork, or raise a compile error, if `a is b` would see a copy that the compiler has built."""
+    if a is b or type(a) is not type(b) or not Correction.MERGED_IDENTITY.applies:
+        return
+    for operand in (a, b):
+        if id(operand) in get_flow().stored_records:
+            misused(
+                "`is` compares the identity of a record, which a chain does not store",
+                "write `==`, or compare the records' positions or keys",
+            )
+        if entry := get_flow().merged_copies.get(id(operand)):
+            _, site = entry
+            raise CannotMerge([site], "a choice between objects that are compared with `is`")
+
+
 def evaluate_comparison(op_name: str, a: Any, b: Any) -> Any:
     """Apply the comparison that has this name in `ast`, such as "LtE"."""
     if op_name in {"In", "NotIn"}:
@@ -168,6 +184,7 @@ def evaluate_comparison(op_name: str, a: Any, b: Any) -> Any:
     if op_name in {"Is", "IsNot"}:
         if (isinstance(a, Enum) or isinstance(b, Enum)) and (origins := get_merge_origins(a, b)):
             raise CannotMerge(origins, "`is` with a member of an enum that no field has")
+        _require_original_objects(a, b)
         return op(a, b)
     a, b = _to_comparable_sequences(a, b, op_name)
     if not _are_compared_itemwise(a, b, f"__{op.__name__}__"):

@@ -24,6 +24,7 @@ from grail.contract.forms.packed import (
     read_record_annotations,
 )
 from grail.contract.language.copying import SharedByCopies
+from grail.contract.language.edition import Correction
 from grail.contract.language.running import require_fork
 from grail.contract.signed.keys import PublicKey, constrain_signatures
 from grail.contract.values import misused
@@ -78,6 +79,11 @@ class Signed(SharedByCopies, Generic[M]):
         return len(self._message)
 
     def __bool__(self) -> bool:
+        message_class = type(self._message)
+        has_own_length = getattr(message_class, "__len__", tuple.__len__) is not tuple.__len__
+        may_be_false = has_own_length or hasattr(message_class, "__bool__")
+        if may_be_false and Correction.MESSAGE_TESTS.applies:
+            return bool(self._use_message())
         return True
 
     def __eq__(self, other: object) -> Any:

@@ -30,6 +30,7 @@ from grail.contract.forms.references import is_tracked
 from grail.contract.functions.text_length import length
 from grail.contract.held import Held, actions_of, attributes_of, is_invariant, maps_of, questions_of
 from grail.contract.language.doubts import Doubt
+from grail.contract.language.edition import Correction
 from grail.contract.language.running import branch_decider, current_flow, current_traced_call
 from grail.contract.layout import Layout
 from grail.contract.parameters import parameters
@@ -37,7 +38,7 @@ from grail.contract.plain.numbers import PlainNumber
 from grail.contract.reflection import debuggers
 from grail.contract.reflection.instructions import summarize_bytecode, summarize_own_bytecode
 from grail.contract.reflection.source_text import text_of
-from grail.contract.signed.parameter import MessageType
+from grail.contract.signed.parameter import MessageType, Signed
 from grail.contract.values import Condition, Id, Number, Text
 from grail.contract.watching import stand_ins
 from grail.contract.watching.caught_errors import DISPLAY_PACKAGES
@@ -328,6 +329,10 @@ def _is_display_function(function: object) -> bool:
     return function is print or module.partition(".")[0] in {*DISPLAY_PACKAGES, "_warnings"}
 
 
+def _has_sequence_pattern(function: FunctionType) -> bool:
+    return "MATCH_SEQUENCE" in summarize_bytecode(function.__code__).opnames
+
+
 def _is_covered_by_syntax_check(layout: Layout) -> bool:
     """Return whether the app can reach only data, the SDK, and functions that `syntax` has read."""
     checked_functions = layout.code.named
@@ -348,9 +353,12 @@ def _is_covered_by_syntax_check(layout: Layout) -> bool:
         *layout.classes,
         *(declaration.record for declaration in maps_of(layout.app).values()),
     ]
+    has_patterns = any(map(_has_sequence_pattern, checked_functions))
     for method in (actions_of(layout.app) | questions_of(layout.app)).values():
         hints = dict(parameters(method, layout.app)).values()
-        messages = (hint.form for hint in hints if isinstance(hint, MessageType))
+        messages = [hint.form for hint in hints if isinstance(hint, MessageType)]
+        if messages and has_patterns:
+            return False
         pending += [getattr(type_, "RECORD", None) for type_ in iter_nested_types(messages)]
     seen: dict[int, object] = {}
     while pending:
@@ -500,6 +508,10 @@ def _diagnose_pattern(
     match pattern:
         case ast.MatchSingleton(value=True | False) if _list_placeholder_examples(value):
             yield _describe_identity_test(pattern)
+        case ast.MatchClass() | ast.MatchSequence() if isinstance(value, Signed):
+            if Correction.MESSAGE_TESTS.applies:
+                problem = f"`case {ast.unparse(pattern):.60}` never matches a signed message"
+                yield problem, "match its fields: match message.kind, message.amount"
         case ast.MatchClass(cls, patterns, names, keyword_patterns):
             kind = _evaluate_without_calls(cls, scope)
             if _is_any_instance(_list_placeholder_examples(value), kind):

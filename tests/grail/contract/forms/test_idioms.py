@@ -1,11 +1,13 @@
 """Everyday Python with enums, None and records means the same on plain objects and in an app."""
 
 import copy
+from dataclasses import dataclass
 
 import pytest
 import random_records
+from written_modules import import_source
 
-from grail import U64, PooledApp, Price, action
+from grail import U64, PooledApp, Price, action, simulate
 from grail.contract.language.edition import Edition
 from grail.contract.pooled_compiler import check_without_keys, describe, describe_as_released
 from grail.errors import InvalidInput
@@ -131,6 +133,24 @@ RECORDS = {
         deep[0].m += 1
         x += shallow[0].n + shallow[1].n + 100 * deep[0].n
     """,
+    "deep copy of a list": """
+        self.row[b % 2].n += 1
+        deep = copy.deepcopy(self.row)
+        if a: deep[0] = Rec(70)
+        deep.reverse()
+        x += deep[1].n
+    """,
+    "deep copy of aliases": """
+        self.row[1] = q
+        row = copy.deepcopy(self.row)
+        row[0].n += 100
+        x += row[1].n
+    """,
+    "deep copy at equal keys": """
+        first, second = copy.deepcopy([self.full[a], self.full[b]])
+        first.n += 10
+        x += second.n
+    """,
 }
 
 
@@ -165,6 +185,69 @@ def test_records_compare_and_copy_as_in_python(name, mode):
 def test_a_none_that_a_call_can_reach_is_a_compile_error(body):
     with pytest.raises(InvalidInput, match="None"):
         random_records.judge(WITH_ENUMS, body=body, calls=0)
+
+
+@pytest.mark.parametrize("pair", ["Bid(a), Bid(b)", "(a, 1), (b, 2)", "[a], [b]"])
+def test_a_chosen_object_keeps_its_identity(pair):
+    body = f"""
+        first, second = {pair}
+        best = first if a > b else second
+        x += 10 if best is first else 20
+        x += 1 if t is Tone.RED else 2 if t in (Tone.GREEN, Tone.BLUE) else None
+    """
+    assert random_records.judge(WITH_ENUMS, body=body) == "enums"
+
+
+STORED_BIDS = """
+Side = Enum("Side", "BUY SELL")
+
+@dataclass(frozen=True)
+class Bid:
+    price: U64
+
+class Ask(NamedTuple):
+    price: U64
+
+class Book(PooledApp):
+    side: Side = Side.BUY
+    offers: {}
+
+    @action
+    def count(self, tx):
+        best = self.offers[0]
+        other = self.offers[0]
+        return 1 if other is best else 0
+"""
+
+
+@pytest.mark.parametrize(
+    "field", ["list[Bid] = [Bid(1)]", "Map[U64, Bid] = Map()", "Map[U64, Ask] = Map()"]
+)
+def test_the_identity_of_a_stored_immutable_record_is_a_compile_error(field):
+    with pytest.raises(InvalidInput, match="identity"):
+        describe(import_source(STORED_BIDS.format(field)).Book)
+
+
+def test_a_stored_record_is_copied_by_its_own_methods():
+    @dataclass
+    class Draft:
+        version: U64 = 1
+
+        def __copy__(self):
+            return type(self)(self.version + 1)
+
+        def __deepcopy__(self, _memo):
+            return type(self)(self.version + 2)
+
+    class Editor(PooledApp):
+        draft: Draft = Draft()
+
+        @action
+        def revise(self, _tx):
+            return copy.copy(self.draft).version, copy.deepcopy(self.draft).version
+
+    alice = simulate().wallet("alice")
+    assert alice.use(alice.deploy(Editor()).revise()).returned == (2, 3)
 
 
 def test_a_copy_of_a_price_must_be_signed_too():

@@ -94,3 +94,10 @@ def test_app_fields_cannot_be_assigned(target):
     apps = import_apps(f"{target} = self.counters[::-1]; return self.counters[i].n")
     with pytest.raises(InvalidInput, match="fixed at the deploy"):
         describe(apps.Board)
+
+
+@pytest.mark.parametrize("use", ["self.counters == self.counters", "copy.deepcopy(self.counters)"])
+def test_comparing_or_copying_all_apps_is_a_compile_error(use):
+    apps = import_apps(f"import copy; return self.counters[0].n if {use} else 0")
+    with pytest.raises(InvalidInput, match="counters cannot"):
+        describe(apps.Board)

@@ -210,3 +210,37 @@ def test_a_network_agrees(sim):
         with net.undo():
             assert "the network agrees" in str(sim.replay(net))
         use_messages_and_prices(net)
+
+
+BALLOTS = """
+{header}
+    n: U64
+    {method}
+
+class Poll(PooledApp):
+    key: PublicKey
+
+    @action
+    def cast(self, tx, ballot: Signed[Ballot]):
+        ballot.require_signed(self.key)
+        match ballot:
+            case {pattern}: return 1
+        return 0
+"""
+DATACLASS = "@dataclass(frozen=True)\nclass Ballot:"
+NAMED_TUPLE = "class Ballot(NamedTuple):"
+
+
+def test_a_pattern_that_cannot_match_a_message_is_a_compile_error():
+    module = import_source(BALLOTS.format(header=NAMED_TUPLE, method="", pattern="[0]"))
+    with pytest.raises(InvalidInput, match="signed message"):
+        describe(module.Poll)
+
+
+def test_a_message_is_false_if_its_record_is():
+    method = "def __bool__(self): return bool(self.n)"
+    module = import_source(BALLOTS.format(header=DATACLASS, method=method, pattern="_ if ballot"))
+    alice = grail.simulate().wallet("alice")
+    poll = alice.deploy(module.Poll(key=alice.public_key(module.Poll)))
+    ballots = [alice.sign(poll, module.Ballot(n)) for n in (0, 5)]
+    assert [alice.use(poll.cast(ballot)).returned for ballot in ballots] == [0, 1]
