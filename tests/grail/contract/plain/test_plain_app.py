@@ -312,9 +312,16 @@ MISUSES = [
     "tx.open(self.Box(n=a))",
     "tx.pay_in(self.coin, a, to=self.Box(owner=tx.sender, n=a))",
     "tx.emit('no name', n=a)",
-    "tx.emit('Said', n=[a])",
+    "tx.emit('Said', n={1: a})",
     "self.t = grail.hash([a]) == 0",
 ]
+
+
+def run_with_user_errors(source):
+    try:
+        Running(app_of(source), coin=GOLD)("go", 5)
+    except Refusal as rejection:
+        raise rejection.error() from None
 
 
 @pytest.mark.parametrize("line", MISUSES)
@@ -324,4 +331,4 @@ def test_what_the_compiler_refuses_is_refused_at_the_same_line(line):
     with pytest.raises(InvalidInput, match=place):
         Compiled(source)
     with pytest.raises(InvalidInput, match=place):
-        Running(app_of(source), coin=GOLD)("go", 5)
+        run_with_user_errors(source)
