@@ -237,8 +237,11 @@ class SecretParameter(SymbolicParameter):
 
 def _build_parameter(chain: AuditChain, hint: Any) -> SymbolicParameter:
     if isinstance(hint, ListType):
-        cells = enumerate(hint.parts * hint.most)
-        item_types = {f"[{index}]": type_ for index, type_ in cells}
+        item_types: dict[str, Any] = {}
+        for index in range(hint.most):
+            for part, type_ in enumerate(hint.parts):
+                path = f"[{index}][{part}]" if len(hint.parts) > 1 else f"[{index}]"
+                item_types[path] = type_
         return ListParameter(chain, hint, {" length": Number} | item_types)
     if isinstance(hint, MessageType):
         fields = {

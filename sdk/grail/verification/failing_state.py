@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum
 from typing import Any, NamedTuple
@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from grail.contract import values
 from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.forms.enums import Choice
+from grail.contract.forms.packed import Packed
 from grail.contract.held import several_of
 from grail.errors import GrailError
 from grail.verification.arguments import ListParameter, build_parameters
@@ -105,6 +106,20 @@ def _list_paths(coin_class: Any, types: Mapping[str, Any]) -> list[str]:
     for name, type_ in types.items():
         paths.extend(get_leaf_classes(type_, f".{items.get(name, name)}"))
     return paths
+
+
+def _join_leaves(type_: Any, leaves: Iterator[FailingValue]) -> str:
+    """Return the expression for a value of this type, which consists of the next leaves."""
+    if not issubclass(type_, Packed):
+        return next(leaves).text
+    part_types = list(type_.PARTS.values())
+    if type_.RECORD is None:  # an `X | None`, stored as a presence flag and a value
+        is_present = next(leaves).number
+        text = _join_leaves(part_types[1], leaves)
+        return text if is_present else "None"
+    parts = [_join_leaves(part_type, leaves) for part_type in part_types]
+    constructor = "" if type_.RECORD is tuple else type_.RECORD.__name__
+    return f"{constructor}({', '.join(parts)})"
 
 
 class _Column(NamedTuple):
@@ -203,7 +218,8 @@ class _TermFormatter:
         if table == GOT:
             return f"{GOT}({keys[0]}){path}"
         if isinstance(table, str):
-            return self._format_map_entry(table, keys, path)
+            numbers = [self._example[key] for key in term.args]
+            return self._format_map_entry(table, map(FailingValue, numbers, keys), path)
         coin = f"{self._model.classes[table].__name__}[{keys[0]}]"
         if keys[0].endswith(".serial"):
             coin = keys[0].removesuffix(".serial")
@@ -229,12 +245,12 @@ class _TermFormatter:
                     return self.format_name(branch)
         return self._format_constant(leaf, self._example[key])
 
-    def _format_map_entry(self, name: str, keys: Sequence[str], path: str | None) -> str:
+    def _format_map_entry(self, name: str, leaves: Iterator[FailingValue], path: str | None) -> str:
         declaration = self._model.maps[name]
+        keys = [_join_leaves(type_, leaves) for type_ in declaration.keys]
         levels = []
         start = 0
-        for level in declaration.shape.levels:
-            end = len(_list_leaves(declaration.keys[:level]))
+        for end in declaration.shape.levels:
             levels.append(keys[start:end])
             start = end
         *outer, last = map(", ".join, levels)

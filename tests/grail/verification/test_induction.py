@@ -7,6 +7,7 @@ from random_expressions import NUMBERS, compared, expressions
 
 from grail.verification import samples
 from grail.verification.counterexamples import build_plain_step
+from grail.verification.failing_state import explain_failure
 
 MAP, LOANS = "m: Map[U64, U64] = Map()", "m: Map[U64, Loan] = Map()"
 BUYS, BACKED = (
@@ -144,6 +145,21 @@ def test_only_the_true_twin_is_proved(trap):
 )
 def test_an_invariant_that_may_raise_is_not_proved(error):
     assert not proved(induction(written("self.a = n", f"[{error}]")))
+
+
+@pytest.mark.parametrize(
+    ("expression", "members", "parameters"),
+    [
+        ("v[1][0]", "", "v: typing.Annotated[list[tuple[U64, U64]], Length(2)]"),
+        ("self.m[n]", "m: Map[U64 | None, U64] = Map()", "n: U64"),
+        ("self.m[None, n]", "m: Map[tuple[U64 | None, U64], U64] = Map()", "n: U64"),
+        ("self.m[n, (1, 2)]", "m: Map[tuple[U64, tuple[U64, U64]], U64] = Map()", "n: U64"),
+    ],
+)
+def test_a_failing_value_is_named_as_the_code_reads_it(expression, members, parameters):
+    proof = induction(written(f"self.a = {expression}", "self.a != 7", members, parameters))
+    failure = proof.prove()["promise"]["go"]
+    assert explain_failure(proof, "go", failure)[expression].number == 7
 
 
 def test_a_changed_argument_stays_changed():
