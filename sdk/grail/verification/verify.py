@@ -17,7 +17,8 @@ from grail.contract.audit.steps import SearchNode, StepInput, StepRejected
 from grail.contract.audit.vacuity.checker import VacuityChecker, issue_warnings
 from grail.contract.audit.vacuity.definitions import find_ignored_invariants
 from grail.contract.call import DEPLOY, check_asserts
-from grail.contract.held import Pooled, actions_of, attributes_of, is_invariant
+from grail.contract.declarations.invariants import has_invariant
+from grail.contract.held import Pooled, actions_of, attributes_of
 from grail.contract.layout import Layout
 from grail.display.progress import showing
 from grail.display.user_input import whole
@@ -124,7 +125,7 @@ def _check_vacuity(search: Search, proof: Induction) -> tuple[str, ...]:
 
 def list_invariant_names(app: type[Pooled]) -> list[str]:
     """Return the names of an app's invariants, in the order of their lines."""
-    return [name for name in attributes_of(app) if is_invariant(getattr(app, name, None))]
+    return [name for name in attributes_of(app) if has_invariant(app, name)]
 
 
 def sample_calls(search: Search) -> AcceptedCalls:

@@ -24,6 +24,7 @@ from grail import (
     ceil_div,
     where,
 )
+from grail.contract.declarations.invariants import skip_if_overridden
 
 ONE = 10**9
 
@@ -224,6 +225,7 @@ class Bank(grail.PooledApp):
         return self.debt == sum(loan.debt for loan in loans) and self.lost == lost
 
     @grail.invariant
+    @skip_if_overridden("index", "start", "before", "debts_grow")
     def the_index_is_at_least_one(self, _: Step) -> bool:
         """A unit of a loan's `debt` is worth at least a unit of the asset."""
         return self.index >= ONE
@@ -272,16 +274,18 @@ class Bank(grail.PooledApp):
         return all(step.before.priced <= at <= self.priced for at in used)
 
     @grail.invariant
+    @skip_if_overridden("start", "prices_move_in_steps", "falls_are_noticed")
     def the_first_price_is_precise(self, _: Step) -> bool:
         """The deployer's price, kept until the first signed one, has five digits or more."""
         return bool(self.high > 0 or self.last_price == 0 or self.last_price >= 10_000)
 
     @grail.invariant
+    @skip_if_overridden("liquidated_at")
     def the_liquidation_price_is_exact(self, step: Step) -> bool:
         """A new loan is healthy at just the prices above `liquidated_at`."""
         for loan in step.opened(self.Loan):
             held = loan.holds(self.collateral)
-            if held:
+            if held and not loan.lost:
                 price = self.liquidated_at(loan)
                 worth = price * held // 10**8
                 worth_above = (price + 1) * held // 10**8

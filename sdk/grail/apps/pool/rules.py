@@ -13,6 +13,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from grail.contract.call import Call
+from grail.contract.declarations.invariants import skip_if_overridden
 from grail.contract.guarded import PooledApp
 from grail.contract.held import action, invariant
 from grail.contract.language.trades import Trades
@@ -91,6 +92,7 @@ class Pool(PooledApp):
         return 1 <= self.fee <= MAX_FEE
 
     @invariant
+    @skip_if_overridden("start", "before", "product_per_share_never_falls")
     def reserves_cover_the_shares(self, _: Step) -> bool:
         """The product of the reserves is at least the square of all shares, as at the deploy."""
         return self.holds(self.asset_a) * self.holds(self.asset_b) >= (self.shares + LOCKED) ** 2

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from grail.calls.user_warnings import warn
 from grail.contract.audit.invariant import call_invariant
 from grail.contract.call import DEPLOY
-from grail.contract.held import is_invariant
+from grail.contract.declarations.invariants import has_invariant
 from grail.errors import InvalidInput
 from grail.simulation.changes import NewBalances
 from grail.simulation.invariants.chain import Chains, compute_maps_after
@@ -177,7 +177,7 @@ def _list_app_invariants(app: Deployed) -> Mapping[str, FunctionType]:
 
 
 def _list_class_invariants(class_: type) -> dict[str, FunctionType]:
-    names = [name for name in dir(class_) if is_invariant(getattr(class_, name, None))]
+    names = [name for name in dir(class_) if has_invariant(class_, name)]
     return {name: getattr(class_, name) for name in names}
 
 
