@@ -149,6 +149,8 @@ class TracedApp:
         unsigned_differences.record_subtractions(
             app, (path[1].circuit for path in paths if isinstance(path, tuple))
         )
+        for call in list_successful_calls(paths):
+            self.doubts += call.doubts
         self.recorders = [call.recorder for call in list_successful_calls(paths)]
         self.must_remove = key_removal.find_maps_needing_removal(self.recorders)
         self.view_descriptions = {

@@ -6,16 +6,18 @@ Each wraps the flat container that stores the data, which is traced, plain, or a
 # ruff: noqa: SLF001 -- the public names of these classes belong to the app's author
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, MutableSequence, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, MutableSequence, Sequence
 from copy import deepcopy
 from dataclasses import dataclass
 from functools import partial
+from itertools import islice
 from typing import Any, NoReturn
 
 from grail.contract.forms import runs
 from grail.contract.forms.app_list import AppListField
 from grail.contract.forms.packed import Packed, find_mutable_record, unpack_value
-from grail.contract.forms.references import Value, get_record_tracker
+from grail.contract.forms.references import LIST_COPY, CopyMemo, Value, get_record_tracker
+from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import current_plain_call, current_traced_call, mark_as_stored
 from grail.contract.list_fields import Cells
@@ -23,6 +25,7 @@ from grail.contract.maps import methods
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.entries import Entries
 from grail.contract.values import Number, misused, state_that
+from grail.zk import location
 
 get_raw_attribute = object.__getattribute__
 """Returns a coin's field as it is stored."""
@@ -152,6 +155,15 @@ class PackedListField:
             )
 
 
+def _has_own_deepcopy(type_: type) -> bool:
+    """Return whether a stored type is or contains a record that defines `__deepcopy__`."""
+    if not issubclass(type_, Packed):
+        return False
+    if hasattr(type_.RECORD, "__deepcopy__"):
+        return True
+    return any(map(_has_own_deepcopy, type_.PARTS.values()))
+
+
 class PackedList(MutableSequence[Any]):
     """The value of a `PackedListField`."""
 
@@ -178,7 +190,23 @@ class PackedList(MutableSequence[Any]):
         return len(self._items)
 
     def __iter__(self) -> Iterator[Any]:
-        return map(self.__getitem__, range(len(self)))
+        return map(self.__getitem__, self._iter_positions())
+
+    def _iter_positions(self) -> Iterator[int]:
+        length = len(self)
+        for position in range(length):
+            if position >= len(self):
+                return
+            yield position
+        # Python would go on. But more rounds change an app's id even where they have no effect.
+        call = current_traced_call.get(None)
+        if len(self) > length and call is not None:
+            problem = (
+                f"{self._of.name} grows in this loop, which unlike in Python "
+                f"still ends after {length} items"
+            )
+            hint = "`break` after the insertion, or loop over a copy of the list"
+            call.doubts.append(Doubt(location.app_line(), problem, hint))
 
     def __getitem__(self, index: Any) -> Any:
         if isinstance(index, slice):
@@ -209,6 +237,12 @@ class PackedList(MutableSequence[Any]):
         """Insert an item. The list must have its declared length again when the call ends."""
         self._get_mutable_items().insert(index, value)
 
+    def extend(self, values: Iterable[Any]) -> None:
+        """Append items."""
+        if isinstance(values, PackedList):  # it may be this list, which is meant to grow
+            values = islice(values, len(values))
+        super().extend(values)
+
     def index(self, value: Any, *span: Any) -> int:
         """As `list.index`."""
         return list(self).index(value, *span)
@@ -224,10 +258,21 @@ class PackedList(MutableSequence[Any]):
     def __copy__(self) -> Sequence[Any]:
         return self.copy() if Correction.LIST_COPIES.applies else PackedList(self._of, self._items)
 
-    def __deepcopy__(self, memo: dict[int, Any]) -> Sequence[Any]:
-        if not Correction.RECORD_COPIES.applies:
-            return PackedList(self._of, deepcopy(self._items, memo))
-        return [deepcopy(item, memo) for item in self]
+    def __deepcopy__(self, memo: CopyMemo) -> Sequence[Any]:
+        if Correction.RECORD_COPIES.applies and self._needs_itemwise_copy(memo):
+            return [deepcopy(item, memo) for item in self]
+        # Unlike a plain list, this copy can be assigned at an unknown index.
+        list_copy = PackedList(self._of, deepcopy(self._items, memo))
+        memo[LIST_COPY, id(self._items)] = list_copy
+        return list_copy
+
+    def _needs_itemwise_copy(self, memo: CopyMemo) -> bool:
+        """Return whether a copy of the stored data would differ from Python's deep copy."""
+        if _has_own_deepcopy(self._of.form):
+            return True
+        if not find_mutable_record(self._of.form):
+            return False
+        return get_record_tracker().may_have_aliases(id(self._items), memo)
 
     def __add__(self, other: Sequence[Any]) -> list[Any]:
         return [*self, *other]
@@ -273,7 +318,7 @@ class _RecordEntry:
     def value(self) -> Any:
         if self.form.IS_MUTABLE:
             return get_record_tracker().read_record(self, self.form)
-        return mark_as_stored(self.form.record(map(unpack_value, self.load())))
+        return mark_as_stored(self.form.record(map(unpack_value, self.load())), self.entries)
 
     def put(self, value: object, write: Callable[[], None]) -> None:
         if self.form.IS_MUTABLE:

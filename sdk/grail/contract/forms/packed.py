@@ -197,7 +197,7 @@ def unpack_value(value: Any, name: str = "", *, is_argument: bool = False) -> An
     record = packed_class.record(parts)
     if is_argument and hasattr(record, "__post_init__"):
         _run_post_init(packed_class, record)
-    return record if is_argument else mark_as_stored(record)
+    return record if is_argument else mark_as_stored(record, value)
 
 
 def _mark_present(value: Any) -> Any:

@@ -34,6 +34,11 @@ from grail.zk.gadgets.bits import Bool, equal, select_as_wire
 Value = Field | int
 """A value of the circuit, or one that is known. A plain run has only the latter."""
 
+CopyMemo = dict[Any, Any]
+"""The memo of one `deepcopy`. It has the copy of a list field at `(LIST_COPY, container)`."""
+
+LIST_COPY = "list copy"
+
 
 class RecordLocation(Protocol):
     """A field, a list's item or a map's entry. `key` tells it from others of its `container`."""
@@ -172,7 +177,7 @@ class RecordTracker:
             test = holds if isinstance(holds, int) else Condition(Bool(holds))
             runs.run_branch(test, partial(slot.place.store, record, name), lambda: None)
 
-    def find_copy_of_alias(self, record: object, memo: dict[int, Any]) -> Any:
+    def find_copy_of_alias(self, record: object, memo: CopyMemo) -> Any:
         """Return the copy that this `deepcopy` has of the same record, or None. This may fork."""
         tracked = self._tracked.get(id(record))
         if tracked is None:
@@ -181,10 +186,21 @@ class RecordTracker:
             if other_id not in memo or not self._may_be_aliases(tracked.slot, other.slot):
                 continue
             is_alias = _are_keys_equal([tracked.slot.identity], [other.slot.identity])
-            test = is_alias if isinstance(is_alias, int) else Condition(Bool(is_alias))
-            if test:
+            if _fork_on(is_alias):
                 return memo[other_id]
+        slot = tracked.slot
+        list_copy = memo.get((LIST_COPY, slot.place.container), [])
+        for position in range(len(list_copy)):
+            is_at_position = _are_keys_equal(slot.place.key, [position])
+            if _fork_on(_logical_and(slot.is_kept, is_at_position)):
+                return list_copy[position]
         return None
+
+    def may_have_aliases(self, container: Hashable, memo: CopyMemo) -> bool:
+        """Return whether a record of a container has been in two places, or is copied already."""
+        shared_slots = [slot for slot in self._slots if slot.is_shared]
+        copied_slots = [tracked.slot for key, tracked in self._tracked.items() if key in memo]
+        return any(slot.place.container == container for slot in shared_slots + copied_slots)
 
     def _may_be_aliases(self, first: _Slot, second: _Slot) -> bool:
         if first.form.ABI != second.form.ABI:
@@ -266,7 +282,7 @@ def _make_tracking_class(record_class: type, packed_class: type[Packed]) -> type
             return record_class.__copy__(record)
         return copy_parts(record)
 
-    def deepcopy_record(record: Any, memo: dict[int, Any]) -> Any:
+    def deepcopy_record(record: Any, memo: CopyMemo) -> Any:
         if not (Correction.RECORD_COPIES.applies and _is_method_running()):
             return copy_parts(record)
         earlier_copy = get_record_tracker().find_copy_of_alias(record, memo)
@@ -309,6 +325,10 @@ def _is_certainly_at(slot: _Slot, place: RecordLocation) -> bool:
     differences = (_fold_constant(a - b) for a, b in zip(slot.place.key, place.key, strict=True))
     is_same = all(isinstance(difference, int) and not difference for difference in differences)
     return bool(slot.is_kept) and is_same and slot.is_reached
+
+
+def _fork_on(condition: Value) -> bool:
+    return bool(condition if isinstance(condition, int) else Condition(Bool(condition)))
 
 
 def _fold_constant(value: Value) -> Value:

@@ -81,10 +81,10 @@ def require_fork(effect: str) -> None:
         flow.fork(effect)
 
 
-def mark_as_stored(record: Any) -> Any:
-    """Return a record that a read has built. Each read builds another, so `is` must reject it."""
+def mark_as_stored(record: Any, origin: object) -> Any:
+    """Note that a read has built this record from a map or a packed value, and return it."""
     if (flow := current_flow.get()) is not None:
-        flow.stored_records[id(record)] = record
+        flow.stored_records[id(record)] = record, origin
     return record
 
 

@@ -275,7 +275,7 @@ class Entries:
     def __getitem__(self, key: object) -> Any:
         self._check_supported("[..]", is_set=False)
         values = self._at(key).values
-        return mark_as_stored(self._of.record(*values)) if self._of.record else values[0]
+        return mark_as_stored(self._of.record(*values), self) if self._of.record else values[0]
 
     def __setitem__(self, key: object, value: Any) -> None:
         self._check_supported("[..]", is_set=False)

@@ -13,7 +13,9 @@ from typing import Any
 from grail.contract import source
 from grail.contract.forms.containers import FormedMap, PackedList
 from grail.contract.forms.enums import Choice, Flags
+from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
+from grail.contract.language.running import current_traced_call
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
 from grail.contract.merging import bools, by_value, enum_tests
@@ -33,6 +35,7 @@ from grail.contract.merging.plan import CannotMerge, ExactOption, get_merge_orig
 from grail.contract.merging.states import MaybeNone
 from grail.contract.other_apps.reads import OtherMap
 from grail.contract.values import Condition, Id, Number, Text, misused
+from grail.zk import location
 from grail.zk.gadgets.bits import Bool
 
 
@@ -156,18 +159,29 @@ def _compare_enum_members(op_name: str, a: Any, b: Any) -> Any:
 
 
 def _require_original_objects(a: object, b: object) -> None:
-    """Fork, or raise a compile error, if `a is b` would see a copy that the compiler has built."""
+    """Fork, warn or raise if `a is b` would see a copy that the compiler has built."""
     if a is b or type(a) is not type(b) or not Correction.MERGED_IDENTITY.applies:
         return
     for operand in (a, b):
-        if id(operand) in get_flow().stored_records:
-            misused(
-                "`is` compares the identity of a record, which a chain does not store",
-                "write `==`, or compare the records' positions or keys",
-            )
         if entry := get_flow().merged_copies.get(id(operand)):
             _, site = entry
             raise CannotMerge([site], "a choice between objects that are compared with `is`")
+    _check_stored_identity(a, b)
+
+
+def _check_stored_identity(a: object, b: object) -> None:
+    """Each read builds a new record, so `is` is false even where Python has one object."""
+    records = get_flow().stored_records
+    origins = [records[id(operand)][1] for operand in (a, b) if id(operand) in records]
+    if not origins:
+        return
+    problem = "`is` compares the identity of a record, which a chain does not store"
+    hint = "write `==`, or compare the records' positions or keys"
+    first_origin, *other_origins = origins
+    if any(origin is first_origin for origin in other_origins):
+        misused(problem, hint)
+    # False may be correct here, as in `self.bids.get(key, MISSING) is MISSING`.
+    current_traced_call.get().doubts.append(Doubt(location.app_line(), problem, hint))
 
 
 def evaluate_comparison(op_name: str, a: Any, b: Any) -> Any:

@@ -117,8 +117,8 @@ class MergedFlow:
         self.plan = plan
         self.log = log
         self.guard: Guard | None = None
-        self.stored_records: dict[int, object] = {}
-        """The immutable records that reads of fields and entries have built, by `id`."""
+        self.stored_records: dict[int, tuple[object, object]] = {}
+        """The immutable records that reads have built, each with its origin, by `id`."""
         self.merged_copies: dict[int, tuple[object, Site]] = {}
         """The tuples, lists and records that stand for a choice between two others, by `id`."""
         self.frozen = FrozenLists(log.shared)

@@ -28,6 +28,7 @@ from types import (
 from typing import Any, Generic
 
 from grail.contract.declarations.chosen_tokens import Units
+from grail.contract.forms.containers import PackedList
 from grail.contract.held import Held, maps_of, several_of
 from grail.contract.language.edition import Correction
 from grail.contract.language.running import current_any_tokens
@@ -215,6 +216,9 @@ def _get_immutable_referents(value: Any) -> Iterable[object] | None:
         return () if is_sdk_function else (value.__closure__, value.__defaults__)
     if isinstance(value, MethodType | BuiltinFunctionType):
         return [value.__self__]
+    if isinstance(value, PackedList) and Correction.RECORD_COPIES.applies:
+        # No coin leads to the items of a deep copy, or of a list that its field has replaced.
+        return [value._items] if isinstance(value._items, Cells) else ()
     if isinstance(value, partial):
         return [value.func, *value.args, *value.keywords.values()]
     if isinstance(value, Held | Cells | Units | TrackedAttributes) or is_unrounded_quotient(value):

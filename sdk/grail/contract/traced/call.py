@@ -39,6 +39,7 @@ from grail.contract.held import (
     units_of,
 )
 from grail.contract.language import signs
+from grail.contract.language.doubts import Doubt
 from grail.contract.language.path_condition import PathCondition
 from grail.contract.language.running import (
     current_any_tokens,
@@ -135,6 +136,8 @@ class TracedCall(TracedInputs):
         """What the sender pays and gets, in the order of the method."""
         self.payees: list[tuple[Field, tuple[str, int]]] = []
         """Each owner that the method has given to `belongs_to`, with the line."""
+        self.doubts: list[Doubt] = []
+        """The warnings about lines that this call has run."""
         self.signs = signs.Notes()
         self._takes_note = False
         self.minted = as_number(0)

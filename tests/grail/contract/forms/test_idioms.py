@@ -1,6 +1,8 @@
 """Everyday Python with enums, None and records means the same on plain objects and in an app."""
 
 import copy
+import linecache
+import warnings
 from dataclasses import dataclass
 
 import pytest
@@ -137,8 +139,18 @@ RECORDS = {
         self.row[b % 2].n += 1
         deep = copy.deepcopy(self.row)
         if a: deep[0] = Rec(70)
-        deep.reverse()
-        x += deep[1].n
+        deep[c % 2] = Rec(9)
+        x += deep[0].n
+    """,
+    "deep copy of a list and its item": """
+        row, item = copy.deepcopy((self.row, self.row[a % 2]))
+        item.n += 10
+        x += row[0].n
+    """,
+    "deep copy of an item and its list": """
+        item, row = copy.deepcopy((q, self.row))
+        item.n += 10
+        x += row[0].n
     """,
     "deep copy of aliases": """
         self.row[1] = q
@@ -275,3 +287,75 @@ def test_the_release_that_shared_a_copied_list_is_still_recognized():
     released = describe_as_released(Queue, Edition.SIXTH).compiled.vk
     assert released.hex().startswith("d48bf08a35643962")
     assert describe(Queue).compiled.vk != released
+
+
+AUCTION = """
+Side = Enum("Side", "BUY SELL")
+
+class Bid(NamedTuple):
+    price: U64
+
+class Auction(PooledApp):
+    side: Side = Side.BUY
+    bids: list[Bid] = [Bid(1), Bid(2)]
+
+    @action
+    def bid(self, tx, n: U64):
+        {}
+"""
+
+
+def build_auction(*lines):
+    return import_source(AUCTION.format("\n        ".join(lines))).Auction
+
+
+def test_a_deep_copy_of_a_list_keeps_its_released_id():
+    app = build_auction(
+        "import copy", "bids = copy.deepcopy(self.bids)", "bids[n] = Bid(7)", "return bids[0].price"
+    )
+    assert describe(app).compiled.vk == describe_as_released(app, Edition.SIXTH).compiled.vk
+
+
+def test_a_merged_branch_writes_to_a_replaced_list_only_if_it_is_taken():
+    app = build_auction(
+        "old = self.bids",
+        "self.bids = [Bid(3), Bid(4)]",
+        "if self.side is Side.SELL: old[0] = Bid(n)",
+        "return old[0].price",
+    )
+    describe(app)  # raises if the circuits differ from Python on sample calls
+
+
+def test_an_identity_test_that_may_be_correct_only_warns():
+    app = build_auction(
+        "missing = Bid(0)",
+        "best = self.bids[0] if n else missing",
+        "return 1 if best is missing else 2",
+    )
+    with pytest.warns(UserWarning, match="identity"):
+        describe(app)
+
+
+def test_a_list_that_grows_in_its_loop_gets_a_warning_at_the_loop():
+    app = build_auction(
+        "for bid in self.bids:",
+        "    if len(self.bids) == 2: self.bids.append(Bid(n))",
+        "del self.bids[0]",
+    )
+    with pytest.warns(UserWarning, match="bids grows") as caught:
+        describe(app)
+    [warning] = caught
+    assert "for bid in" in linecache.getline(warning.filename, warning.lineno)
+
+
+def test_a_list_may_extend_itself_and_shrink_in_its_loop():
+    app = build_auction(
+        "self.bids.extend(self.bids)",
+        "for bid in self.bids:",
+        "    n += bid.price * self.bids.pop().price",
+        "return n",
+    )
+    with warnings.catch_warnings(action="error"):
+        describe(app)
+    alice = simulate().wallet("alice")
+    assert alice.use(alice.deploy(app()).bid(10)).returned == 14
