@@ -52,7 +52,7 @@ class Books:
         value = collateral * self.price.value / UNIT
         return units + value + own * (whole + 1) / (shares + 1) - owed
 
-    def deed(self, r: random.Random) -> StepInput:
+    def draw_step(self, r: random.Random) -> StepInput:
         """Somebody does something, often at the edge of what he may."""
         who, held = r.choice(PEOPLE), self.state.pool.holds[1]
         near = (1, 2, 3, held, held + 1, self.state.net_flows.get(who, (1,))[0])
@@ -79,7 +79,7 @@ def test_L1_nobody_gains_by_rounding_at_a_bank(price: int) -> None:
     for seed in range(10):
         bank, r = Books(price), random.Random(seed)
         for _ in range(80):
-            before, deed = [bank.worth(who) for who in PEOPLE], bank.step(r)
+            before, deed = [bank.worth(who) for who in PEOPLE], bank.draw_step(r)
             try:
                 bank.state = bank.chain.execute(deed, bank.state).state
             except StepRejected:
