@@ -24,7 +24,8 @@ def iter_row_leaves(columns: Sequence[Column], row: Sequence[int]) -> Iterator[L
 
 def iter_field_leaves(coin_class: CoinClass, fields: Sequence[int]) -> Iterator[Leaf]:
     """Yield the leaves of a coin, given the whole stored number of each field."""
-    for (name, _), type_, number in zip(coin_class.fields, coin_class.types, fields, strict=True):
+    # A pickled simulation may hold coins whose class now has other fields.
+    for (name, _), type_, number in zip(coin_class.fields, coin_class.types, fields, strict=False):
         yield from type_.leaves(number, name)
 
 

@@ -36,7 +36,7 @@ class Rules(NamedTuple):
 def hash_bytecode(code: Code) -> bytes:
     """Hash the bytecode of an app's functions, ignoring line numbers."""
     summaries = []
-    for function in code.functions:
+    for function in _list_hashed_functions(code):
         for part in source.iter_code_objects(function.__code__):
             constants = [value for value in part.co_consts if isinstance(value, int | str | tuple)]
             summaries.append((part.co_code, part.co_names, constants))
@@ -47,13 +47,18 @@ def hash_syntax_trees(codes: Iterable[Code]) -> bytes | None:
     """Hash the functions' syntax trees, alike on all Python versions. None without source."""
     serialized_trees = []
     for code in codes:
-        for function in filter(_is_portable, code.functions):
+        for function in filter(_is_portable, _list_hashed_functions(code)):
             text = code.texts[function.__code__.co_filename]
             tree = source.parse_function_at(text, function.__code__.co_firstlineno - 1)
             if tree is None:
                 return None
             serialized_trees.append(list(_serialize_syntax_tree(tree)))
     return _hash_unordered(serialized_trees)
+
+
+def _list_hashed_functions(code: Code) -> list[FunctionType]:
+    """Leave out the invariants that a release has added to a shipped app: they are no edit."""
+    return [function for function in code.functions if not hasattr(function, "follows_from")]
 
 
 def _is_portable(function: FunctionType) -> bool:
@@ -89,6 +94,8 @@ def warn_if_edited(saved: Rules, current: Rules, *, has_debug_code: bool = False
 
     If the app `has_debug_code`, its bytecode also depends on which prints a release has guarded.
     """
+    if current.app.__module__.startswith("grail.apps."):
+        return  # users do not edit a shipped app, and a release may only restate its invariants
     is_same_python = saved.python == current.python
     may_differ = has_debug_code or not is_same_python
     if may_differ and saved.syntax is not None and saved.syntax == current.syntax:
