@@ -5,7 +5,6 @@ Installers record the origin in `direct_url.json` (PEP 610), unless it is a pack
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -41,6 +40,7 @@ class InstallSource:
 
 def read_install_source() -> InstallSource:
     """Return where the running Grail Pro was installed from."""
+    import json  # here, so that `grail --help` does not wait for it
     from importlib import metadata
 
     for distribution in metadata.distributions(name="grail-pro"):

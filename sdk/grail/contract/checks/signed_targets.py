@@ -207,7 +207,7 @@ class _FunctionCheck:
 
     def _resolve_reference(self, node: ast.expr) -> object:
         match node:
-            case ast.Name("I64") | ast.Attribute(attr="I64"):
+            case ast.Name(name) | ast.Attribute(attr=name) if name == Signed.__name__:
                 return Signed  # a pickled function lacks the names that only its annotations use
             case ast.Name("self"):
                 return self._app

@@ -12,6 +12,7 @@ from grail.calls.user_warnings import warn
 from grail.contract.audit.invariant import call_invariant
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.invariants import has_invariant
+from grail.contract.reflection.instructions import normalize
 from grail.errors import InvalidInput
 from grail.simulation.changes import NewBalances
 from grail.simulation.invariants.chain import Chains, compute_maps_after
@@ -182,8 +183,7 @@ def _list_class_invariants(class_: type) -> dict[str, FunctionType]:
 
 
 def _summarize_code(method: FunctionType) -> object:
-    code = method.__code__
-    return code.co_code, code.co_consts, code.co_names
+    return normalize(method.__code__)
 
 
 def _evaluate_invariant(

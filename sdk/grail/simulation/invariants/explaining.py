@@ -17,6 +17,7 @@ from typing import Any
 
 from grail.contract.audit.invariant import call_invariant
 from grail.contract.audit.views import to_builtin_value
+from grail.contract.reflection.instructions import summarize_own_bytecode
 from grail.errors import InvalidInput
 from grail.simulation.invariants.errors import InvariantBroken
 from grail.simulation.invariants.steps import SimulatedStep
@@ -90,7 +91,7 @@ class _Recorder:
 
 def _record_fields(function: FunctionType, step: SimulatedStep, recorder: _Recorder) -> None:
     """Record the app's fields and maps that a function's bytecode names."""
-    for name in function.__code__.co_names:
+    for name in summarize_own_bytecode(function.__code__).names:
         with suppress(Exception):  # most names are no fields, and a property may raise anything
             if not callable(value := getattr(step.after, name)):
                 recorder.record_operand(f"step.before.{name}", getattr(step.before, name))
