@@ -24,4 +24,5 @@ def own_stores(net, megabytes=APP_MEGABYTES, only=slice(None)):
     for each in operators:
         each.files = FileStore(AppStore(None, megabytes))
         net.network.restart(f"{each.name}/host")
+        each.files.apps.bundles.remove(net.session.apps.zkbtc.vk)  # every host starts with it
     return [each.files.apps for each in operators]

@@ -13,6 +13,7 @@ import __future__
 
 import argparse
 import ast
+import importlib.util
 import inspect
 import json
 import linecache
@@ -79,6 +80,8 @@ def classes_in(text: str, file: str) -> dict[str, type]:
 
     def run(statement, names, prefix=""):
         with suppress(Exception):
+            if isinstance(statement, ast.ImportFrom):
+                import_support_module(statement.module)
             code = compile(ast.Module([statement], []), file, "exec", flags, dont_inherit=True)
             exec(code, names)
             if issubclass(names[statement.name], grail.PooledApp | ZkApp):
@@ -100,6 +103,16 @@ def classes_in(text: str, file: str) -> dict[str, type]:
             if isinstance(statement, ast.ClassDef | ast.FunctionDef | ast.ImportFrom):
                 run(statement, names, f"{function.name}.")
     return classes
+
+
+def import_support_module(name: str) -> None:
+    """Import a module. If it needs an internal name that is gone, run its other statements."""
+    try:
+        importlib.import_module(name)
+    except ImportError:
+        file = importlib.util.find_spec(name).origin
+        classes_in(Path(file).read_text(), file)
+        sys.modules[name] = sys.modules[re.sub(r"\W", "_", file)]
 
 
 def classes_at(folder: Path, place: str, source: str | None) -> dict[str, type]:

@@ -126,7 +126,7 @@ def test_a_profit_that_other_traders_pay_for_is_no_theft():
     deploy = looking.generator.choose_deployment()
     deploy.args = {**deploy.args, "stock": 9}
     trades = StepInput(BOB, "buy"), StepInput(ALICE, "buy"), StepInput(BOB, "sell")
-    assert looking._replay_steps(looking.chain, [deploy, *trades]) is None
+    assert looking.checker.replay_steps(looking.chain, [deploy, *trades]) is None
     assert not any(islice(looking.play(), 8))
 
 
