@@ -42,11 +42,15 @@ class NetworkOptions:
 
 
 class OnLocal:
-    """A network in this process. It is reset after each test."""
+    """A network in this process. It is reset after each test.
 
-    def __init__(self, options: NetworkOptions, *, proofs: bool) -> None:
-        self._options = options
-        self._proofs = proofs
+    A `quick` network makes no real proofs, and by default has a single operator.
+    """
+
+    def __init__(self, quick: bool = False, *, options: NetworkOptions | None = None) -> None:
+        default_options = NetworkOptions(1, 1) if quick else NetworkOptions(OPERATORS, QUORUM)
+        self._options = options or default_options
+        self._proofs = not quick
         self._base_connection: LocalConnection | None = None
 
     @property
@@ -102,8 +106,8 @@ class OnDevnet:
     Its chain continues from test to test, but each test has new wallets.
     """
 
-    def __init__(self, options: NetworkOptions, *, containers: bool = False) -> None:
-        self._options = options
+    def __init__(self, *, containers: bool = False, options: NetworkOptions | None = None) -> None:
+        self._options = options or NetworkOptions(OPERATORS, QUORUM)
         self._containers = containers
         self._devnet: Devnet | None = None
 

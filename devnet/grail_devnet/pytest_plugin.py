@@ -97,10 +97,10 @@ def _create_network(config: pytest.Config, options: NetworkOptions) -> NetworkFo
 
     kind = config.getoption("--grail-network")
     if kind in ("devnet", "containers"):
-        return OnDevnet(options, containers=kind == "containers")
+        return OnDevnet(containers=kind == "containers", options=options)
     if kind == "simulate":
         return OnSimulation(options, invariants=config.getoption("--grail-invariants"))
-    return OnLocal(options, proofs=kind != "quick")
+    return OnLocal(quick=kind == "quick", options=options)
 
 
 @pytest.fixture(scope="session")

@@ -19,7 +19,7 @@ from grail_devnet import networks_for_tests
 from grail_devnet.local.connection import LocalConnection, Snapshot, local
 from grail_devnet.local.operators import EnclavesHere
 from grail_devnet.network.enclave_socket import SocketTransport
-from grail_devnet.networks_for_tests import NetworkForTests, NetworkOptions, OnLocal
+from grail_devnet.networks_for_tests import NetworkForTests, OnLocal
 from grail_devnet.pytest_plugin import NETWORKS
 
 BEGUN: dict[str, tuple[Life, Snapshot]] = {}
@@ -36,7 +36,7 @@ def _quick_proofs() -> Iterator[None]:
 
 @pytest.fixture(scope="session")
 def _single_operator() -> Iterator[OnLocal]:
-    with closing(OnLocal(NetworkOptions(1, 1), proofs=False)) as network:
+    with closing(OnLocal(quick=True)) as network:
         yield network
 
 
