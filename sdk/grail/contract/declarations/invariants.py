@@ -29,6 +29,8 @@ def has_invariant(app: type, name: str) -> bool:
     method = getattr(app, name, None)
     if not is_invariant(method):
         return False
+    if getattr(method, "__name__", None) != name or hasattr(method, "__wrapped__"):
+        return True  # an author's alias or wrapper has the mark too, but is the author's own
     owner = next((base for base in app.__mro__ if name in vars(base)), app)
     members = getattr(method, "follows_from", ())
     return all(
