@@ -8,6 +8,8 @@ from pathlib import Path
 
 DOCS = Path(__file__).resolve().parents[1] / "docs"
 FILE = DOCS / "reference" / "names.txt"
+INTERNAL = {"ABI", "define_wire", "missing_operator", "record_definitions"}
+"""Members that our own packages share. The site does not show them, and they may change."""
 
 
 def listed():
@@ -22,7 +24,7 @@ def members(found, others):
     shown = {base for each in bases[1:] if id(each) in others for base in each.__mro__}
     own = [each for each in bases if each not in shown]
     names = {name for each in own for name in (*vars(each), *inspect.get_annotations(each))}
-    return sorted(name for name in names if not name.startswith("_"))
+    return sorted(name for name in names - INTERNAL if not name.startswith("_"))
 
 
 def lines():

@@ -448,7 +448,10 @@ class Circuit:
         return field
 
     def record_definitions(self) -> Mapping[int, Definition]:
-        """Keep what `define_wire` is told from now on, and return that growing table."""
+        """Keep what `define_wire` is told from now on, and return that growing table.
+
+        :meta private:
+        """
         if self._definitions is None:
             self._definitions = {}
         return self._definitions
@@ -457,6 +460,8 @@ class Circuit:
         """Record how a new wire is computed, for an analysis. This adds no constraint.
 
         Wires inside another gadget's statement stay unknown, since a trial run may skip it.
+
+        :meta private:
         """
         if self._definitions is not None and self._open is None:
             [index] = wire.terms
