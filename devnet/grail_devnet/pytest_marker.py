@@ -15,8 +15,7 @@ NAME = "grail_network"
 HELP = f"{NAME}(operators, quorum, automine): the options of the fixtures `net` and `module_net`"
 ARGUMENT_TYPES = {"operators": int, "quorum": int, "automine": bool}
 
-MISSING_OPERATOR = re.compile(r"(?:no (?:operator|node) is called 'operator-|operators: got )(\d+)")
-"""The errors of calls that name an operator, such as `kill`, or count them, such as `corrupt`."""
+OPERATOR_NAME = re.compile(r"operator-(\d{1,9})")
 
 
 def read_options(node: pytest.Item | pytest.Collector) -> NetworkOptions:
@@ -81,7 +80,7 @@ def explain_missing_operator(error: BaseException, item: pytest.Item) -> None:
 
     if not isinstance(error, InvalidInput):
         return
-    match = MISSING_OPERATOR.match(str(error))
+    match = OPERATOR_NAME.match(error.missing_operator)
     if match is None:
         return
     needed = int(match[1])

@@ -57,6 +57,9 @@ class NotOnThisNetwork(GrailError, AttributeError):
 class InvalidInput(GrailError, ValueError):
     """A value from the caller cannot be used."""
 
+    # Test networks set this to the name that they lack, so that pytest can say how to get it.
+    missing_operator: str = ""
+
 
 class WrongArguments(InvalidInput, TypeError):
     """A call lacks an argument, or an argument has a wrong type, such as a wallet as the amount."""

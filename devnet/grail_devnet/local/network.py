@@ -377,7 +377,9 @@ class LocalNetwork:
         """Have the first `count` operators vote for invalid transactions and for double spends."""
         total = len(list(self.operators))
         if not 0 <= count <= total:
-            raise InvalidInput(f"operators: got {count}, expected 0 to {total}")
+            error = InvalidInput(f"operators: got {count}, expected 0 to {total}")
+            error.missing_operator = genesis.operator_name(count - 1)
+            raise error
         self.portal.call(self._corrupt_operators, count)
 
     async def _corrupt_operators(self, count: int) -> None:

@@ -105,7 +105,9 @@ class NetworkFile:
         by_name = {operator.name: operator for operator in self.operators}
         if name not in by_name:
             names = ", ".join(sorted(by_name))
-            raise InvalidInput(f"no operator is called {name[:60]!r}", hint=f"there are: {names}")
+            error = InvalidInput(f"no operator is called {name[:60]!r}", hint=f"there are: {names}")
+            error.missing_operator = name
+            raise error
         return by_name[name]
 
     def name_of(self, key: XOnlyKey) -> str:
