@@ -41,6 +41,8 @@ class Backend(Protocol):
     owner: object
     hooks: BlockHooks
     progress: ProgressFile
+    fatal_errors: tuple[type[Exception], ...]
+    """The errors of a handler that end the round and reach its caller. Others are only logged."""
 
     @property
     def height(self) -> int:

@@ -386,6 +386,8 @@ class Keeper(StaysHere, Renderable):
         return "done"
 
     def _record_failure(self, handler: Handler, error: Exception) -> None:
+        if isinstance(error, self._backend.fatal_errors):
+            raise error
         handler.errors += 1
         failure = Failure(handler.name, self._backend.height, locate_error(error), error)
         key = handler.name, failure.message

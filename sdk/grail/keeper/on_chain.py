@@ -101,6 +101,8 @@ class ChainFeed:
 class OnChain:
     """See `Backend`."""
 
+    fatal_errors: tuple[type[Exception], ...] = ()
+
     def __init__(self, wallet: AsyncWallet, portal: Portal) -> None:
         self._wallet = wallet
         self._session = wallet.session

@@ -4,6 +4,7 @@
 
 import linecache
 import pickle
+from contextlib import nullcontext
 from typing import NamedTuple
 
 import lockstep
@@ -259,3 +260,24 @@ def test_an_invariant_added_after_the_deploy_is_named(alice, monkeypatch):
 def test_the_gallery_keeps_its_invariants(name):
     app = lockstep.story(name, grail.simulate(automine=False, invariants=True))
     assert len(app.history()) > 1
+
+
+@pytest.mark.parametrize("is_reporting", [False, True])
+def test_a_keeper_does_not_hide_a_broken_invariant(is_reporting):
+    sim = grail.simulate(invariants=True)
+    alice = sim.wallet("alice")
+    ledger = alice.deploy(Ledger())
+    amounts = iter([101, 5])
+    with alice.keep() as keeper:
+
+        @keeper.on_block
+        def add():
+            with keeper.reporting() if is_reporting else nullcontext():
+                alice.use(ledger.add(next(amounts)))
+
+        with pytest.raises(InvariantBroken) as caught:
+            sim.mine()
+        assert caught.value.invariant == "credits_add_up"
+        assert ledger.state.total == 0
+        sim.mine()
+        assert ledger.state.total == 5

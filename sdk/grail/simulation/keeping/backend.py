@@ -11,6 +11,7 @@ from grail.keeper.progress import ProgressFile
 from grail.simulation.apps import Running, get_deployed_app
 from grail.simulation.arguments import Owned
 from grail.simulation.history import LoggedRows, count_actions_up_to
+from grail.simulation.invariants.errors import InvariantBroken
 from grail.simulation.keeping.event_names import check_event_name
 from grail.simulation.unsupported_features import raise_needs_chain
 from grail.simulation.world import AppState, Deployed
@@ -52,6 +53,9 @@ class SimulatedFeed:
 
 class InSimulation:
     """See `Backend`. A simulated call is never unfinished or displaced."""
+
+    # If the keeper only logged it, a test that breaks an invariant would pass.
+    fatal_errors: tuple[type[Exception], ...] = (InvariantBroken,)
 
     def __init__(self, wallet: Owned) -> None:
         self._wallet = wallet
