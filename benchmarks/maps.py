@@ -69,7 +69,7 @@ class SmallLedger(Ledger):
 
 
 class PrivatePool(PooledApp):
-    """The pool of docs/privacy.md."""
+    """The pool of docs/how-to/privacy.md."""
 
     notes: Set[Hash] = Set()
     spent: Set[Hash] = Set()

@@ -1,6 +1,6 @@
 """An app that you write yourself: a dispenser that gives anybody a few units at a time.
 
-Runs on a network in this process: `python examples/own_app.py`. docs/circuits.md explains it.
+Runs on a network in this process: `python examples/own_app.py`. See docs/how-to/circuits.md.
 """
 
 from __future__ import annotations

@@ -202,7 +202,7 @@ def main() -> None:
     distribution = given.pyodide.replace("VERSION", PYODIDE)
     build_site(distribution, given.manual, with_manual=given.with_manual)
     if not given.pyodide:
-        say("no pandas and matplotlib: the course needs neither, and docs/teaching.md adds them")
+        say("no pandas and matplotlib: the course needs neither; docs/how-to/teaching.md adds them")
     size = sum(each.stat().st_size for each in SITE.rglob("*") if each.is_file())
     say(f"{size / 1e6:.0f} MB. To try it: python3 -m http.server -d {SITE.relative_to(ROOT)}")
 

@@ -18,6 +18,7 @@ MANUAL = "manual"
 """The site's folder for the manual. Links to it begin at the server's root, because Jupyter takes
 a relative link for one of the student's files."""
 
+TUTORIAL_PAGE = "docs/tutorials/first-app.md"
 TUTORIAL = "tutorial.ipynb"
 NOT_IN_A_BROWSER = "This step does not work in a browser."
 """A notebook leaves out each section of its page that has this sentence."""
@@ -36,18 +37,22 @@ def write_notebooks(root: Path, folder: Path, manual: str) -> None:
     (folder / "course").mkdir()
     for path in lessons(root):
         shutil.copy(path, folder / "course")
-    text = (root / "docs" / "tutorial.md").read_text(encoding="utf-8")
-    (folder / TUTORIAL).write_text(json.dumps(notebook(text, manual), indent=1))
+    page = root / TUTORIAL_PAGE
+    text = page.read_text(encoding="utf-8")
     for picture in re.findall(r"!\[[^\]]*\]\(([^)]+)\)", text):
-        (folder / picture).parent.mkdir(exist_ok=True)
-        shutil.copy(root / "docs" / picture, folder / picture)
+        # The page's own relative path would lead out of the student's files.
+        copy = f"static/{posixpath.basename(picture)}"
+        (folder / copy).parent.mkdir(exist_ok=True)
+        shutil.copy(page.parent / picture, folder / copy)
+        text = text.replace(f"]({picture})", f"]({copy})")
+    (folder / TUTORIAL).write_text(json.dumps(notebook(text, manual), indent=1))
 
 
 def notebook(page: str, manual: str) -> dict[str, object]:
-    """A page of the manual as a notebook. Without the manual's URL, links become plain text."""
+    """The tutorial's text as a notebook. Without the manual's URL, links become plain text."""
 
     def linked(link: re.Match[str]) -> str:
-        target = posixpath.normpath(f"docs/{link[2]}")
+        target = posixpath.normpath(f"{posixpath.dirname(TUTORIAL_PAGE)}/{link[2]}")
         target = re.sub(r"\.(md|ipynb)$", ".html", target) + (link[3] or "")
         return f"[{link[1]}]({manual.rstrip('/')}/{target})" if manual else link[1]
 

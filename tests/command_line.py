@@ -1,4 +1,4 @@
-"""The page of the `grail` command, docs/cli.md: what `--help` prints, verb by verb.
+"""The page of the `grail` command, docs/reference/cli.md: what `--help` prints, verb by verb.
 
 `python tests/command_line.py` (`make cli-page`) writes it; a test compares it with
 what the command prints.
@@ -23,12 +23,12 @@ sys.path[:0] = [str(ROOT / folder) for folder in ("sdk", "enclave", "devnet")]
 
 from grail.cli import build, main
 
-PAGE = ROOT / "docs" / "cli.md"
-HEAD = """# The command
+PAGE = ROOT / "docs/reference/cli.md"
+HEAD = """# Command-line reference
 
 What `--help` prints for every subcommand; `make cli-page` writes this page. Each one takes `--json`. Results go
 to stdout; an error is one line on stderr, with what to do on a second one. Exit codes are those of
-[the errors](errors.md): 0 done, 1 failed, 2 wrong input, 3 an operator refused, 4 a node, operator or network is
+[the errors](exceptions.md): 0 done, 1 failed, 2 wrong input, 3 an operator refused, 4 a node, operator or network is
 unreachable, 130 stopped by Ctrl-C.
 
 Completion for bash, zsh and fish: `grail --install-completion` sets it up for the shell that it runs in. Or write the

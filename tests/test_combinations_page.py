@@ -1,4 +1,4 @@
-"""What docs/limits.md says of features that combine is what the compiler does."""
+"""What docs/reference/limits.md says of features that combine is what the compiler does."""
 
 import linecache
 from pathlib import Path
@@ -11,7 +11,7 @@ from grail import U64, Note, Owner, PooledApp, Secret, Token, action
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput
 
-PAGE = Path(__file__).resolve().parents[1] / "docs" / "limits.md"
+PAGE = Path(__file__).resolve().parents[1] / "docs/reference/limits.md"
 EXPORTED = (
     *("Bytes32", "Guarded", "Hash", "Map", "MaxBytes", "NOBODY", "OwnToken", "Price"),
     *("PublicKey", "Seal", "Signed"),

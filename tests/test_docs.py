@@ -23,7 +23,7 @@ def documented_tree() -> dict[str, tuple[str, ...]]:
     """The classes in the page's tree, each with the bases that its place and note name."""
     found: dict[str, tuple[str, ...]] = {}
     above: list[tuple[int, str]] = []
-    for line in (DOCS / "errors.md").read_text().split("```")[1].splitlines():
+    for line in (DOCS / "reference/exceptions.md").read_text().split("```")[1].splitlines():
         row = re.fullmatch(r"( *)([A-Z]\w+)(?: \((\w+)\))?  +\S.*", line)
         if row is None:
             continue
@@ -45,12 +45,16 @@ def test_tree_of_errors_is_that_of_the_code() -> None:
 
 
 def test_page_of_errors_names_only_errors() -> None:
-    named = set(re.findall(r"`([A-Z]\w+)`", (DOCS / "errors.md").read_text()))
+    named = set(re.findall(r"`([A-Z]\w+)`", (DOCS / "reference/exceptions.md").read_text()))
     assert named <= set(documented_tree()), "the page names an error that is none"
 
 
 def test_page_of_errors_has_the_exit_codes_of_the_command() -> None:
-    rows = dict(re.findall(r"^\| (\d+) \| `(\w+)`", (DOCS / "errors.md").read_text(), re.MULTILINE))
+    rows = dict(
+        re.findall(
+            r"^\| (\d+) \| `(\w+)`", (DOCS / "reference/exceptions.md").read_text(), re.MULTILINE
+        )
+    )
     assert rows == {str(code): kind.__name__ for kind, code in EXIT_CODES}
 
 
@@ -65,7 +69,9 @@ def test_page_of_attestation_names_every_check() -> None:
     raised = r'AttestationInvalid\(\s*"(\w+)"'
     rules = {rule for path in sources for rule in re.findall(raised, path.read_text())}
     rules |= {rule for _, rule in cbor._RULES}
-    page = (DOCS / "attestation.md").read_text().partition("## Links between enclaves")[0]
+    page = (
+        (DOCS / "explanation/attestation.md").read_text().partition("## Links between enclaves")[0]
+    )
     rows = re.findall(r"^\| .* \| ([\w, ]+) \|$", page, re.MULTILINE)
     named = {rule for row in rows for rule in row.split(", ") if re.fullmatch(r"[A-Z]\w+", rule)}
     assert named == rules
@@ -81,7 +87,9 @@ def test_page_of_links_names_every_check() -> None:
         for path in sources
         for rule in re.findall(r'LinkInvalid\(\s*"(\w+)"', path.read_text())
     }
-    page = (DOCS / "attestation.md").read_text().partition("## Links between enclaves")[2]
+    page = (
+        (DOCS / "explanation/attestation.md").read_text().partition("## Links between enclaves")[2]
+    )
     rows = re.findall(r"^\| ([A-Z]\w+(?:, \w+)*) \|", page, re.MULTILINE)
     named = {rule for row in rows for rule in row.split(", ")}
     assert named == raised | {"NotMember"}
@@ -97,9 +105,12 @@ def test_hint_is_shown_by_a_traceback() -> None:
 
 def test_index_links_every_page() -> None:
     linked = set(re.findall(r"\]\(([^)#]+)\)", (DOCS / "index.md").read_text()))
-    pages = {page.name for page in DOCS.glob("*.md")} - {"index.md"}
+    pages = {page.relative_to(DOCS).as_posix() for page in DOCS.rglob("*.md")} - {"index.md"}
+    pages = {page for page in pages if not page.startswith(("decisions/", "reference/python/"))}
+    folders = {page.partition("/")[0] for page in pages}
+    assert folders == {"tutorials", "how-to", "reference", "explanation"}
     assert pages <= linked
-    assert "decisions/README.md" in linked
+    assert {"decisions/README.md", "reference/python/README.md"} <= linked
     examples = {f"../examples/{path.name}" for path in (ROOT / "examples").glob("*.py")}
     assert examples <= linked
 

@@ -34,24 +34,24 @@ PYTHON = re.compile(r"```python\n(.*?)```", re.DOTALL)
 
 ELSEWHERE = {
     "README.md": "test_readme.py",
-    "docs/api.md": "grail/page/test_api.py",
-    "docs/apps.md": "test_readme.py",
-    "docs/attestation.md": "e2e/processes/test_measured.py",
-    "docs/calls.md": "grail/client/test_app_calls.py",
-    "docs/circuits.md": "test_readme.py",
-    "docs/from-solidity.md": "examples/apps/test_pages.py",
-    "docs/keystore.md": "test_readme.py",
-    "docs/maps.md": "grail/client/maps/test_pages.py",
-    "docs/privacy.md": "grail/client/maps/test_pages.py",
-    "docs/quickstart.md": "test_readme.py",
-    "docs/safe-apps.md": "test_readme.py",
-    "docs/testing.md": "grail/commands/test_init.py",
-    "docs/together.md": "grail/client/together/test_page.py",
-    "docs/zk.md": "grail/commands/test_zk.py",
+    "docs/reference/json-api.md": "grail/page/test_api.py",
+    "docs/how-to/write-an-app.md": "test_readme.py",
+    "docs/explanation/attestation.md": "e2e/processes/test_measured.py",
+    "docs/how-to/call-an-app.md": "grail/client/test_app_calls.py",
+    "docs/how-to/circuits.md": "test_readme.py",
+    "docs/explanation/from-solidity.md": "examples/apps/test_pages.py",
+    "docs/how-to/passkey-recovery.md": "test_readme.py",
+    "docs/how-to/maps-and-events.md": "grail/client/maps/test_pages.py",
+    "docs/how-to/privacy.md": "grail/client/maps/test_pages.py",
+    "docs/tutorials/quickstart.md": "test_readme.py",
+    "docs/explanation/app-vulnerabilities.md": "test_readme.py",
+    "docs/how-to/testing.md": "grail/commands/test_init.py",
+    "docs/how-to/multi-app-transactions.md": "grail/client/together/test_page.py",
+    "docs/how-to/circom-and-snarkjs.md": "grail/commands/test_zk.py",
 }
 """The pages whose Python another test file runs, or finds in an app that tests run."""
 
-SLOW = {"docs/audit.md", "docs/batch.md"}
+SLOW = {"docs/how-to/audit.md", "docs/how-to/batch-auctions.md"}
 
 
 def starter_project():
@@ -65,7 +65,7 @@ def handed_in():
     Path("handed-in/ann", results.RESULTS_FILE).write_text(json.dumps(result))
 
 
-BEFORE = {"docs/audit.md": starter_project, "docs/teaching.md": handed_in}
+BEFORE = {"docs/how-to/audit.md": starter_project, "docs/how-to/teaching.md": handed_in}
 """What a page tells its reader to do before he runs its Python."""
 
 
@@ -116,7 +116,7 @@ def test_commands_of_the_pages_exist_with_their_options():
     lines = {
         (page, line)
         for page, text in PAGES.items()
-        if page not in {"docs/cli.md", "docs/threats.md"}  # both are generated
+        if page not in {"docs/reference/cli.md", "docs/reference/threats.md"}  # both are generated
         for pattern in (r"^(?:    |\$ )grail ((?:\S+ )*\S+)", r"`grail ([^`]+)`")
         for line in re.findall(pattern, text, re.MULTILINE)
     }

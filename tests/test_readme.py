@@ -16,7 +16,10 @@ from grail.errors import Unsatisfied
 ROOT = Path(__file__).resolve().parents[1]
 README = (ROOT / "README.md").read_text()
 PYTHON = re.compile(r"```python\n(.*?)```", re.DOTALL)
-SHOWN = README + "".join((ROOT / "docs" / f"{p}.md").read_text() for p in ("quickstart", "apps"))
+SHOWN = README + "".join(
+    (ROOT / page).read_text()
+    for page in ("docs/tutorials/quickstart.md", "docs/how-to/write-an-app.md")
+)
 
 
 def run(page: str) -> dict[str, Any]:
@@ -38,7 +41,7 @@ def test_python_of_the_readme_runs(capsys: pytest.CaptureFixture[str]) -> None:
 
 @pytest.mark.docs
 def test_python_of_the_quickstart_runs(capsys: pytest.CaptureFixture[str]) -> None:
-    run("docs/quickstart.md")["net"].close()
+    run("docs/tutorials/quickstart.md")["net"].close()
     shown = capsys.readouterr().out
     assert "signed by" in shown
     assert "LimitMissed: " in shown
@@ -46,7 +49,7 @@ def test_python_of_the_quickstart_runs(capsys: pytest.CaptureFixture[str]) -> No
 
 @pytest.mark.docs
 def test_python_of_the_page_about_lost_wallets_runs(capsys: pytest.CaptureFixture[str]) -> None:
-    run("docs/keystore.md")["net"].close()
+    run("docs/how-to/passkey-recovery.md")["net"].close()
     shown = capsys.readouterr().out
     assert "wallet alice: kept by 4 operators" in shown
     assert "b'secret'" in shown
@@ -65,7 +68,7 @@ def test_tests_of_the_readme_pass(tmp_path: Path) -> None:
 
 @pytest.mark.docs
 def test_python_of_the_page_about_apps_runs(capsys: pytest.CaptureFixture[str]) -> None:
-    names = run("docs/apps.md")
+    names = run("docs/how-to/write-an-app.md")
     net, alice, lockers = names["net"], names["alice"], names["lockers"]
     net.mine(10)
     with pytest.raises(Unsatisfied, match="somebody else's locker"):
@@ -90,7 +93,7 @@ def test_python_of_the_page_about_apps_runs(capsys: pytest.CaptureFixture[str]) 
     net.mine()
     assert alice.use(toss.show, toss.positions[0], secret).gets == {"sats": 101_000}
     net.close()
-    shown, page = capsys.readouterr().out, (ROOT / "docs" / "apps.md").read_text()
+    shown, page = capsys.readouterr().out, (ROOT / "docs/how-to/write-an-app.md").read_text()
     lines = PYTHON.findall(page)[0].splitlines()
     [line] = [number for number, text in enumerate(lines, 1) if "it is too early" in text]
     said = "it is too early: height is 132, expected at least 141"
@@ -101,7 +104,11 @@ def test_python_of_the_page_about_apps_runs(capsys: pytest.CaptureFixture[str]) 
 
 
 def test_lines_of_the_page_about_safe_apps_stand_in_the_apps() -> None:
-    apps = ["sdk/grail/apps/lending/bank.py", "sdk/grail/starter/fund.py", "docs/apps.md"]
+    apps = [
+        "sdk/grail/apps/lending/bank.py",
+        "sdk/grail/starter/fund.py",
+        "docs/how-to/write-an-app.md",
+    ]
     apps += ["tests/grail/apps/lending/test_losses.py", "tests/support/priced_apps.py"]
     apps += [
         "examples/apps/average_price_lender.py",
@@ -110,7 +117,7 @@ def test_lines_of_the_page_about_safe_apps_stand_in_the_apps() -> None:
         "tests/grail/contract/audit/test_other_apps.py",
     ]
     there = " ".join(" ".join((ROOT / path).read_text() for path in apps).split())
-    page = (ROOT / "docs" / "safe-apps.md").read_text()
+    page = (ROOT / "docs/explanation/app-vulnerabilities.md").read_text()
     for snippet in PYTHON.findall(page):
         for line in snippet.splitlines():
             known = " ".join(line.split())
@@ -123,7 +130,7 @@ def test_lines_of_the_page_about_safe_apps_stand_in_the_apps() -> None:
 def test_python_of_the_page_about_circuits_is_the_example_that_runs() -> None:
     """tests/grail/apps/test_own_app.py runs it."""
     plain = " ".join((ROOT / "examples" / "own_app.py").read_text().split())
-    shown = PYTHON.findall((ROOT / "docs" / "circuits.md").read_text())
+    shown = PYTHON.findall((ROOT / "docs/how-to/circuits.md").read_text())
     assert shown
     for snippet in shown:
         assert " ".join(snippet.split()) in plain, snippet

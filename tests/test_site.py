@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 from runpy import run_path
+from urllib.parse import urljoin
 
 import pytest
 import site_build
@@ -35,14 +36,19 @@ def test_every_link_leads_somewhere_and_nothing_comes_from_elsewhere(site: Path)
 
 
 def test_pages_of_the_repository_are_there(site: Path) -> None:
-    for page in ("README", "docs/quickstart", "docs/protocol", "docs/decisions/README"):
+    for page in (
+        "README",
+        "docs/tutorials/quickstart",
+        "docs/reference/protocol",
+        "docs/decisions/README",
+    ):
         assert (site / f"{page}.html").is_file(), page
-    reference = (site / "docs" / "reference" / "connection.html").read_text()
+    reference = (site / "docs/reference/python/connections.html").read_text()
     assert "grail.connection.blocking_wallet.Wallet.peg_in" in reference
 
 
 def test_the_reference_shows_the_listed_names_as_users_write_them(site: Path) -> None:
-    pages = "".join(each.read_text() for each in (site / "docs" / "reference").glob("*.html"))
+    pages = "".join(each.read_text() for each in (site / "docs/reference/python").glob("*.html"))
     signatures = re.findall(r'<dt class="sig [^>]* id="([^"]+)">\n(.*descclassname.*)', pages)
     assert {anchor for anchor, _ in signatures} == {*map(".".join, CONTENTS["listed"]())}
     shown = {re.search(r"grail[\w.]+", re.sub("<.*?>", "", text))[0] for _, text in signatures}
@@ -75,7 +81,9 @@ def test_the_site_with_all_its_parts_has_no_broken_link() -> None:
 
 def test_old_pages_and_sections_lead_to_their_new_places(site: Path) -> None:
     for page, to in MOVED["PAGES"].items():
-        assert site_build.parsed(site / "docs" / f"{page}.html").links == [to]
+        redirect = site / "docs" / f"{page}.html"
+        (link,) = site_build.parsed(redirect).links
+        assert urljoin(redirect.as_uri(), link) == f"{site.as_uri()}/docs/{to}"
     for page in (*MOVED["PAGES"], *MOVED["SECTIONS"]):
         assert MOVED["script"](page) in (site / "docs" / f"{page}.html").read_text()
         for to in MOVED["SECTIONS"].get(page, {}).values():

@@ -1,4 +1,4 @@
-"""The threats' page: which tests show what answers each, into the last column of docs/threats.md.
+"""The threats' page: which tests show what answers each, into the last column of docs/reference/threats.md.
 
 The page says what each id means; that column alone is written from here. A test carries the ids of
 its threats in its name (`test_S10_headers_without_work`, or `test_S13_S14_proofs`). `guards.txt`
@@ -17,7 +17,7 @@ from guards import guards
 
 ROOT = Path(__file__).resolve().parents[1]
 NAME = re.compile(r"^ *(?:async )?def (test_((?:[A-Z]\d+_)+)\w+)", re.MULTILINE)
-PAGE = ROOT / "docs" / "threats.md"
+PAGE = ROOT / "docs/reference/threats.md"
 ENTRY = re.compile(r"^\| ([A-Z]\d+) \| (.+?) \|[^|]*\|$", re.MULTILINE)
 FILES = 2
 """How many files of tests the page names for a threat."""
@@ -57,7 +57,7 @@ def page() -> str:
 
     def entry(row: re.Match[str]) -> str:
         files = Counter(path for path, _ in found[row[1]]).most_common(FILES)
-        shown = ", ".join(f"[{Path(path).stem}](../{path})" for path, _ in files)
+        shown = ", ".join(f"[{Path(path).stem}](../../{path})" for path, _ in files)
         return f"| {row[1]} | {row[2]} | {shown} |"
 
     return ENTRY.sub(entry, PAGE.read_text())

@@ -1,7 +1,7 @@
 """The tree of contents and the reference, added to plain pages while they are read.
 
-An item of a list in `docs/reference` has a module, a link to its file, and names. It becomes the
-module's own section there, made from the docstrings of these names.
+An item of a list in `docs/reference/python` has a module, a link to its file, and names. It
+becomes the module's own section there, made from the docstrings of these names.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from functools import cache
 from importlib import import_module
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -18,32 +18,94 @@ if TYPE_CHECKING:
 
 TREES = {
     "docs/index": {
-        "Start": [
-            *("../README", "tutorial", "quickstart", "wallets", "notebooks", "page", "keystore"),
-            *("../notebooks/01_first_swap", "../notebooks/04_your_own_amm"),
-            *("teaching", "../notebooks/course/*", "glossary"),
+        "Build an app": [
+            "../README",
+            "tutorials/first-app",
+            "how-to/write-an-app",
+            "reference/types",
+            "how-to/maps-and-events",
+            "how-to/call-an-app",
+            "how-to/simulation",
+            "how-to/debugging",
+            "how-to/testing",
+            "how-to/audit",
+            "explanation/app-vulnerabilities",
         ],
-        "Write and test apps": [
-            *("apps", "types", "limits", "calls", "maps", "privacy", "together", "other-apps"),
-            *("exchanges", "batch", "keepers"),
-            *("debugging", "testing", "simulation", "audit", "proofs", "safe-apps"),
-            *("from-solidity", "../examples/apps/README", "../notebooks/03_lending", "api"),
-            *("circuits", "zk", "../examples/multiplier/README", "errors", "reference/README"),
+        "Tutorials and examples": [
+            "tutorials/quickstart",
+            "../examples/apps/README",
+            "../notebooks/0*",
+            "how-to/teaching",
+            "../notebooks/course/*",
         ],
-        "Run networks": [
-            *("networks", "own-node", "containers", "operators", "../notebooks/02_operators"),
-            *("keys", "nitro", "clusters", "monitoring", "upgrade", "../CHANGELOG", "cli"),
+        "Advanced apps": [
+            "how-to/formal-verification",
+            "how-to/cross-app-calls",
+            "how-to/multi-app-transactions",
+            "how-to/exchanges",
+            "how-to/batch-auctions",
+            "how-to/keepers",
+            "how-to/privacy",
+            "how-to/circuits",
+            "how-to/trusted-setup",
         ],
-        "How it works": [
-            "../notebooks/05_the_four_parts",
-            *("security", "protocol", "roster", "attestation", "storage"),
-            *("threats", "refusals", "charms", "performance", "dependencies"),
-            *("../ARCHITECTURE", "decisions/README", "../CONTRIBUTING", "../SECURITY"),
+        "Wallets and tools": [
+            "how-to/wallets",
+            "how-to/passkey-recovery",
+            "how-to/notebooks",
+            "how-to/web-ui",
+            "reference/json-api",
+            "how-to/circom-and-snarkjs",
+            "../examples/multiplier/README",
+            "how-to/charms-spells",
+            "how-to/upgrade",
+        ],
+        "Networks and operators": [
+            "how-to/networks",
+            "how-to/bitcoin-node",
+            "how-to/containers",
+            "how-to/run-an-operator",
+            "how-to/aws-nitro",
+            "how-to/failover",
+            "how-to/monitoring",
+        ],
+        "Explanation": [
+            "explanation/from-solidity",
+            "explanation/security-model",
+            "explanation/roster",
+            "explanation/attestation",
+            "explanation/sealed-storage",
+            "../ARCHITECTURE",
+            "decisions/README",
+        ],
+        "Reference": [
+            "reference/python/README",
+            "reference/limits",
+            "reference/exceptions",
+            "reference/glossary",
+            "reference/performance",
+            "reference/dependencies",
+            "../CHANGELOG",
+            "../CONTRIBUTING",
+            "../SECURITY",
+            "reference/cli",
+            "reference/protocol",
+            "reference/threats",
+            "reference/enclave-rejections",
         ],
     },
     "docs/decisions/README": {"": ["[0-9]*"]},
-    "docs/reference/README": {
-        "": ["connection", "deployed", "apps", "zk", "drafts", "attestation", "devnet", "errors"]
+    "docs/reference/python/README": {
+        "": [
+            "connections",
+            "deployed-apps",
+            "app-classes",
+            "circuits",
+            "drafts",
+            "attestation",
+            "test-networks",
+            "errors",
+        ]
     },
 }
 """For each page that has others below it: their names from there, by the caption of their group."""
@@ -55,7 +117,7 @@ NAME = re.compile(r"`(\w+)`")
 @cache
 def listed() -> list[tuple[str, str]]:
     """Each name that the reference lists, after its module."""
-    pages = sorted((Path(__file__).parents[1] / "reference").glob("*.md"))
+    pages = sorted((Path(__file__).parents[1] / "reference" / "python").glob("*.md"))
     items = [item for page in pages for item in MODULE.finditer(page.read_text())]
     return [(item[1], name) for item in items for name in NAME.findall(item[3])]
 
@@ -110,7 +172,7 @@ def shorten(_app: Sphinx, _domain: str, _kind: str, content: desc_content) -> No
 
 def add(_app: Sphinx, page: str, source: list[str]) -> None:
     """Add to a page what only the site shows."""
-    if PurePosixPath(page).parent.name == "reference":
+    if page.startswith("docs/reference/python/"):
         source[0] = MODULE.sub(reference, source[0])
     for caption, pages in TREES.get(page, {}).items():
         source[0] += tree(caption, pages)

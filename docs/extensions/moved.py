@@ -1,7 +1,7 @@
 """Links to pages and sections that have moved go on working.
 
 An old page becomes a page that leads to the new one, and keeps the link's section. A page that
-lost a section gets a script that sends a link to this section on.
+lost a section gets a script that sends a link to this section on. All paths start at `docs`.
 """
 
 from __future__ import annotations
@@ -14,51 +14,277 @@ if TYPE_CHECKING:
     from sphinx.application import Sphinx
 
 PAGES = {
-    "compare": "exchanges.html#compare-exchanges",
-    "links": "attestation.html#links-between-enclaves",
-    "time": "attestation.html#how-an-enclave-knows-the-date",
+    "api": "reference/json-api.html",
+    "apps": "how-to/write-an-app.html",
+    "attestation": "explanation/attestation.html",
+    "audit": "how-to/audit.html",
+    "batch": "how-to/batch-auctions.html",
+    "calls": "how-to/call-an-app.html",
+    "charms": "how-to/charms-spells.html",
+    "circuits": "how-to/circuits.html",
+    "cli": "reference/cli.html",
+    "clusters": "how-to/failover.html",
+    "compare": "how-to/exchanges.html#compare-exchanges",
+    "containers": "how-to/containers.html",
+    "debugging": "how-to/debugging.html",
+    "dependencies": "reference/dependencies.html",
+    "errors": "reference/exceptions.html",
+    "exchanges": "how-to/exchanges.html",
+    "from-solidity": "explanation/from-solidity.html",
+    "glossary": "reference/glossary.html",
+    "keepers": "how-to/keepers.html",
+    "keys": "how-to/trusted-setup.html",
+    "keystore": "how-to/passkey-recovery.html",
+    "limits": "reference/limits.html",
+    "links": "explanation/attestation.html#links-between-enclaves",
+    "maps": "how-to/maps-and-events.html",
+    "monitoring": "how-to/monitoring.html",
+    "networks": "how-to/networks.html",
+    "nitro": "how-to/aws-nitro.html",
+    "notebooks": "how-to/notebooks.html",
+    "operators": "how-to/run-an-operator.html",
+    "other-apps": "how-to/cross-app-calls.html",
+    "own-node": "how-to/bitcoin-node.html",
+    "page": "how-to/web-ui.html",
+    "performance": "reference/performance.html",
+    "privacy": "how-to/privacy.html",
+    "proofs": "how-to/formal-verification.html",
+    "protocol": "reference/protocol.html",
+    "quickstart": "tutorials/quickstart.html",
+    "reference/README": "reference/python/README.html",
+    "reference/apps": "reference/python/app-classes.html",
+    "reference/attestation": "reference/python/attestation.html",
+    "reference/connection": "reference/python/connections.html",
+    "reference/deployed": "reference/python/deployed-apps.html",
+    "reference/devnet": "reference/python/test-networks.html",
+    "reference/drafts": "reference/python/drafts.html",
+    "reference/errors": "reference/python/errors.html",
+    "reference/zk": "reference/python/circuits.html",
+    "refusals": "reference/enclave-rejections.html",
+    "roster": "explanation/roster.html",
+    "safe-apps": "explanation/app-vulnerabilities.html",
+    "security": "explanation/security-model.html",
+    "simulation": "how-to/simulation.html",
+    "storage": "explanation/sealed-storage.html",
+    "teaching": "how-to/teaching.html",
+    "testing": "how-to/testing.html",
+    "threats": "reference/threats.html",
+    "time": "explanation/attestation.html#how-an-enclave-knows-the-date",
+    "together": "how-to/multi-app-transactions.html",
+    "tutorial": "tutorials/first-app.html",
+    "types": "reference/types.html",
+    "upgrade": "how-to/upgrade.html",
+    "wallets": "how-to/wallets.html",
+    "zk": "how-to/circom-and-snarkjs.html",
 }
 """Where each page of `docs` that is gone went. Its sections are there, under their old names."""
 
 SECTIONS = {
-    "containers": {"without-a-container-on-macos": "containers.html#which-systems-were-tried"},
     "apps": {
-        "write-an-app-the-language": "apps.html#write-an-app-the-class",
-        "fields-and-parameters": "types.html#fields-and-parameters",
-        "arithmetic": "types.html#arithmetic",
-        "wide-and-signed-numbers": "types.html#wide-and-signed-numbers",
-        "powers-exponentials-and-logarithms": "types.html#powers-exponentials-and-logarithms",
-        "lists-as-parameters": "types.html#lists-as-parameters",
-        "limits": "limits.html",
+        "write-an-app-the-class": "how-to/write-an-app.html",
+        "write-an-app-the-language": "how-to/write-an-app.html",
+        "fields-and-parameters": "reference/types.html#fields-and-parameters",
+        "arithmetic": "reference/types.html#arithmetic",
+        "wide-and-signed-numbers": "reference/types.html#wide-and-signed-numbers",
+        "powers-exponentials-and-logarithms": (
+            "reference/types.html#powers-exponentials-and-logarithms"
+        ),
+        "lists-as-parameters": "reference/types.html#lists-as-parameters",
+        "limits": "reference/limits.html",
     },
-    "attestation": {"what-is-not-there-yet": "attestation.html#the-checks"},
-    "links": {"limits": "attestation.html#limits-of-links"},
-    "networks": {"a-simulation": "simulation.html"},
-    "simulation": {"a-known-fault": "simulation.html#the-differences"},
-    "upgrade": {"what-is-now-refused": "upgrade.html#refused-inputs"},
+    "attestation": {
+        "what-is-not-there-yet": "explanation/attestation.html#the-checks",
+    },
+    "audit": {
+        "check-your-app": "how-to/audit.html",
+    },
+    "batch": {
+        "the-batch-exchange": "how-to/batch-auctions.html",
+    },
+    "charms": {
+        "spells-of-charms": "how-to/charms-spells.html",
+    },
+    "circuits": {
+        "rules-by-hand": "how-to/circuits.html",
+    },
+    "cli": {
+        "the-command": "reference/cli.html",
+    },
+    "clusters": {
+        "an-operator-in-several-zones": "how-to/failover.html",
+    },
+    "containers": {
+        "in-containers": "how-to/containers.html",
+        "without-a-container-on-macos": "how-to/containers.html#which-systems-were-tried",
+    },
+    "debugging": {
+        "look-into-a-call": "how-to/debugging.html",
+    },
+    "errors": {
+        "errors": "reference/exceptions.html",
+    },
+    "exchanges": {
+        "your-own-exchange": "how-to/exchanges.html",
+    },
+    "index": {
+        "start": "index.html#build-an-app",
+        "write-and-test-apps": "index.html#build-an-app",
+        "run-networks": "index.html#networks-and-operators",
+        "how-it-works": "index.html#explanation",
+        "examples-that-run": "index.html#tutorials-and-examples",
+    },
+    "keepers": {
+        "keepers": "how-to/keepers.html",
+    },
+    "keys": {
+        "keys-from-a-ceremony": "how-to/trusted-setup.html",
+    },
+    "keystore": {
+        "get-a-lost-wallet-back": "how-to/passkey-recovery.html",
+    },
+    "links": {
+        "limits": "explanation/attestation.html#limits-of-links",
+    },
+    "monitoring": {
+        "metrics-and-logs": "how-to/monitoring.html",
+    },
+    "networks": {
+        "the-same-calls-on-every-network": "how-to/networks.html",
+        "a-simulation": "how-to/simulation.html",
+    },
+    "nitro": {
+        "an-operator-on-aws": "how-to/aws-nitro.html",
+    },
+    "notebooks": {
+        "pictures-frames-and-the-page-in-a-notebook": "how-to/notebooks.html",
+    },
+    "operators": {
+        "run-a-network-with-others": "how-to/run-an-operator.html",
+    },
+    "other-apps": {
+        "apps-that-use-other-apps": "how-to/cross-app-calls.html",
+    },
+    "own-node": {
+        "your-own-bitcoin-node": "how-to/bitcoin-node.html",
+    },
+    "page": {
+        "the-network-in-your-browser": "how-to/web-ui.html",
+    },
+    "performance": {
+        "how-fast-it-is": "reference/performance.html",
+    },
+    "privacy": {
+        "what-is-hidden-and-what-is-not": "how-to/privacy.html",
+    },
+    "proofs": {
+        "tests-the-audit-and-proofs": "how-to/formal-verification.html",
+    },
+    "protocol": {
+        "the-protocol": "reference/protocol.html",
+    },
+    "quickstart": {
+        "quickstart": "tutorials/quickstart.html",
+    },
+    "reference/README": {
+        "reference": "reference/python/README.html",
+    },
+    "reference/apps": {
+        "write-an-app": "reference/python/app-classes.html",
+    },
+    "reference/attestation": {
+        "check-an-enclave": "reference/python/attestation.html",
+    },
+    "reference/connection": {
+        "connect-pay-and-trade": "reference/python/connections.html",
+    },
+    "reference/deployed": {
+        "deploy-and-use-an-app": "reference/python/deployed-apps.html",
+    },
+    "reference/devnet": {
+        "test-on-a-network": "reference/python/test-networks.html",
+    },
+    "reference/drafts": {
+        "build-a-transaction-by-hand": "reference/python/drafts.html",
+    },
+    "reference/errors": {
+        "handle-an-error": "reference/python/errors.html",
+    },
+    "reference/zk": {
+        "write-a-circuit-and-prove-it": "reference/python/circuits.html",
+    },
+    "refusals": {
+        "refusals-and-the-attacks-that-they-answer": "reference/enclave-rejections.html",
+    },
+    "roster": {
+        "the-roster-who-the-operators-are": "explanation/roster.html",
+    },
+    "safe-apps": {
+        "how-apps-lost-their-users-money": "explanation/app-vulnerabilities.html",
+    },
+    "security": {
+        "what-is-trusted-and-what-is-not": "explanation/security-model.html",
+    },
+    "simulation": {
+        "a-simulation": "how-to/simulation.html",
+        "a-known-fault": "how-to/simulation.html#the-differences",
+    },
+    "storage": {
+        "what-an-enclave-stores": "explanation/sealed-storage.html",
+    },
+    "teaching": {
+        "teach-with-it": "how-to/teaching.html",
+    },
+    "testing": {
+        "test-your-app": "how-to/testing.html",
+    },
+    "threats": {
+        "threats": "reference/threats.html",
+    },
+    "together": {
+        "several-apps-in-one-transaction": "how-to/multi-app-transactions.html",
+    },
+    "tutorial": {
+        "tutorial-your-first-exchange": "tutorials/first-app.html",
+    },
+    "upgrade": {
+        "what-is-now-refused": "how-to/upgrade.html#refused-inputs",
+    },
+    "wallets": {
+        "wallets-fees-limits-and-warnings": "how-to/wallets.html",
+    },
+    "zk": {
+        "proofs-of-circom-and-snarkjs": "how-to/circom-and-snarkjs.html",
+    },
 }
-"""For a page of `docs`, where each section went that the rule above does not find."""
+"""The new address of each renamed or moved section, by its released page and anchor."""
+
+
+def relative_link(page: str, target: str) -> str:
+    """Return the link from `page` to `target`. Both paths start at `docs`."""
+    return "../" * page.count("/") + target
 
 
 def script(page: str) -> str:
-    """The JavaScript that sends a reader of `page` on."""
-    code = f"let to = new Map({json.dumps([*SECTIONS.get(page, {}).items()])})"
-    code += ".get(location.hash.slice(1));"
+    """Return the JavaScript that redirects a reader of `page`."""
+    sections = [(old, relative_link(page, new)) for old, new in SECTIONS.get(page, {}).items()]
+    code = f"let to = new Map({json.dumps(sections)}).get(location.hash.slice(1));"
     if page in PAGES:
-        file = PAGES[page].partition("#")[0]
-        code += f' to ??= location.hash ? "{file}" + location.hash : "{PAGES[page]}";'
+        link = relative_link(page, PAGES[page])
+        file = link.partition("#")[0]
+        code += f' to ??= location.hash ? "{file}" + location.hash : "{link}";'
     return f"{{ {code} if (to) location.replace(to); }}"
 
 
 def old_pages(_app: Sphinx) -> Iterator[tuple[str, dict[str, str], str]]:
-    """A page in the place of each that is gone."""
-    for page, to in PAGES.items():
-        yield f"docs/{page}", {"to": to, "script": script(page)}, "moved.html"
+    """Yield a redirect for each page that has moved."""
+    for page, target in PAGES.items():
+        context = {"to": relative_link(page, target), "script": script(page)}
+        yield f"docs/{page}", context, "moved.html"
 
 
 def add_script(app: Sphinx, page: str, *_: Any) -> None:
-    """Give its script to a page that lost sections."""
-    folder, _slash, name = page.rpartition("/")
+    """Add the redirect script to a page that lost sections."""
+    folder, _slash, name = page.partition("/")
     if folder == "docs" and name in SECTIONS:
         app.add_js_file(None, body=script(name))
 

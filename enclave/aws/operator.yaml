@@ -1,4 +1,4 @@
-# One operator in three zones of a region: docs/nitro.md says what it makes and how it is used.
+# One operator in three zones of a region: docs/how-to/aws-nitro.md says what it makes and how it is used.
 AWSTemplateFormatVersion: "2010-09-09"
 Description: A Grail operator with a machine for its enclave in each of three zones
 
@@ -160,7 +160,7 @@ Resources:
       StorageEncrypted: !If [IsNew, true, !Ref AWS::NoValue]
       PubliclyAccessible: false
       DeletionProtection: true
-      BackupRetentionPeriod: 0  # an older copy would set the operator back (docs/clusters.md)
+      BackupRetentionPeriod: 0  # an older copy would set the operator back (docs/how-to/failover.md)
       MasterUsername: !If [IsNew, grail, !Ref AWS::NoValue]
       ManageMasterUserPassword: true  # rotated every seven days; grail-check.timer follows
       DBSubnetGroupName: !Ref StoreSubnets
@@ -253,7 +253,7 @@ Resources:
       HealthCheckType: EC2  # with ELB the group would end the machines on standby, which accept no connections
       HealthCheckGracePeriod: 300
 
-  # The host itself speaks TLS at port 443, and only while its machine works (docs/clusters.md).
+  # The host itself speaks TLS at port 443, and only while its machine works (docs/how-to/failover.md).
   Balancer:
     Type: AWS::ElasticLoadBalancingV2::LoadBalancer
     Properties:

@@ -1,6 +1,6 @@
 """An operator's enclave: the code that attestation measures.
 
-docs/glossary.md explains the terms of the protocol.
+docs/reference/glossary.md explains the terms of the protocol.
 """
 
 import grail as grail  # this import lets moved modules be imported by their old names

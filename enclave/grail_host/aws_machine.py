@@ -1,4 +1,4 @@
-"""The steps that the units of a machine on AWS run (enclave/aws/start, docs/nitro.md).
+"""The steps that the units of a machine on AWS run (enclave/aws/start, docs/how-to/aws-nitro.md).
 
     configure            writes the operator's folder, the host's settings, and their secrets
     after-node COMMAND   waits until the Bitcoin node has caught up, and then becomes COMMAND

@@ -1,1 +1,4 @@
-"""An independent operator's folder, and the `grail operator` commands (docs/operators.md)."""
+"""An independent operator's folder, and the `grail operator` commands.
+
+See docs/how-to/run-an-operator.md.
+"""

@@ -170,7 +170,7 @@ def run_operator(
     if not is_emulated and not {"socket", "calls", "store", "key"} <= overrides.keys():
         raise InvalidInput(
             "an operator on AWS Nitro needs the settings socket, calls, store and key",
-            hint="name their file with --settings (docs/nitro.md)",
+            hint="name their file with --settings (docs/how-to/aws-nitro.md)",
         )
     with folder.hold_lock(), contextlib.ExitStack() as stack:
         charter = asyncio.run(_accept_charter_and_check_node(folder, options, notify))

@@ -6,7 +6,7 @@ and publishes a second hash of the note, the nullifier, which can be used only o
 Hidden: which of the earlier deposits a withdrawal takes.
 Public: who deposits, which address a withdrawal pays, and when both happen. So a withdrawal hides
 only among the deposits before it. Withdraw to a new wallet: it needs no coins, because the fee
-comes out of the withdrawal. docs/privacy.md says what else can give you away.
+comes out of the withdrawal. docs/how-to/privacy.md says what else can give you away.
 """
 
 import grail

@@ -1,4 +1,4 @@
-"""All errors that the project raises. docs/errors.md shows them as a tree."""
+"""All errors that the project raises. docs/reference/exceptions.md shows them as a tree."""
 
 from __future__ import annotations
 
@@ -180,23 +180,25 @@ class RuleBroken(Incorrect):
 
 
 class AttestationInvalid(RuleBroken):
-    """An attestation document is invalid. docs/attestation.md lists the names of the checks."""
+    """An attestation document is invalid. docs/explanation/attestation.md lists the checks."""
 
 
 class LinkInvalid(RuleBroken):
     """The other end of a link is not the expected enclave, or somebody has changed its message.
 
-    `rule` is the name of the failed check. docs/attestation.md lists the checks. The link has
-    ended, and a new handshake is needed.
+    `rule` is the name of the failed check. docs/explanation/attestation.md lists the checks. The
+    link has ended, and a new handshake is needed.
     """
 
 
 class PasskeyInvalid(RuleBroken):
-    """A passkey's answer is invalid. docs/keystore.md lists the names of the checks."""
+    """A passkey's answer is invalid. docs/how-to/passkey-recovery.md lists the checks."""
 
 
 class CeremonyInvalid(RuleBroken):
-    """A key of a ceremony, or its powers of tau, cannot be used. docs/keys.md lists the checks.
+    """A key of a ceremony, or its powers of tau, cannot be used.
+
+    docs/how-to/trusted-setup.md lists the checks.
 
     `file` is the file's path. If one contribution is false, `number` is its place in the key, from
     1, and `contributor` the name that it shows. `reason` is the message without these.

@@ -46,13 +46,15 @@ def show(ids):
 
 
 def cells_of(page):
-    text = (ROOT / "docs" / page).read_text()
+    text = (ROOT / page).read_text()
     return re.findall(r"```python\n(.*?)```", text, re.DOTALL)
 
 
 def all_ids_program():
     """Return a program that defines the classes of both pages and `Tiers`, and shows their ids."""
-    body = ast.parse("\n".join([*cells_of("tutorial.md"), *cells_of("debugging.md")])).body
+    body = ast.parse(
+        "\n".join([*cells_of("docs/tutorials/first-app.md"), *cells_of("docs/how-to/debugging.md")])
+    ).body
     kept = [each for each in body if isinstance(each, ast.Import | ast.ImportFrom | ast.ClassDef)]
     shown = "show(ids_of([Exchange, Mended, Pool, Tiers]))"
     return "\n".join([*map(ast.unparse, kept), TIERS, SHOW_IDS, shown])

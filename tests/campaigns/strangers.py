@@ -1,4 +1,4 @@
-"""The story of docs/operators.md between machines. Run it as root: `unshare --net python FILE`.
+"""The story of docs/how-to/run-an-operator.md between machines. Run it as root: `unshare --net python FILE`.
 
 Each person has a network namespace, a user id, a folder and a node. A bridge connects them, and
 nothing else can be reached. The story also has cheats that must be refused, and restarts.

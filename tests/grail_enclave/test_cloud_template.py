@@ -46,13 +46,13 @@ def allowed(policy, principal) -> set[str]:
 
 
 def documented():
-    page = (ROOT / "docs/storage.md").read_text()
+    page = (ROOT / "docs/explanation/sealed-storage.md").read_text()
     return json.loads(
         re.search(r"^    \{$.*?^    \}$", page, re.MULTILINE | re.DOTALL)[0].replace("...", BUILD)
     )
 
 
-@pytest.mark.parametrize("policy", [lambda: POLICY, documented], ids=["template", "storage.md"])
+@pytest.mark.parametrize("policy", [lambda: POLICY, documented], ids=["template", "manual"])
 def test_the_key_outlives_its_stack_and_only_the_account_can_delete_it(policy) -> None:
     key_policy.check(key_policy.MADE, json.dumps(policy()), [], {BUILD})
     role = f"arn:aws:iam::{ACCOUNT}:role{properties('Role')['Path']}a-later-stack-Role-1A2B"

@@ -87,7 +87,7 @@ def test_the_hosts_unit_runs_the_operator_of_the_bucket(booted):
 
 
 def test_the_pages_commands_exist():
-    page = (ROOT / "docs/nitro.md").read_text().replace("\\\n", "")
+    page = (ROOT / "docs/how-to/aws-nitro.md").read_text().replace("\\\n", "")
     lines = re.findall(r"^ +(?:sudo )?(grail[ -]operator .*?)(?: +#.*)?$", page, re.MULTILINE)
     assert len([parsed(line) for line in lines]) >= 6
 

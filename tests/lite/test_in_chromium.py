@@ -133,15 +133,17 @@ def examples(page):
 
 def test_records_enums_and_keepers_work_and_verify_says_that_it_cannot(tab):
     book = opened(tab, "00_")
-    types = examples("docs/types.md")
+    types = examples("docs/reference/types.md")
     [record], [enum] = ([each for each in types if name in each] for name in ("Loan:", "(Enum):"))
-    for example in (record, enum, *examples("docs/keepers.md")):
+    for example in (record, enum, *examples("docs/how-to/keepers.md")):
         book.run(0, example)
     with_proofs = record.replace("simulate()", "local(automine=True)")
     book.run(0, f"{with_proofs}\n{enum}\nassert alice.use(credit.borrow(1, 5)).fee > 0")
-    keeper = examples("docs/keepers.md")[0].replace("simulate(", "local(")
+    keeper = examples("docs/how-to/keepers.md")[0].replace("simulate(", "local(")
     book.run(0, keeper.replace("deploy(Bell)", "deploy(Bell); net.mine()"))
-    assert "cannot work in a browser" in book.run(0, examples("docs/proofs.md")[0], fails=True)
+    assert "cannot work in a browser" in book.run(
+        0, examples("docs/how-to/formal-verification.md")[0], fails=True
+    )
 
 
 def test_the_first_example_of_the_readme_runs(tab):

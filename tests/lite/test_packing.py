@@ -27,17 +27,24 @@ def test_the_site_has_the_same_lessons_and_a_link_to_each(tmp_path):
     nbformat.validate(nbformat.read(tmp_path / pages.TUTORIAL, 4))
 
 
+def test_the_pictures_of_the_tutorial_are_among_the_students_files(tmp_path):
+    pages.write_notebooks(ROOT, tmp_path, "")
+    pictures = re.findall(r"!\[[^\]]*\]\(([^)]+)\)", (tmp_path / pages.TUTORIAL).read_text())
+    assert pictures
+    assert {tmp_path / picture for picture in pictures} <= {*tmp_path.rglob("*")}
+
+
 @pytest.mark.parametrize(
     ("manual", "shown"),
-    [("", "a, b"), ("/m/", "[a](/m/docs/apps.html#x), [b](/m/notebooks/n.html)")],
+    [("", "a, b"), ("/m/", "[a](/m/docs/how-to/audit.html#x), [b](/m/notebooks/n.html)")],
 )
 def test_a_link_of_the_tutorial_leads_to_the_manual_or_is_text(manual, shown):
-    page = "[a](apps.md#x), [b](../notebooks/n.ipynb)\n\n```python\nf[a](b)\n```\n"
+    page = "[a](../how-to/audit.md#x), [b](../../notebooks/n.ipynb)\n\n```python\nf[a](b)\n```\n"
     assert [cell["source"] for cell in pages.notebook(page, manual)["cells"]] == [shown, "f[a](b)"]
 
 
 def test_the_tutorial_displays_its_results_and_prints_its_sentences():
-    cells = pages.notebook((ROOT / "docs" / "tutorial.md").read_text(), "")["cells"]
+    cells = pages.notebook((ROOT / "docs/tutorials/first-app.md").read_text(), "")["cells"]
     code = "\n".join(cell["source"] for cell in cells if cell["cell_type"] == "code")
     assert code.splitlines()[-1].startswith("    display(")  # the receipt, with its picture
     assert {*re.findall(r"print\((.)", code)} == {'"'}
@@ -45,7 +52,7 @@ def test_the_tutorial_displays_its_results_and_prints_its_sentences():
 
 def test_the_links_of_the_tutorial_lead_into_the_copied_manual(tmp_path):
     built, site = tmp_path / "built", tmp_path / "site"
-    for pattern in ("*.md", "docs/*.md", "examples/*/*.md", "notebooks/*.ipynb"):
+    for pattern in ("*.md", "docs/**/*.md", "examples/*/*.md", "notebooks/*.ipynb"):
         for source in ROOT.glob(pattern):
             page = built / source.relative_to(ROOT).with_suffix(".html")
             page.parent.mkdir(parents=True, exist_ok=True)
@@ -53,7 +60,7 @@ def test_the_links_of_the_tutorial_lead_into_the_copied_manual(tmp_path):
     (built / ".doctrees").mkdir()
     pages.copy_manual(built, site)
     default = re.search(r"MANUAL \?= (.*)", (ROOT / "Makefile").read_text())[1]
-    book = pages.notebook((ROOT / "docs" / "tutorial.md").read_text(), default)
+    book = pages.notebook((ROOT / "docs/tutorials/first-app.md").read_text(), default)
     links = re.findall(r"\]\(/([^)#]+)", str(book))
     assert len(links) > 5
     assert [link for link in links if not (site / link).exists()] == []
@@ -65,7 +72,7 @@ def test_no_lesson_leads_into_what_a_browser_lacks():
         r"\.page\(|grail\.(connect|join|verify)\(|grail devnet|attested|\.plot\(|pandas|to_frame"
     )
     texts = {path.name: path.read_text() for path in pages.lessons(ROOT)}
-    tutorial = pages.notebook((ROOT / "docs" / "tutorial.md").read_text(), "")["cells"]
+    tutorial = pages.notebook((ROOT / "docs/tutorials/first-app.md").read_text(), "")["cells"]
     code = "\n".join(cell["source"] for cell in tutorial if cell["cell_type"] == "code")
     texts["tutorial"] = re.sub(r"#.*", "", code)
     assert [name for name, text in texts.items() if re.search(lacking, text)] == []

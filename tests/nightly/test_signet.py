@@ -46,7 +46,7 @@ def test_a_node_names_its_challenge(signet) -> None:
 
 
 def test_headers_prove_work_but_not_the_signets_signature(signet) -> None:
-    """The limit that docs/own-node.md states."""
+    """The limit that docs/how-to/bitcoin-node.md states."""
     node = signet.miner.node
     coin = signet.miner.pay([(ACCOUNT.address, 100_000)]).outpoint(0)
     headers = HeaderChain(SIGNET, node.portal.call(find_pinned_header, node.inner, SIGNET, coin))

@@ -1,4 +1,4 @@
-"""Operators get back to signing by the steps of docs/operators.md, "When the network stops"."""
+"""Operators get back to signing by the steps of docs/how-to/run-an-operator.md, "When the network stops"."""
 
 import shutil
 import subprocess

@@ -53,7 +53,7 @@ def start_database():
 
 
 def prepare_operator():
-    """What the operator types on his own computer (docs/nitro.md)."""
+    """What the operator types on his own computer (docs/how-to/aws-nitro.md)."""
     files = Path("/cloud/s3/ann-files")
     home, login, url = files / "home", Path("/tmp/login"), "http://127.0.0.1:18443"
     shutil.rmtree(home)

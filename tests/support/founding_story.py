@@ -1,4 +1,4 @@
-"""Strangers found a network by the commands of docs/operators.md, use it, and replace a member."""
+"""Strangers found a network by the commands of docs/how-to/run-an-operator.md, use it, and replace a member."""
 
 from __future__ import annotations
 

@@ -18,5 +18,5 @@ def require_linux() -> None:
     raise Unavailable(
         f"a devnet needs Linux, and this is {'macOS' if system == 'Darwin' else system}",
         hint=f"use {alternatives} here; a devnet runs in {linux_environments}: "
-        "see docs/containers.md",
+        "see docs/how-to/containers.md",
     )

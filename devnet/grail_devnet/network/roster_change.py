@@ -1,7 +1,8 @@
 """Changes the roster (list of operators) of a running network: some join, and some may leave.
 
-Every operator takes the steps of an independent operator (`grail_host.founding`, docs/roster.md).
-This module starts the newcomers, passes the statements in memory, pays, mines and waits.
+Every operator takes the steps of an independent operator (`grail_host.founding`,
+docs/explanation/roster.md). This module starts the newcomers, passes the statements in memory,
+pays, mines and waits.
 """
 
 from __future__ import annotations

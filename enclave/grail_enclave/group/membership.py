@@ -1,9 +1,9 @@
 """The rosters (lists of operators) that an enclave knows, and when each is in charge.
 
-See docs/protocol.md, section 11. The enclave signs one first roster, and accepts it once every
-member has signed it. The deploy, the transaction that starts the network, puts this roster on the
-chain. The deploy's block determines the height at which the roster takes charge. The enclave checks
-the deploy in full.
+See docs/reference/protocol.md, section 11. The enclave signs one first roster, and accepts it once
+every member has signed it. The deploy, the transaction that starts the network, puts this roster on
+the chain. The deploy's block determines the height at which the roster takes charge. The enclave
+checks the deploy in full.
 
 One coin, the Grail NFT, holds the roster. Each later spend of the Grail NFT names a new roster. The
 enclave checks the spend in the same way, once it is final (k blocks deep). A roster's time in

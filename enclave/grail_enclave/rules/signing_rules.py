@@ -1,10 +1,10 @@
 """Decides whether an operator signs: the rules that a request must pass, in order.
 
-docs/protocol.md, section 9, lists the rules. The first rule that fails determines the refusal. Each
-rule takes a `RequestCase`, and returns the result of its check or raises `Refused`. A later rule
-asks for this result by its type. So a check that was left out, or that raised an error, cannot
-count as passed (threat S35). The rules do no I/O. Charms are tokens and app states on outputs; the
-transaction's spell lists them.
+docs/reference/protocol.md, section 9, lists the rules. The first rule that fails determines the
+refusal. Each rule takes a `RequestCase`, and returns the result of its check or raises `Refused`. A
+later rule asks for this result by its type. So a check that was left out, or that raised an error,
+cannot count as passed (threat S35). The rules do no I/O. Charms are tokens and app states on
+outputs; the transaction's spell lists them.
 
      1 PsbtInvalid      size caps, canonical PSBT           8-12 SpellIncorrect   charms.rules
      2 TxShape          version, sequences                     4 DepositDepth     escrows are k deep
@@ -311,7 +311,7 @@ RULES: tuple[RequestRule, ...] = (
     outpoint_taken,
     not_decided,
 )
-"""All signing rules, in the order of docs/protocol.md, section 9."""
+"""All signing rules, in the order of docs/reference/protocol.md, section 9."""
 
 
 def rule_names(rules: Sequence[RequestRule]) -> tuple[str, ...]:

@@ -17,7 +17,7 @@ def harden() -> None:
     """Forbid core dumps and ptrace by the same user, and make new files private.
 
     Raises `Unavailable` if the kernel refuses. The process then does not start, because its key
-    could end up in a core dump (docs/security.md, invariant I8).
+    could end up in a core dump (docs/explanation/security-model.md, invariant I8).
     """
     os.umask(0o077)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))

@@ -1,8 +1,8 @@
 """Lets an enclave wait on standby, before it imports most of its code.
 
 An operator may have enclaves in several data centres, and only one enclave works at a time
-(docs/clusters.md). Each enclave first asks its host, the process beside it, for permission to work
-(its *turn*). The host answers once no other enclave of the operator works.
+(docs/how-to/failover.md). Each enclave first asks its host, the process beside it, for permission
+to work (its *turn*). The host answers once no other enclave of the operator works.
 """
 
 from __future__ import annotations

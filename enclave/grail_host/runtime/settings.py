@@ -69,7 +69,9 @@ class KeySettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class PublicSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The settings of a host that anybody may call (docs/protocol.md, "Who may call a host").
+    """The settings of a host that anybody may call.
+
+    See docs/reference/protocol.md, "Who may call a host".
 
     - `url`: the URL at which others reach the host. Behind a load balancer, its port may differ
       from the port at which the host listens
@@ -121,7 +123,7 @@ class PublicSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class MetricsSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Where Prometheus reads the host's metrics, and its bearer token (docs/monitoring.md)."""
+    """Where Prometheus reads the metrics, and its bearer token (docs/how-to/monitoring.md)."""
 
     token: str
     address: str = LOOPBACK
@@ -179,7 +181,8 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     key             KMS key that encrypts these records. A change applies when the enclave restarts
     earlier_keys    other keys with which records may still be encrypted
     zone            this machine's data centre, if the operator uses several. One machine works, and
-                    another takes over after `takeover_after` seconds of silence (docs/clusters.md)
+                    another takes over after `takeover_after` seconds of silence
+                    (docs/how-to/failover.md)
     """
 
     socket: str

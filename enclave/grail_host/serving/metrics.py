@@ -1,4 +1,4 @@
-"""A host's metrics for Prometheus. docs/monitoring.md lists them.
+"""A host's metrics for Prometheus. docs/how-to/monitoring.md lists them.
 
 They have their own port and token. So the API's callers cannot read them, and a host on standby,
 whose API is closed, still reports. No label has a caller's text, and none tells callers apart.

@@ -2,7 +2,7 @@
 
 A spell is the part of a transaction that says where tokens and app states (charms) go. These
 commands also read the spells of Charms, another project whose layout Grail follows
-(docs/charms.md).
+(docs/how-to/charms-spells.md).
 """
 
 from __future__ import annotations

@@ -73,7 +73,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         return self.inner.network_id
 
     def note(self, app: DeployedApp | typed.Deployed, number: int) -> Note:
-        """This wallet's secret note number 0, 1, .. in an app (docs/privacy.md).
+        """This wallet's secret note number 0, 1, .. in an app (docs/how-to/privacy.md).
 
         A note is derived from the wallet's key, so nothing is saved: the mnemonic restores it.
 
@@ -178,7 +178,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         `deploy(Shop(name="Corner shop"), name="SHOP")`.
 
         With `keys="keys/"`, the app gets the keys in this folder of `grail keys`. The folder is
-        verified first, and the keys then go to the operators' hosts (docs/keys.md).
+        verified first, and the keys then go to the operators' hosts (docs/how-to/trusted-setup.md).
 
         Raises `InvalidInput` if the class has a mistake; the error names the line. Raises
         `KeysRefused` if the network does not accept the app's keys.
@@ -245,7 +245,7 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         return Together(inner, self.portal)
 
     def keep(self) -> Keeper:
-        """Start a keeper, which calls your handlers after each block (docs/keepers.md).
+        """Start a keeper, which calls your handlers after each block (docs/how-to/keepers.md).
 
         Raises `InvalidInput` if another keeper is using this wallet. In a notebook, the new keeper
         replaces the notebook's earlier one.

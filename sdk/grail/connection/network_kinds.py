@@ -1,4 +1,4 @@
-"""The kinds of network, and the calls that only some of them have (docs/networks.md)."""
+"""The kinds of network, and the calls that only some of them have (docs/how-to/networks.md)."""
 
 from __future__ import annotations
 

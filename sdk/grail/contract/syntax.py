@@ -64,7 +64,7 @@ SUPPORTED_SYNTAX: Mapping[str, tuple[type[ast.AST], ...]] = {
         *(ast.Import, ast.ImportFrom, ast.alias),
     ),
 }
-"""The Python syntax that a method may use. docs/apps.md lists it."""
+"""The Python syntax that a method may use. docs/how-to/write-an-app.md lists it."""
 
 _ALLOWED_NODES = tuple(kind for kinds in SUPPORTED_SYNTAX.values() for kind in kinds)
 
@@ -230,7 +230,7 @@ def _raise_syntax_error(function: FunctionType, line: int, message: str, hint: s
     file = function.__code__.co_filename
     raise InvalidInput(
         f"{location.place(file, line)}: {message}",
-        hint=f"{hint} (docs/apps.md: which Python works)",
+        hint=f"{hint} (docs/how-to/write-an-app.md: which Python works)",
     )
 
 

@@ -39,7 +39,7 @@ MAX_ERRORS, SHOWN_ERRORS = 100, 5
 
 
 class Keeper(StaysHere, Renderable):
-    """Calls handlers after each block. `wallet.keep()` starts one; docs/keepers.md has the rules.
+    """Calls handlers after each block. `wallet.keep()` starts one (docs/how-to/keepers.md).
 
     A *round* finishes the keeper's interrupted transactions, and then calls the handlers in the
     order in which they were added. The handlers of one app with equal confirmations get its events

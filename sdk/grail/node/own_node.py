@@ -1,6 +1,7 @@
 """Examines a Bitcoin node that this project did not start, and finds a network's first header.
 
-Nothing here changes the node, and nothing needs a coin. docs/own-node.md lists the options.
+Nothing here changes the node, and nothing needs a coin. docs/how-to/bitcoin-node.md lists the
+options.
 """
 
 from __future__ import annotations

@@ -1,1 +1,4 @@
-"""The formats and rules that wallets, hosts and enclaves share. docs/protocol.md defines them."""
+"""The formats and rules that wallets, hosts and enclaves share.
+
+docs/reference/protocol.md defines them.
+"""

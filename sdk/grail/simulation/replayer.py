@@ -731,7 +731,7 @@ class Replayer:
                 f"the network was {self._height_offsets[-1]:,} blocks ahead, which changes "
                 "what depends on time: replay on a new grail.local(), with the same automine="
             )
-        return "sim.check() finds Python that a circuit cannot do; docs/simulation.md has the rest"
+        return "sim.check() finds Python that a circuit cannot do; see docs/how-to/simulation.md"
 
 
 class TwinReplayer(Replayer):

@@ -14,7 +14,7 @@ def require_posix() -> None:
     if not hasattr(os, "geteuid"):
         raise Unavailable(
             "this system cannot keep Grail Pro's private files, expected Linux or macOS",
-            hint="on Windows, use WSL or Docker (docs/containers.md), or grail.simulate()",
+            hint="on Windows, use WSL or Docker (docs/how-to/containers.md), or grail.simulate()",
         )
 
 

@@ -53,7 +53,7 @@ def verify(
 
     The solver searches for at most `depth` calls that break an invariant; with 0, only the audit's
     random calls do. A higher `effort` gives the solver more and longer tries. `progress` shows a
-    bar. docs/proofs.md says what a proof covers.
+    bar. docs/how-to/formal-verification.md says what a proof covers.
 
     Raises `Unavailable` without the extra `verify`, and `InvalidInput` if `app` is no app's class.
     """

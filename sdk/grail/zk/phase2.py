@@ -53,7 +53,8 @@ class PowersOfTau:
         self.hash = hashlib.blake2b(ptau).digest()
         self.hermez = self.hash.hex() in hermez.HASHES.values()
         self._hint = (
-            f"take {hermez.get_ptau_file_name(power)} of the Hermez ceremony (docs/keys.md)"
+            f"take {hermez.get_ptau_file_name(power)} of the Hermez ceremony "
+            "(docs/how-to/trusted-setup.md)"
         )
         try:
             self._native = native.Powers(ptau, power)
@@ -87,7 +88,7 @@ class PowersOfTau:
     def verify(self, r1cs: bytes, zkey: bytes) -> tuple[Contribution, ...]:
         """Verify a key link by link, and return its contributions (threat Z9).
 
-        Raises `CeremonyInvalid`. docs/keys.md lists the checks.
+        Raises `CeremonyInvalid`. docs/how-to/trusted-setup.md lists the checks.
         """
         key_contributions = read_contributions(zkey)
         try:

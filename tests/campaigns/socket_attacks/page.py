@@ -1,4 +1,4 @@
-"""Prints every refusal with its attack, into docs/refusals.md."""
+"""Prints every refusal with its attack, into docs/reference/enclave-rejections.md."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from socket_attacks import attacks_of_all_steps
 from socket_attacks.names import EXCEPTED, ROOT
 from socket_attacks.registry import Attack
 
-PAGE = ROOT / "docs" / "refusals.md"
+PAGE = ROOT / "docs/reference/enclave-rejections.md"
 
-HEAD = """# Refusals and the attacks that they answer
+HEAD = """# Enclave rejections
 
 This page lists each refusal of an operator's enclave, with an attack that would succeed without it.
 Each attack is a request to an enclave's socket. The enclave refuses it by the name given, and signs

@@ -18,7 +18,7 @@ from grail_devnet.devnet import Devnet
 
 pytestmark = pytest.mark.devnet
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/monitoring.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/monitoring.md"
 TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d")
 
 

@@ -19,7 +19,7 @@ def test_the_readme_lists_every_app():
 @pytest.mark.parametrize("capacity", ["capacity=7", pytest.param("", marks=pytest.mark.nightly)])
 def test_python_of_the_page_about_solidity_runs(capacity):
     """The page's own asserts check the results. Each name that it has in grail must exist."""
-    page = (FOLDER.parents[1] / "docs" / "from-solidity.md").read_text()
+    page = (FOLDER.parents[1] / "docs/explanation/from-solidity.md").read_text()
     [code] = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     names = {}
     exec(compile(code.replace("Map()", f"Map({capacity})"), "from-solidity.md", "exec"), names)

@@ -101,7 +101,7 @@ def test_the_names_that_deploy_warns_of_are_those_that_the_sdk_has() -> None:
 
 @pytest.mark.docs
 def test_python_of_the_page_about_calls_runs(capsys) -> None:
-    page = (Path(__file__).parents[3] / "docs/calls.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/how-to/call-an-app.md").read_text()
     [code] = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     names = {}
     exec(compile(code, "tickets.py", "exec", dont_inherit=True), names)

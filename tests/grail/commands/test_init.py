@@ -124,7 +124,7 @@ def test_a_rise_of_constraints_fails_its_ci(project: Path) -> None:
 
 def test_the_page_about_tests_shows_its_ci_steps_and_its_costs(here: Path) -> None:
     write_project(here / "jar", "jar")
-    page = (Path(__file__).resolve().parents[3] / "docs" / "testing.md").read_text()
+    page = (Path(__file__).resolve().parents[3] / "docs/how-to/testing.md").read_text()
     steps = [*ci_steps(here / "jar", "test").values(), *ci_steps(here / "jar", "devnet").values()]
     assert (
         re.findall(r"^\| `(.*?)`", page.split("## In CI")[1].split("\n## ")[0], re.MULTILINE)
@@ -139,7 +139,7 @@ def test_the_page_about_tests_shows_its_ci_steps_and_its_costs(here: Path) -> No
 @pytest.mark.nightly
 def test_the_page_about_tests_shows_its_coverage(here: Path) -> None:
     write_project(here / "jar", "jar")
-    page = (Path(__file__).resolve().parents[3] / "docs" / "testing.md").read_text()
+    page = (Path(__file__).resolve().parents[3] / "docs/how-to/testing.md").read_text()
     command, *shown = page.split("```console\n$ ")[1].split("```")[0].splitlines()
     assert {*shown} <= {*run_step(here / "jar", command).stdout.splitlines()}
 
@@ -169,7 +169,7 @@ def test_each_ci_job_installs_the_requirements_without_settings(project: Path) -
     ["pytest test_example_*.py", pytest.param("mypy --strict .", marks=pytest.mark.nightly)],
 )
 def test_each_example_of_the_page_about_tests_passes_in_it(project: Path, command: str) -> None:
-    page = (Path(__file__).resolve().parents[3] / "docs" / "testing.md").read_text()
+    page = (Path(__file__).resolve().parents[3] / "docs/how-to/testing.md").read_text()
     for number, example in enumerate(re.findall(r"```python\n(.*?)```", page, re.DOTALL)):
         (project / f"test_example_{number}.py").write_text(example)
     result = run_step(project, command)
@@ -234,7 +234,7 @@ def test_the_help_and_the_page_about_audits_show_this_app(here, monkeypatch):
     monkeypatch.setattr(sys, "path", [*sys.path])
     monkeypatch.setitem(sys.modules, "jar", sys)  # the app gets another name, and hides nothing
     source = Path("jar.py").read_text().splitlines()
-    page = (Path(__file__).resolve().parents[3] / "docs" / "audit.md").read_text()
+    page = (Path(__file__).resolve().parents[3] / "docs/how-to/audit.md").read_text()
     rules = re.findall(r"^(\d+) +(tx\.\S.*?\))  ", page, re.MULTILINE)
     assert rules
     for line, rule in rules:

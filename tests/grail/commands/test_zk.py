@@ -30,7 +30,7 @@ from grail.zk import snarkjs
 from grail.zk.r1cs import witness_file
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE = (ROOT / "docs" / "zk.md").read_text()
+PAGE = (ROOT / "docs/how-to/circom-and-snarkjs.md").read_text()
 NAMES = (
     "circuit.r1cs",
     "circuit.zkey",
@@ -79,7 +79,7 @@ def test_the_commands_of_the_page_run() -> None:
 
 def test_the_python_of_the_page_runs(capsys: pytest.CaptureFixture[str]) -> None:
     (code,) = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
-    exec(compile(code, "zk.md", "exec"), {})
+    exec(compile(code, "circom-and-snarkjs.md", "exec"), {})
     assert capsys.readouterr().out == '(33,) {\n "pi_a"\n'
 
 

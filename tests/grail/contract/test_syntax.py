@@ -17,7 +17,7 @@ from grail import PooledApp
 from grail.contract import syntax
 from grail.errors import InvalidInput
 
-DOCS = Path(__file__).parents[3] / "docs" / "apps.md"
+DOCS = Path(__file__).parents[3] / "docs/how-to/write-an-app.md"
 FILES = count()
 ELSEWHERE: list[int] = []
 EXPORTED = {name: getattr(grail, name) for name in grail.__all__} | {"grail": grail}

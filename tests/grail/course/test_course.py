@@ -106,7 +106,7 @@ def test_every_exercise_is_in_a_lesson_and_every_word_of_it_in_the_glossary() ->
     used = {name for path in LESSONS for source in cells(path) for name in CHECK.findall(source)}
     exercises = {n for n in course.__all__ if isinstance(getattr(course, n), Exercise)}
     assert used == exercises
-    glossary = (Path(__file__).parents[3] / "docs" / "glossary.md").read_text()
+    glossary = (Path(__file__).parents[3] / "docs/reference/glossary.md").read_text()
     known = {word for row in glossary.splitlines() for word in row.split("|")[1:2]}
     words = {word.strip().lower() for row in known for word in row.split(",")}
     told = {

@@ -26,7 +26,7 @@ from grail_host.serving import metrics
 
 SECRET = "m" * 32
 PORT = 18_999
-PAGE = Path(__file__).resolve().parents[3] / "docs/monitoring.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/monitoring.md"
 
 
 @pytest.fixture(scope="module")

@@ -109,8 +109,8 @@ def use(home, folder, ids, *, marimo):
     cells = [
         f"import grail\nassert grail.__file__.startswith({str(home)!r})",
         SHOW_IDS,
-        *cells_of("tutorial.md"),
-        *cells_of("debugging.md"),
+        *cells_of("docs/tutorials/first-app.md"),
+        *cells_of("docs/how-to/debugging.md"),
         "show(ids_of([Exchange, Mended, Pool]))",
         *(TIERS, IN_A_WORKER, SHOW_TIERS),
         *("%%time" + TIERS, SHOW_TIERS),
@@ -118,7 +118,7 @@ def use(home, folder, ids, *, marimo):
     shown = typed("python", "-c", IN_A_KERNEL, json.dumps(cells))
     assert ids_in(shown) == [only("Exchange", "Mended", "Pool"), *[only("Tiers")] * 3]
     for said in ("pays 40, should pay 40.40", "3,999,600", "(rounded down)", "Cell In["):
-        assert said in shown, f"docs/debugging.md promises {said!r}:\n{shown}"
+        assert said in shown, f"docs/how-to/debugging.md promises {said!r}:\n{shown}"
 
     (folder / "test_it.py").write_text(f"{TIERS}{SHOW_IDS}def test_it():\n    {SHOW_TIERS}\n")
     assert ids_in(typed("pytest", "-s", "test_it.py")) == [only("Tiers")]

@@ -8,7 +8,7 @@
 - A loan is "lost" if its collateral sells for less than its debt. All suppliers share the loss.
 - Two of three oracles sign prices. Nobody can supply soon after a crash, or while a loan is lost.
 
-docs/safe-apps.md says which known attacks on other lending apps these rules prevent.
+docs/explanation/app-vulnerabilities.md says which known attacks on lenders these rules prevent.
 """
 
 import grail

@@ -1,6 +1,6 @@
 """The rules of zkBTC: there are as many units as sats in the vault.
 
-One coin, the Grail NFT, names the roster: the operators that guard the vault (docs/protocol.md,
+One coin, the Grail NFT, names the roster: the vault's operators (docs/reference/protocol.md,
 section 8). The action `settle` spends escrows such as deposits on their owners' terms, pays out
 sats, and moves sats within the vault. Every transaction is also checked in plain integers by
 `grail.protocol.charms.vault_rules`. So an error in the circuit is not enough to mint zkBTC (threat
@@ -99,7 +99,7 @@ class ZkBtc(ZkApp):
         for an earlier format: every verifier refuses it now (RosterInvalid).
         """
         old, new = tx.port_in(GRAIL), tx.port_out(GRAIL)
-        # a new epoch must differ in its keys, quorum or internal key (docs/protocol.md, section 4)
+        # a new epoch must differ in its keys, quorum or internal key (protocol.md, section 4)
         same = (
             equal(old.blob("keys"), new.blob("keys"))
             & equal(old.uint("quorum").field, new.uint("quorum").field)

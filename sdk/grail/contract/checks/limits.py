@@ -141,7 +141,7 @@ def check_execution_paths(
             f"{app.__name__} has {path_count} execution paths in its actions, expected at most "
             f"{MAX_ACTIONS}: {largest_action} has {len(runs[largest_action])}",
             hint="split the app in two, or allow fewer lengths of lists. An `if` adds a path only "
-            "for what forks, such as tx.open (docs/limits.md)",
+            "for what forks, such as tx.open (docs/reference/limits.md)",
         )
 
 

@@ -345,6 +345,6 @@ def _make_mismatch_error(
         f"{place(plain.methods[method.name].function)}: {method.name} would not be compiled as it "
         f"is written: {difference}, with {inputs_text:.400}",
         hint="a method must give the same result each time, and must not ask what type a value "
-        "has: see docs/apps.md for the Python that works. If this one is such a method, the bug "
-        "is ours: please report it",
+        "has: see docs/how-to/write-an-app.md for the Python that works. If this one is such a "
+        "method, the bug is ours: please report it",
     )

@@ -1,1 +1,4 @@
-"""Maps, sets, hashes and events of apps (docs/maps.md; docs/protocol.md, section 15)."""
+"""Maps, sets, hashes and events of apps.
+
+See docs/how-to/maps-and-events.md; docs/reference/protocol.md, section 15.
+"""

@@ -1,4 +1,6 @@
-"""Runs both sides of a branch in one circuit. docs/limits.md states the rule, under "Branches".
+"""Runs both sides of a branch in one circuit.
+
+docs/reference/limits.md states the rule, under "Branches".
 
 - `rewrite` turns a function's control flow into calls of `hooks`.
 - `conditions`, `comparisons`, `lookups` and `attributes` have the operations behind those hooks.

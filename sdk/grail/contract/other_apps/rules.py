@@ -29,7 +29,7 @@ MAX_COLLECTED = 8
 ONE_ACTION_HINT = (
     "send the second action in another transaction; or give that app's class one action that "
     "calls both as methods: `def zap(self, tx, ..): self.sell(tx, ..); self.add(tx, ..)`. "
-    "docs/other-apps.md has an example"
+    "docs/how-to/cross-app-calls.md has an example"
 )
 """The hint of each refusal of two actions of one app."""
 

@@ -60,7 +60,7 @@ _READ_ONLY = "can't set attribute"
 def make_explained_error(error: Exception, source_location: str) -> InvalidInput:
     """Convert an error that Python raised at `source_location` into one for the app's author."""
     message, hint = _diagnose_error(error)
-    hint = hint or "see docs/apps.md for the Python that works"
+    hint = hint or "see docs/how-to/write-an-app.md for the Python that works"
     is_bit_method = isinstance(error, AttributeError) and error.name in int_hints.BIT_METHODS
     # The compiler then tries again, with `merging.integers`.
     can_retry = is_bit_method and isinstance(getattr(error, "obj", None), Number)

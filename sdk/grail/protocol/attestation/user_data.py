@@ -4,8 +4,8 @@
                   NET || configuration digest || Schnorr key || cs(public_key))
 
 H is a tagged hash, NET is the network's id, and cs(x) is x with its length in front
-(docs/protocol.md, sections 0 and 1). `public_key` is the document's field with the enclave's key
-for encrypted messages and handshakes. It counts as empty if the field is null.
+(docs/reference/protocol.md, sections 0 and 1). `public_key` is the document's field with the
+enclave's key for encrypted messages and handshakes. It counts as empty if the field is null.
 
 If the enclave restored its Schnorr key after a restart, the tag is "grail/attestation/restored/1".
 The tag states the purpose of the document. So a document for another purpose, such as a call of a

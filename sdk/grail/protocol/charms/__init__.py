@@ -1,5 +1,5 @@
 """Spells, and the rules that decide whether a spell is correct.
 
 A spell is data in a transaction that assigns charms to the transaction's outputs. Charms are units
-of tokens, and states of apps. docs/glossary.md explains the other terms.
+of tokens, and states of apps. docs/reference/glossary.md explains the other terms.
 """

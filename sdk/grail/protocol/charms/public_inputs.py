@@ -1,7 +1,7 @@
 """The public inputs that a transaction gives to the proof of an app's action.
 
-docs/protocol.md, section 2, calls them `x`. The value of `x` is null, or `[args, rows, pays,
-signers]`:
+docs/reference/protocol.md, section 2, calls them `x`. The value of `x` is null, or
+`[args, rows, pays, signers]`:
 
 - Args are numbers for the action's circuit.
 - Rows are escrows that the transaction spends.

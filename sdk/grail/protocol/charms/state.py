@@ -1,6 +1,7 @@
 """States: the data that an app keeps on outputs, in the form of NFTs.
 
-A state is the array `[kind, field 0, ...]` (docs/protocol.md, section 5). Fields have these types:
+A state is the array `[kind, field 0, ...]` (docs/reference/protocol.md, section 5). Fields have
+these types:
 
 - `bool`, `u64` and `u128`
 - `id`: a number below 2^253, as 32 bytes, big-endian

@@ -1,8 +1,8 @@
 """Verifies certificates: sets of signed messages that prove a decision, or allow the next step.
 
 A certificate consists of messages of one type and one ballot, from a quorum of different members
-(docs/protocol.md, section 10). Each enclave verifies certificates itself. The checks raise
-`Refused` for an invalid certificate.
+(docs/reference/protocol.md, section 10). Each enclave verifies certificates itself. The checks
+raise `Refused` for an invalid certificate.
 
 A family is all versions of a transaction that differ only in the amount of the change output. A
 ballot is one attempt to agree on a family, and a decision is a quorum's votes in one ballot. The

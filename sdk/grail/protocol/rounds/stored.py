@@ -5,8 +5,8 @@
     "f"                the same four fields as "o": the highest promise on any deleted outpoint
 
 A family is all versions of a transaction that differ only in the change output's amount. A value is
-written again whenever it changes. The caller encrypts the values. docs/protocol.md, section 10,
-explains the voting state.
+written again whenever it changes. The caller encrypts the values. docs/reference/protocol.md,
+section 10, explains the voting state.
 """
 
 from __future__ import annotations

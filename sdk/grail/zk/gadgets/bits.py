@@ -21,7 +21,8 @@ class Bool(Provable):
     """A boolean whose value is known only when a proof is made.
 
     Combine booleans with `&`, `|`, `^` and `~`. `if` and `and` raise an error (threat Z19 in
-    docs/threats.md). The constructor does not check that `field` is 0 or 1. `Bool.checked` does.
+    docs/reference/threats.md). The constructor does not check that `field` is 0 or 1.
+    `Bool.checked` does.
     """
 
     __slots__ = ("field",)

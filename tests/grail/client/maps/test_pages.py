@@ -11,15 +11,15 @@ import pytest
 import grail
 from grail.contract.maps import declared
 
-DOCS = Path(__file__).resolve().parents[4] / "docs"
+ROOT = Path(__file__).resolve().parents[4]
 
 
 @pytest.mark.docs
 @pytest.mark.parametrize("quick", [True, pytest.param(False, marks=pytest.mark.nightly)])
-@pytest.mark.parametrize("page", ["maps.md", "privacy.md"])
+@pytest.mark.parametrize("page", ["docs/how-to/maps-and-events.md", "docs/how-to/privacy.md"])
 def test_python_of_the_page_runs(page, quick, monkeypatch):
     """The pages' own asserts check the results. Quick: small trees, one operator, no proofs."""
-    code = "\n".join(re.findall(r"```python\n(.*?)```", (DOCS / page).read_text(), re.DOTALL))
+    code = "\n".join(re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(), re.DOTALL))
     if quick:
         monkeypatch.setattr(grail, "local", partial(grail.local, 1, 1, proofs=False))
         monkeypatch.setattr(declared, "MAX_DEPTH", 1)

@@ -13,7 +13,7 @@ from shell import told
 
 import grail
 
-PAGE = Path(__file__).parents[4] / "docs" / "together.md"
+PAGE = Path(__file__).parents[4] / "docs/how-to/multi-app-transactions.md"
 
 
 @pytest.mark.docs

@@ -40,7 +40,7 @@ class Harvested(PooledApp):
 
 
 class Releasing(PooledApp):
-    """The cure of docs/safe-apps.md."""
+    """The cure of docs/explanation/app-vulnerabilities.md."""
 
     unreleased: U64 = 0
 

@@ -27,7 +27,7 @@ from grail.contract.ceremony.layout import Manifest
 from grail.errors import CeremonyInvalid, DecodeError, InvalidInput, TooNew, Unavailable
 from grail.zk import phase2
 
-PAGE = (Path(__file__).resolve().parents[4] / "docs" / "keys.md").read_text()
+PAGE = (Path(__file__).resolve().parents[4] / "docs/how-to/trusted-setup.md").read_text()
 APPS = [small_app("Jar", put=R1CS), small_app("Box", shut=mixed_circuit(1, rows=4))]
 KEYS, PUT, SHUT = Path("keys"), Path("keys/Jar/put.zkey"), Path("keys/Box/shut.zkey")
 

@@ -124,7 +124,8 @@ def verify(enchanted: Enchanted, keys: Keys) -> None:
         raise Unavailable(
             f"the Groth16 key of version {row.number} is not here: "
             f"a file with SHA-256 {row.key.digest.hex()}",
-            hint="get it from the folder vk of the crate charms-client; see docs/charms.md",
+            hint="get it from the folder vk of the crate charms-client; "
+            "see docs/how-to/charms-spells.md",
         )
     statement = [row.program, digest(public_values(enchanted)), *fields]
     try:
