@@ -25,6 +25,7 @@ from tiers import pytest_itemcollected  # noqa: F401  (a hook)
 
 from grail import native
 from grail.contract import app_cache, compression
+from grail.wallet import spell_cache
 
 if TYPE_CHECKING:
     from grail_devnet.devnet import Devnet
@@ -84,6 +85,17 @@ def _without_a_guard() -> Iterator[None]:
     with without(guard) if guard else nullcontext(), pytest.MonkeyPatch.context() as patch:
         if guard:  # what was compiled with it would hide that it is gone
             patch.setattr(app_cache, "load_path", lambda *_: None)
+        yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _no_spell_cache() -> Iterator[None]:
+    """Tests patch rules in this process: cached verdicts would hide a patch, and outlive it.
+
+    The commands and programs that tests start do use the cache.
+    """
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(spell_cache, "open_spell_cache", lambda _: None)
         yield
 
 
