@@ -102,6 +102,7 @@ SECTIONS = {
         "the-batch-exchange": "how-to/batch-auctions.html",
     },
     "charms": {
+        "where-upstream-takes-more": "how-to/charms-spells.html#where-upstream-accepts-more",
         "spells-of-charms": "how-to/charms-spells.html",
     },
     "circuits": {
@@ -111,6 +112,7 @@ SECTIONS = {
         "the-command": "reference/cli.html",
     },
     "clusters": {
+        "run-one": "how-to/failover.html#set-up-failover",
         "an-operator-in-several-zones": "how-to/failover.html",
     },
     "containers": {
@@ -124,6 +126,7 @@ SECTIONS = {
         "errors": "reference/exceptions.html",
     },
     "exchanges": {
+        "strangers-exchanges": "how-to/exchanges.html#untrusted-exchanges",
         "your-own-exchange": "how-to/exchanges.html",
     },
     "index": {
@@ -137,9 +140,11 @@ SECTIONS = {
         "keepers": "how-to/keepers.html",
     },
     "keys": {
+        "what-is-refused": "how-to/trusted-setup.html#verification-errors",
         "keys-from-a-ceremony": "how-to/trusted-setup.html",
     },
     "keystore": {
+        "when-a-passkeys-answer-is-refused": "how-to/passkey-recovery.html#passkey-errors",
         "get-a-lost-wallet-back": "how-to/passkey-recovery.html",
     },
     "links": {
@@ -153,21 +158,28 @@ SECTIONS = {
         "a-simulation": "how-to/simulation.html",
     },
     "nitro": {
+        "a-machines-units": "how-to/aws-nitro.html#systemd-units",
+        "another-build": "how-to/aws-nitro.html#move-to-a-new-build",
+        "what-was-tried": "how-to/aws-nitro.html#what-is-tested",
         "an-operator-on-aws": "how-to/aws-nitro.html",
     },
     "notebooks": {
+        "the-page-in-a-cell": "how-to/notebooks.html#the-web-ui-in-a-cell",
         "pictures-frames-and-the-page-in-a-notebook": "how-to/notebooks.html",
     },
     "operators": {
         "run-a-network-with-others": "how-to/run-an-operator.html",
     },
     "other-apps": {
+        "look-inside": "how-to/cross-app-calls.html#debug-and-test",
         "apps-that-use-other-apps": "how-to/cross-app-calls.html",
     },
     "own-node": {
+        "the-login": "how-to/bitcoin-node.html#rpc-authentication",
         "your-own-bitcoin-node": "how-to/bitcoin-node.html",
     },
     "page": {
+        "when-it-ends": "how-to/web-ui.html#stop-the-server",
         "the-network-in-your-browser": "how-to/web-ui.html",
     },
     "performance": {
@@ -241,6 +253,7 @@ SECTIONS = {
         "threats": "reference/threats.html",
     },
     "together": {
+        "if-somebody-else-is-faster": "how-to/multi-app-transactions.html#conflicting-transactions",
         "several-apps-in-one-transaction": "how-to/multi-app-transactions.html",
     },
     "tutorial": {
@@ -250,6 +263,7 @@ SECTIONS = {
         "what-is-now-refused": "how-to/upgrade.html#refused-inputs",
     },
     "wallets": {
+        "seed-words": "how-to/wallets.html#back-up-and-restore-a-mnemonic",
         "wallets-fees-limits-and-warnings": "how-to/wallets.html",
     },
     "zk": {

@@ -322,7 +322,7 @@ def test_page_has_all_versions_and_differences() -> None:
         assert row.program.hex()[:8] in page
     assert len({row.key.digest for row in versions.TABLE}) == 4
     assert "Four Groth16 keys" in page
-    rows = [line.split(" | ") for line in page.split("Where upstream takes more")[1].splitlines()]
+    rows = [line.split(" | ") for line in page.split("Where upstream accepts more")[1].splitlines()]
     named = [re.findall("`([^`]+)`", row[3]) for row in rows if len(row) == 4][1:]
     assert all(named)
     tests = {name for name in globals() if name.startswith("test_")} - NO_DIFFERENCE
