@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any, cast
+from typing import Any, Protocol, cast
 
 from grail.bitcoin import addresses
 from grail.client.app_arguments import CoinHandle
@@ -55,6 +55,19 @@ class Holds(Gets):
         return int(self.get(token, 0))
 
 
+_VIEW_MEMBERS = ("what", "fields", "holds", "handle")
+
+
+class CoinSource(Protocol):
+    """Has the attributes in `_VIEW_MEMBERS`, and decodes each when it is first read."""
+
+    def has_field(self, name: str) -> bool:
+        """Whether `fields` has this key."""
+
+    def get_field(self, name: str) -> Any:
+        """Return `fields[name]`, without decoding the other fields."""
+
+
 @dataclass(frozen=True, repr=False)
 class CoinView(Renderable):
     """A guarded coin of an app, such as its main UTXO or a loan; or an open escrow.
@@ -70,12 +83,31 @@ class CoinView(Renderable):
     handle: CoinHandle | OutPoint
     _warning: str = field(default="", compare=False, kw_only=True)
 
+    _source = cast(CoinSource | None, None)  # see `make_lazy_view`; an annotation would add a field
+
     def __post_init__(self) -> None:
-        vars(self)["holds"] = Holds(self.holds, getattr(self.holds, "_labels", None))
+        super().__dict__["holds"] = Holds(self.holds, getattr(self.holds, "_labels", None))
+
+    @property
+    def __dict__(self) -> dict[str, Any]:  # type: ignore[override]
+        """Complete a lazy view, so that `vars`, `dir` and pickles see an ordinary one."""
+        attributes = super().__dict__
+        if (source := self._source) is not None:
+            attributes.update({name: getattr(source, name) for name in _VIEW_MEMBERS}, _warning="")
+            attributes.pop("_source", None)
+        return attributes
+
+    def __getstate__(self) -> dict[str, Any]:
+        return vars(self)
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):  # pickle and copy ask for such names before any field is set
             raise AttributeError(name)
+        if (source := self._source) is not None:
+            if name in _VIEW_MEMBERS:
+                return getattr(source, name)
+            if source.has_field(name):
+                return source.get_field(name)
         if name not in self.fields:
             raise AttributeError(f"{self.what} has no {name!r}: it has {', '.join(self.fields)}")
         return self.fields[name]
@@ -101,6 +133,13 @@ class CoinView(Renderable):
         ]
         holdings = [amount(units, token) for token, units in self.holds.items()]
         return rows + [("holds", holding) for holding in holdings or ["nothing"]]
+
+
+def make_lazy_view(source: CoinSource) -> CoinView:
+    """Return a view that decodes only the parts that are read."""
+    view = object.__new__(CoinView)
+    object.__setattr__(view, "_source", source)
+    return view
 
 
 class Positions(Table, list[CoinView]):

@@ -90,7 +90,8 @@ class StatedFee:
                     f"{venue.name} states its fee in {fee[0]!r:.40}, expected one of its fields: "
                     f"{', '.join(main_kind.names)}"
                 )
-            self._field_index, self._has_hook = main_kind.names.index(fee[0]), app._has_before  # noqa: SLF001
+            self._field_index = main_kind.names.index(fee[0])
+            self._has_hook = app.has_before
 
     def _infer_parameter_roles(
         self, method: Callable[..., object], name: str, app: type

@@ -33,8 +33,8 @@ from grail.simulation.payees import check_payments_to_apps
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import SimulatedPreview, format_size_warning
 from grail.simulation.unsupported_features import raise_needs_chain
-from grail.simulation.views import Views
-from grail.simulation.world import Deployed, World
+from grail.simulation.views import StateViews, Views
+from grail.simulation.world import AppState, Deployed, World
 
 
 class Running(Protocol):
@@ -128,6 +128,7 @@ class SimulatedApp(Renderable):
     """An app in a simulation. It has the attributes of an app on any other network."""
 
     _is_checked = False
+    _state_views: StateViews | None = None
 
     def __init__(self, simulation: Running, deployed: Deployed) -> None:
         self._simulation = simulation
@@ -173,15 +174,26 @@ class SimulatedApp(Renderable):
         world = self._simulation.world
         state = world.state_of(self._deployed)
         try:
-            tx = Plan(world, state, STATE, (), NO_SENDER, show_prints=False).tx
-            maps = [*map(Snapshot, state.maps, map(get_map_writes, tx.maps))]
-            return Views(world, state).pool(tx.after[0], maps)
+            return self._view_state(world, state)
         except Unsatisfied as exc:
             message = f"`before` fails; this is the state that the last action left: {exc}"
         warnings.warn(f"{self.name}: {message}", stacklevel=2)
         return replace(
             Views(world, state).pool(state.pool, [*map(Snapshot, state.maps)]), _warning=message
         )
+
+    def _view_state(self, world: World, state: AppState) -> CoinView:
+        if state.app.plain.has_before:
+            tx = Plan(world, state, STATE, (), NO_SENDER, show_prints=False).tx
+            main_utxo = tx.after[0]
+            maps = [*map(Snapshot, state.maps, map(get_map_writes, tx.maps))]
+        else:
+            main_utxo = state.pool
+            maps = [*map(Snapshot, state.maps)]
+        if self._state_views is None or not self._state_views.is_current(world, state):
+            self._state_views = StateViews(world, state)
+        map_views = Views(world, state).view_maps(maps) if maps else {}
+        return self._state_views.view_state(main_utxo, map_views)
 
     @property
     def positions(self) -> Positions:
@@ -266,7 +278,7 @@ class SimulatedApp(Renderable):
     if not TYPE_CHECKING:  # else type checkers would accept every assignment
 
         def __setattr__(self, name: str, value: object) -> None:
-            if name not in {"_simulation", "_deployed", "_is_checked"}:
+            if name not in {"_simulation", "_deployed", "_is_checked", "_state_views"}:
                 warn_of_field_assignment(self._deployed.outline, name)
             super().__setattr__(name, value)
 

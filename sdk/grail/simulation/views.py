@@ -5,16 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import cache
-from typing import Any, cast
+from functools import cache, cached_property
+from typing import Any, NamedTuple, cast
 
 from grail.client.app_arguments import CoinHandle
-from grail.client.app_coins import CoinView, Positions, beside
+from grail.client.app_coins import CoinView, Holds, Positions, beside, make_lazy_view
 from grail.client.app_results import Renamed
 from grail.client.maps.views import Event, MapView, SetView, decode_writes, label_writes
 from grail.contract.abi.author_classes import AuthorClasses
 from grail.contract.abi.results import parse_result_type
 from grail.contract.abi.scalars import get_scalar
+from grail.contract.abi.types import Scalar
 from grail.contract.any_token.amounts import insert_before_sats
 from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.held import CARRIER
@@ -97,6 +98,12 @@ class Views:
     def units(
         self, holds: Sequence[int], tokens: Sequence[int] = (), *, by_name: bool = False
     ) -> Gets:
+        """As `label_amounts`, but the tokens themselves work as keys too."""
+        return self.named(self.label_amounts(holds, tokens, by_name=by_name))
+
+    def label_amounts(
+        self, holds: Sequence[int], tokens: Sequence[int], *, by_name: bool
+    ) -> dict[str, int]:
         """Return amounts by the names of their tokens, without zeros. Sats come last."""
         format_name = self.format_token_name
         tokens = tokens or self._state.tokens
@@ -105,7 +112,7 @@ class Views:
         ]
         if by_name:
             amounts.sort(key=lambda item: (item[0] == "sats", item[0]))
-        return self.named(dict(amounts))
+        return dict(amounts)
 
     def held(self, coin: Coin) -> tuple[Sequence[int], Sequence[int]]:
         """Return what a coin holds, and the token of each amount."""
@@ -156,14 +163,17 @@ class Views:
         view = self.coin(main_utxo)
         if not maps:
             return view
+        return replace(view, fields={**view.fields, **self.view_maps(maps)})
+
+    def view_maps(self, maps: Sequence[Content]) -> dict[str, Any]:
+        """Return the views of the app's maps by name."""
         read_key_part = SimulatedReader(self._world, self._state.app).part
-        map_views = {
+        return {
             declared_map.name: (SetView if declared_map.shape.is_set else MapView)(
                 declared_map.shape, entries, self.part, read_key_part, self.classes
             )
             for declared_map, entries in zip(self._plain.maps, maps, strict=True)
         }
-        return replace(view, fields={**view.fields, **map_views})
 
     def view_positions(
         self,
@@ -235,6 +245,91 @@ class Views:
             )
             for shape, row in events
         )
+
+
+class StateViews(Views):
+    """Makes lazy views of an app's main UTXO, with the names and classes of one moment.
+
+    It has only a copy of the world's names. So a view that is read late shows what it would have
+    shown at once, and a view that is kept does not keep the simulation's history in memory.
+    """
+
+    def __init__(self, world: World, state: AppState) -> None:
+        names = world.copy_names()
+        super().__init__(names, names.state_of(state.app))
+        self._live_labels = world.labels
+        self._classes = state.app.author_classes
+        self.handle = CoinHandle(0, 0, state.app.contract)
+        main_class = self._outline.coins[0]
+        indexes = range(len(state.pool.fields))
+        self.slots: dict[str, _Slot | list[_Slot]] = main_class.shown(indexes, _Slot)
+
+    @property
+    def classes(self) -> AuthorClasses:
+        """The author's enums and record classes."""
+        return self._classes
+
+    def is_current(self, world: World, state: AppState) -> bool:
+        """Whether the world still has the names and classes of these views."""
+        return (
+            world.labels is self._live_labels
+            and world.labels.shares_names_with(self._world.labels)
+            and len(world.apps) == len(self._world.apps)
+            and state.app.author_classes is self._classes
+        )
+
+    def view_state(self, main_utxo: Coin, map_views: dict[str, Any]) -> CoinView:
+        """As `pool`, but each part is decoded when it is first read."""
+        return make_lazy_view(_StateSource(self, main_utxo, map_views))
+
+    def decode_field(self, main_utxo: Coin, name: str) -> Any:
+        """Return one field of the main UTXO."""
+        slot = self.slots[name]
+        if isinstance(slot, list):
+            return [type_.to_python(main_utxo.fields[index], self) for type_, index in slot]
+        return slot.type.to_python(main_utxo.fields[slot.position], self)
+
+    def decode_holdings(self, main_utxo: Coin) -> Holds:
+        """Return what the main UTXO holds. Names that tokens get later work as keys too."""
+        return Holds(self.units(*self.held(main_utxo)), self._live_labels)
+
+
+class _Slot(NamedTuple):
+    """The type of a field or of a list's item, and its position in `Coin.fields`."""
+
+    type: Scalar
+    position: int
+
+
+class _StateSource:
+    """The `CoinSource` of `app.state`."""
+
+    def __init__(self, views: StateViews, main_utxo: Coin, map_views: dict[str, Any]) -> None:
+        self.handle = views.handle
+        self._views = views
+        self._main_utxo = main_utxo
+        self._decoded = map_views
+
+    @property
+    def what(self) -> str:
+        return self._views.name
+
+    @cached_property
+    def holds(self) -> Holds:
+        return self._views.decode_holdings(self._main_utxo)
+
+    @cached_property
+    def fields(self) -> dict[str, Any]:
+        self._decoded = {name: self.get_field(name) for name in self._views.slots} | self._decoded
+        return self._decoded
+
+    def has_field(self, name: str) -> bool:
+        return name in self._views.slots or name in self._decoded
+
+    def get_field(self, name: str) -> Any:
+        if name not in self._decoded:
+            self._decoded[name] = self._views.decode_field(self._main_utxo, name)
+        return self._decoded[name]
 
 
 def get_owner_name(world: World, number: int) -> OwnerName:

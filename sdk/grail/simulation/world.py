@@ -31,7 +31,7 @@ from grail.runtime.copying import Immutable
 from grail.simulation.log import Log
 from grail.storage.store import MemoryStore
 from grail.types import OutPoint
-from grail.wallet import coins, names
+from grail.wallet import coins
 from grail.wallet.names import Labels
 
 SATS_NUMBER = 0
@@ -268,8 +268,7 @@ class World:
     def copy(self) -> World:
         """Return an independent copy."""
         clone = World(self.directory, self.height, automine=self.automine)
-        clone.labels.store.write(names.FILE, self.labels.store.read(names.FILE) or b"{}")
-        clone.labels.read()
+        clone.labels.copy_names_from(self.labels)
         clone.checker = self.checker
         clone.wallets, clone.tokens, clone.done = {**self.wallets}, {*self.tokens}, {**self.done}
         clone.deposits, clone.vault, clone.keepers = {**self.deposits}, self.vault, self.keepers
@@ -280,6 +279,15 @@ class World:
             self.count,
             Secrets(self.secrets),
         )
+        return clone
+
+    def copy_names(self) -> World:
+        """Return a world that only serves to name tokens, apps and owners, as this one does now."""
+        clone = World(self.directory, self.height, automine=self.automine)
+        clone.labels.copy_names_from(self.labels)
+        clone.wallets = self.wallets  # no wallet is ever renamed
+        for key, state in self.apps.items():
+            clone.apps[key] = AppState(state.app, state.tokens, state.pool, ())
         return clone
 
     def state_of(self, app: Deployed) -> AppState:

@@ -206,7 +206,7 @@ class PlainApp:
         self.amounts = Amounts.of(
             [get_stored_type_name(t) for t in k.classes.values()] for k in self.kinds
         )
-        self._has_before = main_kind.plain.before is not PlainPool.before
+        self.has_before = main_kind.plain.before is not PlainPool.before
         self._has_wide = self.layout.has_wide
         self.divisions = Divisions(self.layout)
         self._places: dict[tuple[int, ...], Places] = {}
@@ -378,7 +378,7 @@ class PlainApp:
                 other_apps.bind_app_fields(tx, instance)
             if is_deploy:
                 self._validate_fields(main_utxo)
-            if self._has_before and not is_deploy:
+            if self.has_before and not is_deploy:
                 instance.before(tx)
             if name != STATE:
                 function, leading_arguments, is_action, types, decoders, groups = (
