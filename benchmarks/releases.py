@@ -54,6 +54,20 @@ def swaps(has_map: bool) -> Turns:
     return repeated(lambda n: sell(n % 2, 10_000 + n), 400)
 
 
+def previews() -> Turns:
+    """A simulated preview and its sending, as in the notebook on your own AMM."""
+    alice = grail.simulate().wallet("alice")
+    a, b = (alice.issue(10**13, name).token for name in "AB")
+    pool = alice.deploy(grail.Pool(asset_a=a, asset_b=b, fee=30), a=10**9, b=10**9)
+
+    def trade(number: int) -> None:
+        preview = pool.preview(alice, pool.swap(100_000, a_to_b=number % 2 == 0))
+        assert preview.gets
+        alice.use(preview)
+
+    return repeated(trade, 50)
+
+
 def exploring() -> Turns:
     """A simulated call, a refusal, a read of the state, and a block."""
     from uniswap_v2 import Pair
@@ -143,6 +157,7 @@ def lending() -> Turns:
 CASES: dict[str, tuple[Callable[[], Turns], int]] = {
     "simulated swaps": (partial(swaps, False), 30),
     "simulated swaps with a map": (partial(swaps, True), 30),
+    "simulated previews": (previews, 30),
     "simulated refusals, reads and blocks": (exploring, 30),
     "compare on a StableSwap": (comparing, 4),
     "starts of four operators": (starts, 10),

@@ -233,6 +233,17 @@ class Plan:
             for key, coin in zip(keys, tx.after[1:], strict=True)
         }
 
+    def has_same_effects(self, other: Plan) -> bool:
+        """Whether two plans make the same payments, and the same changes to coins and maps."""
+        return self._list_effects() == other._list_effects()
+
+    def _list_effects(self) -> tuple[object, ...]:
+        tx = self.tx
+        payments = self.sender, self.tokens, self.gets, self.carrier, self.others, tx.paid
+        coins = tx.before, tx.after, self.orders
+        maps = [(get_map_reads(entries), get_map_writes(entries)) for entries in tx.maps]
+        return payments, coins, maps, list(map(Plan._list_effects, self.called))
+
     @property
     def children(self) -> dict[str, str]:
         """The ids of the apps that the call deploys, each with the name of its class."""

@@ -192,8 +192,7 @@ class _Result(Simulated, ActionResult):
     @cached_property
     def gets(self) -> Mapping[str, int]:
         """What the sender gets, in units by token; negative for what the sender pays."""
-        *units, sats = self.plan.gets
-        return self._views.units([*units, sats - self.plan.carrier], self.plan.tokens, by_name=True)
+        return self._views.named(_label_gets(self.plan))
 
     @cached_property
     def paid(self) -> Mapping[str, Mapping[str, int]]:
@@ -237,6 +236,8 @@ class _Result(Simulated, ActionResult):
         return [*map(Snapshot, self.plan.state.maps, map(get_map_writes, self.plan.tx.maps))]
 
     def _view_positions(self, keys: Sequence[tuple[int, int]]) -> Positions:
+        if not keys:
+            return Positions()
         plan = self.plan
         coins = [plan.coins[key] for key in keys]
         main_utxo = plan.tx.after[0]
@@ -332,6 +333,13 @@ class SimulatedPreview(_Result, Preview):
         return f"{self.what}, if it were simulated now\n{self.warning}".rstrip()
 
 
+def _label_gets(plan: Plan) -> dict[str, int]:
+    """Return what the sender gets by the names of the tokens, without the sats that carry them."""
+    *units, sats = plan.gets
+    views = Views(plan.world, plan.state)
+    return views.label_amounts([*units, sats - plan.carrier], plan.tokens, by_name=True)
+
+
 def _build_coin_changes(plan: Plan) -> CoinChanges:
     view = Views(plan.world, plan.state).coin
     before = () if plan.name == DEPLOY else plan.tx.before
@@ -365,16 +373,16 @@ def format_size_warning(plan: Plan) -> str:
         trial = QuotePlan(
             plan.world, plan.state, plan.name, arguments, plan.sender, show_prints=False
         )
-        return SimulatedReceipt(trial).gets
+        return _label_gets(trial)
 
     return format_large_trade_warning(
-        flatten_inputs(types, numbers), SimulatedReceipt(plan).gets, quote_trade
+        flatten_inputs(types, numbers), _label_gets(plan), quote_trade
     )
 
 
 def quote_plan(plan: Plan) -> Quoted:
     """Return a call's result in the form that limits on slippage compare."""
-    gets = {("", token): units for token, units in SimulatedReceipt(plan).gets.items()}
+    gets = {("", token): units for token, units in _label_gets(plan).items()}
     payout_count = sum(order.owner != plan.sender for order in plan.orders.values())
     by_owner = Views(plan.world, plan.state).paid(plan.others[payout_count:], plan.tokens)
     paid = {

@@ -515,16 +515,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
                 warn_of_leaks(plan, *args, *keywords.values())
                 return _execute_plan(plan)
             plan = action.again(world, self.number, args, kwargs)
-            cause = (
-                CAUSE_OTHERS_FASTER if plan.sender == action.plan.sender else CAUSE_FOREIGN_PREVIEW
-            )
-            compare = quote_plan(action.plan).check_all
-            check = partial(compare, quote_plan(plan), f"{plan.app_name}: {name}", cause=cause)
-            try:
-                check(slippage)
-            except Refused as exc:
-                exc.hint = format_missed_limit_hint(NEW_PREVIEW_HINT, check)
-                raise
+            _check_against_preview(plan, action.plan, slippage)
             warn_of_leaks(plan)
             return _execute_plan(plan)
 
@@ -616,6 +607,20 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
 
 def _is_address(world: World, payee: Any) -> bool:
     return world.directory.owners[world.owner(payee)] not in world.wallets
+
+
+def _check_against_preview(plan: Plan, previewed: Plan, slippage: int) -> None:
+    """Raise `LimitMissed` if a call's result is too far from what its preview has shown."""
+    if plan.has_same_effects(previewed):  # the usual case, and two quotes cost more than the call
+        return
+    cause = CAUSE_OTHERS_FASTER if plan.sender == previewed.sender else CAUSE_FOREIGN_PREVIEW
+    compare = quote_plan(previewed).check_all
+    check = partial(compare, quote_plan(plan), f"{plan.app_name}: {plan.name}", cause=cause)
+    try:
+        check(slippage)
+    except Refused as exc:
+        exc.hint = format_missed_limit_hint(NEW_PREVIEW_HINT, check)
+        raise
 
 
 def _execute_plan(plan: Plan) -> SimulatedReceipt:
