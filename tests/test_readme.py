@@ -77,7 +77,7 @@ def test_python_of_the_page_about_apps_runs(capsys: pytest.CaptureFixture[str]) 
     assert alice.use(net.app("LOCK").lock(100, blocks=5)).gets == {"GOLD": -100}
     silver = alice.issue(10_000, "SILVER").token
     stall = alice.deploy(
-        names["Stall"], keeper=alice, money=names["gold"], goods=silver, stock=500, name="STALL"
+        names["Stall"], admin=alice, money=names["gold"], goods=silver, stock=500, name="STALL"
     )
     net.mine()
     price = stall.state.price

@@ -80,6 +80,11 @@ TREES = {
         ],
         "Reference": [
             "reference/python/README",
+            "reference/app-language",
+            "reference/maps",
+            "reference/app-calls",
+            "reference/simulation",
+            "reference/audit",
             "reference/limits",
             "reference/exceptions",
             "reference/glossary",

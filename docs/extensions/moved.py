@@ -81,6 +81,13 @@ PAGES = {
 
 SECTIONS = {
     "apps": {
+        "start-before-and-questions": "how-to/write-an-app.html#start-before-and-view-methods",
+        "chance-and-sealed-numbers": "how-to/write-an-app.html#randomness-commit-and-reveal",
+        "orders-no-queue-at-the-pool": "reference/app-language.html#orders",
+        "lists-and-coins-are-references": (
+            "reference/app-language.html#lists-and-coins-are-references"
+        ),
+        "others-use-it": "how-to/write-an-app.html#publish-an-app",
         "write-an-app-the-class": "how-to/write-an-app.html",
         "write-an-app-the-language": "how-to/write-an-app.html",
         "fields-and-parameters": "reference/types.html#fields-and-parameters",
@@ -96,10 +103,19 @@ SECTIONS = {
         "what-is-not-there-yet": "explanation/attestation.html#the-checks",
     },
     "audit": {
+        "promises": "how-to/audit.html#invariants",
+        "the-thief-beside-a-pool": "how-to/audit.html#price-manipulation",
+        "apps-that-use-other-apps": "reference/audit.html#apps-that-use-other-apps",
+        "how-it-searches": "reference/audit.html#how-it-searches",
         "check-your-app": "how-to/audit.html",
     },
     "batch": {
         "the-batch-exchange": "how-to/batch-auctions.html",
+    },
+    "calls": {
+        "if-others-are-faster": "how-to/call-an-app.html#conflicting-calls",
+        "many-tokens": "reference/app-calls.html#many-tokens",
+        "a-broken-rule": "how-to/call-an-app.html#handle-a-rejected-call",
     },
     "charms": {
         "where-upstream-takes-more": "how-to/charms-spells.html#where-upstream-accepts-more",
@@ -150,6 +166,9 @@ SECTIONS = {
     "links": {
         "limits": "explanation/attestation.html#limits-of-links",
     },
+    "maps": {
+        "if-others-are-faster": "reference/app-calls.html#slippage-and-maps",
+    },
     "monitoring": {
         "metrics-and-logs": "how-to/monitoring.html",
     },
@@ -195,6 +214,9 @@ SECTIONS = {
         "the-protocol": "reference/protocol.html",
     },
     "quickstart": {
+        "7-what-is-refused": "tutorials/quickstart.html#7-handle-an-error",
+        "9-what-became-of-it": "tutorials/quickstart.html#9-check-a-transactions-status",
+        "from-here": "tutorials/quickstart.html#next-steps",
         "quickstart": "tutorials/quickstart.html",
     },
     "reference/README": {
@@ -247,6 +269,8 @@ SECTIONS = {
         "teach-with-it": "how-to/teaching.html",
     },
     "testing": {
+        "random-calls": "how-to/testing.html#property-tests",
+        "faults": "how-to/testing.html#fault-injection",
         "test-your-app": "how-to/testing.html",
     },
     "threats": {
@@ -257,6 +281,9 @@ SECTIONS = {
         "several-apps-in-one-transaction": "how-to/multi-app-transactions.html",
     },
     "tutorial": {
+        "3-find-the-fault": "tutorials/first-app.html#3-find-the-bug",
+        "4-mend-it": "tutorials/first-app.html#4-fix-it",
+        "from-here": "tutorials/first-app.html#next-steps",
         "tutorial-your-first-exchange": "tutorials/first-app.html",
     },
     "upgrade": {

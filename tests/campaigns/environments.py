@@ -56,7 +56,7 @@ def all_ids_program():
         "\n".join([*cells_of("docs/tutorials/first-app.md"), *cells_of("docs/how-to/debugging.md")])
     ).body
     kept = [each for each in body if isinstance(each, ast.Import | ast.ImportFrom | ast.ClassDef)]
-    shown = "show(ids_of([Exchange, Mended, Pool, Tiers]))"
+    shown = "show(ids_of([Exchange, Fixed, Pool, Tiers]))"
     return "\n".join([*map(ast.unparse, kept), TIERS, SHOW_IDS, shown])
 
 

@@ -91,7 +91,7 @@ def solve(book, path):
     assert book.heap() <= LARGEST_HEAP
 
 
-IDS = "print(grail.compile_app(Mended).vk.hex(), shipped().zkbtc.vk.hex(), shipped().pool.vk.hex())"
+IDS = "print(grail.compile_app(Fixed).vk.hex(), shipped().zkbtc.vk.hex(), shipped().pool.vk.hex())"
 
 
 def test_the_tutorial_runs_and_apps_have_the_same_ids_as_in_a_file(tab, tmp_path):

@@ -27,7 +27,7 @@ from grail.errors import InvalidInput
 from grail.zk import location
 
 SUPPORTED_SYNTAX: Mapping[str, tuple[type[ast.AST], ...]] = {
-    "numbers, texts, `True`, `False`, `None`, names": (ast.Constant, ast.Name, ast.expr_context),
+    "numbers, strings, `True`, `False`, `None`, names": (ast.Constant, ast.Name, ast.expr_context),
     "`+ - * // % ** << >> & | ^ ~`, `+=` and the like": (
         *(ast.BinOp, ast.UnaryOp, ast.operator, ast.unaryop, ast.AugAssign),
     ),
@@ -45,7 +45,7 @@ SUPPORTED_SYNTAX: Mapping[str, tuple[type[ast.AST], ...]] = {
     ),
     "`del items[key]`": (ast.Delete,),
     "`if`, `elif`, `else`, `a if b else c`": (ast.If, ast.IfExp),
-    "`match` with numbers, texts, names, `|`, `_`, and tuples of these": (
+    "`match` with numbers, strings, names, `|`, `_`, and tuples of these": (
         *(ast.Match, ast.match_case, ast.MatchValue, ast.MatchAs, ast.MatchOr),
         *(ast.MatchSequence, ast.MatchStar, ast.MatchSingleton),
     ),

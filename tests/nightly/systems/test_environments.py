@@ -111,12 +111,12 @@ def use(home, folder, ids, *, marimo):
         SHOW_IDS,
         *cells_of("docs/tutorials/first-app.md"),
         *cells_of("docs/how-to/debugging.md"),
-        "show(ids_of([Exchange, Mended, Pool]))",
+        "show(ids_of([Exchange, Fixed, Pool]))",
         *(TIERS, IN_A_WORKER, SHOW_TIERS),
         *("%%time" + TIERS, SHOW_TIERS),
     ]
     shown = typed("python", "-c", IN_A_KERNEL, json.dumps(cells))
-    assert ids_in(shown) == [only("Exchange", "Mended", "Pool"), *[only("Tiers")] * 3]
+    assert ids_in(shown) == [only("Exchange", "Fixed", "Pool"), *[only("Tiers")] * 3]
     for said in ("pays 40, should pay 40.40", "3,999,600", "(rounded down)", "Cell In["):
         assert said in shown, f"docs/how-to/debugging.md promises {said!r}:\n{shown}"
 
