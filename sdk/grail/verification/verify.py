@@ -10,6 +10,7 @@ from itertools import chain as chained
 from itertools import islice
 
 from grail.contract import syntax
+from grail.contract.abi.types import prefix_errors
 from grail.contract.audit.invariant import Invariant, list_invariants
 from grail.contract.audit.search import Search
 from grail.contract.audit.simulation import AuditChain
@@ -62,8 +63,10 @@ def verify(
             f"got a {type(app).__name__}, expected the class of an app",
             hint="write grail.verify(Shop); to compare a deployed app with a class, net.verify_app",
         )
-    depth = whole(depth, "calls")
-    effort = whole(effort, "times")
+    with prefix_errors("depth"):
+        depth = whole(depth, "calls")
+    with prefix_errors("effort"):
+        effort = whole(effort, "times")
     for name, number, minimum in ("depth", depth, 0), ("effort", effort, 1):
         if not minimum <= number <= 100:
             raise InvalidInput(f"{name}: got {number:,}, expected {minimum} to 100")

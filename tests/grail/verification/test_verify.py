@@ -191,6 +191,12 @@ def test_wrong_arguments_are_refused(given):
         grail.verify(**{"app": Exchange} | given)
 
 
+@pytest.mark.parametrize("name", ["depth", "effort"])
+def test_an_argument_that_is_no_integer_is_named(name):
+    with pytest.raises(InvalidInput, match=name):
+        grail.verify(Exchange, **{name: 0.2})
+
+
 @pytest.mark.parametrize(
     ("promise", "expected", "codes"),
     [

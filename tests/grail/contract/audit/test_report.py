@@ -8,6 +8,7 @@ from proved_apps import written
 from grail.contract.audit import mutants, report, search
 from grail.contract.audit.intent_hints import list_intent_hints
 from grail.contract.audit.invariant import BUILT_IN_INVARIANTS
+from grail.errors import InvalidInput
 
 FEES = """usd: Token
 @action
@@ -25,6 +26,12 @@ def short_search(monkeypatch):
     monkeypatch.setattr(search, "DEPLOYMENT_SAMPLES", 3)
     monkeypatch.setattr(mutants, "REPLAYED", 10)
     monkeypatch.setattr(mutants, "FOLLOW_UP_GAMES", 1)
+
+
+@pytest.mark.parametrize("effort", [0.2, 0, "high"])
+def test_an_invalid_effort_is_named(effort):
+    with pytest.raises(InvalidInput, match="effort"):
+        written("pass", "True").audit(effort=effort)
 
 
 def test_unneeded_rules_stand_below_the_verdict():
