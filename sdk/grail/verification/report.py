@@ -102,6 +102,8 @@ class Verdicts(Renderable):
     """The number of steps on which the model has agreed with plain Python."""
     warnings: tuple[str, ...] = ()
     """The warnings about invariants that check less than they seem to, or never run."""
+    skipped: tuple[str, ...] = ()
+    """A line for each inherited invariant that is not checked, with the reason."""
 
     @property
     def invariants(self) -> Mapping[str, Verdict]:
@@ -117,7 +119,9 @@ class Verdicts(Renderable):
         return self.proved
 
     def _title(self) -> str:
-        return "\n".join((self._summarize(), *(f"warning: {each}" for each in self.warnings)))
+        warnings = (f"warning: {each}" for each in self.warnings)
+        notes = (f"note: {each}" for each in self.skipped)
+        return "\n".join((self._summarize(), *warnings, *notes))
 
     def _summarize(self) -> str:
         if not self.promises:
@@ -171,6 +175,7 @@ class Verdicts(Renderable):
             "samples": self.samples,
             "assumes": list(ASSUMES),
             **({"warnings": list(self.warnings)} if self.warnings else {}),
+            **({"skipped": list(self.skipped)} if self.skipped else {}),
         }
 
 

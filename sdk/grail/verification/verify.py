@@ -18,7 +18,7 @@ from grail.contract.audit.steps import SearchNode, StepInput, StepRejected
 from grail.contract.audit.vacuity.checker import VacuityChecker, issue_warnings
 from grail.contract.audit.vacuity.definitions import find_ignored_invariants
 from grail.contract.call import DEPLOY, check_asserts
-from grail.contract.declarations.invariants import has_invariant
+from grail.contract.declarations.invariants import explain_skipped_invariants, has_invariant
 from grail.contract.held import Pooled, actions_of, attributes_of
 from grail.contract.layout import Layout
 from grail.display.progress import showing
@@ -74,8 +74,9 @@ def verify(
     check_asserts()
     syntax.check_app(app)
     ignored = issue_warnings(find_ignored_invariants(Layout(app)))
+    skipped = explain_skipped_invariants(app)
     if not (names := list_invariant_names(app)):
-        return Verdicts(app.__name__, {}, warnings=ignored)
+        return Verdicts(app.__name__, {}, warnings=ignored, skipped=skipped)
     search = Search(app, 1)
     # A bare chain has no payments by other apps, which a counterexample could not replay.
     chain = search.chain if search.chain.plain.uses_others else AuditChain(app)
@@ -86,7 +87,7 @@ def verify(
     def make_undecided_report(reason: str) -> Verdicts:
         steps = dict.fromkeys((DEPLOY, *actions_of(app), ""), reason)
         verdicts = {name: Verdict(name, NOT_DECIDED, steps) for name in names}
-        return Verdicts(app.__name__, verdicts, warnings=ignored)
+        return Verdicts(app.__name__, verdicts, warnings=ignored, skipped=skipped)
 
     with showing(f"verify {app.__name__}", 1 + 2 * len(names), shown=progress) as step:
         step("sample calls")
@@ -112,7 +113,8 @@ def verify(
         if not accepted:
             unsampled.append(DEPLOY)
         unused = tuple(action for action in unsampled if not proof.can_succeed(action))
-    return Verdicts(app.__name__, verdicts, unused, count, ignored + _check_vacuity(search, proof))
+    warnings = ignored + _check_vacuity(search, proof)
+    return Verdicts(app.__name__, verdicts, unused, count, warnings, skipped)
 
 
 def _check_vacuity(search: Search, proof: Induction) -> tuple[str, ...]:

@@ -10,7 +10,7 @@ from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput
 from grail.contract.audit.violations import InvariantChecker
 from grail.contract.call import DEPLOY
-from grail.contract.declarations.invariants import has_invariant
+from grail.contract.declarations.invariants import explain_skipped_invariants, has_invariant
 from grail.simulation.invariants.checker import _list_class_invariants
 from grail.verification.verify import list_invariant_names
 
@@ -74,6 +74,7 @@ def list_audited_names(app):
 )
 def test_a_subclass_skips_only_what_follows_from_overridden_members(list_names, app, skipped):
     assert set(list_names(app.__base__)) - set(list_names(app)) == skipped
+    assert {line.split()[0] for line in explain_skipped_invariants(app)} == skipped
 
 
 def test_an_authors_alias_of_a_lemma_is_never_skipped():

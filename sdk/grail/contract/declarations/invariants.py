@@ -26,14 +26,27 @@ def skip_if_overridden(*members: str) -> Callable[[MethodT], MethodT]:
 
 def has_invariant(app: type, name: str) -> bool:
     """Return whether a class must keep an invariant of this name."""
-    method = getattr(app, name, None)
-    if not is_invariant(method):
-        return False
-    if getattr(method, "__name__", None) != name or hasattr(method, "__wrapped__"):
-        return True  # an author's alias or wrapper has the mark too, but is the author's own
-    owner = next((base for base in app.__mro__ if name in vars(base)), app)
-    members = getattr(method, "follows_from", ())
-    return all(
-        getattr_static(app, member, None) is getattr_static(owner, member, None)
-        for member in members
+    return is_invariant(getattr(app, name, None)) and not _list_overridden_members(app, name)
+
+
+def explain_skipped_invariants(app: type) -> tuple[str, ...]:
+    """Return a line for each inherited invariant that a class skips: its name, and the reason."""
+    names = [name for name in dir(app) if is_invariant(getattr(app, name, None))]
+    return tuple(
+        f"{name} is not checked, because {app.__name__} overrides {', '.join(members)}"
+        for name in names
+        if (members := _list_overridden_members(app, name))
     )
+
+
+def _list_overridden_members(app: type, name: str) -> list[str]:
+    """Return the members that an invariant follows from, and that a class overrides."""
+    method = getattr(app, name)
+    if getattr(method, "__name__", None) != name or hasattr(method, "__wrapped__"):
+        return []  # an author's alias or wrapper has the mark too, but is the author's own
+    owner = next((base for base in app.__mro__ if name in vars(base)), app)
+    return [
+        member
+        for member in getattr(method, "follows_from", ())
+        if getattr_static(app, member, None) is not getattr_static(owner, member, None)
+    ]

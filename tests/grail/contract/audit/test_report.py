@@ -5,9 +5,11 @@ import json
 import pytest
 from proved_apps import written
 
+import grail
 from grail.contract.audit import mutants, report, search
 from grail.contract.audit.intent_hints import list_intent_hints
 from grail.contract.audit.invariant import BUILT_IN_INVARIANTS
+from grail.contract.declarations.invariants import skip_if_overridden
 from grail.errors import InvalidInput
 
 FEES = """usd: Token
@@ -91,3 +93,37 @@ def test_code_that_raises_without_a_rule_needs_that_rule(helper):
     app = written("self.a = self._rate(n % 100)", "True", f"def _rate(self, n):\n    {helper}")
     finding = app.audit(progress=False).findings[0]
     assert (finding.rule.text, finding.noticed) == ("if n <= 80", True)
+
+
+class Capped(grail.PooledApp):
+    ceiling: grail.U64 = 5
+
+    @grail.action
+    def check(self, tx):
+        pass
+
+    @grail.invariant
+    @skip_if_overridden("ceiling", "start")
+    def stays_low(self, _step):
+        return self.ceiling <= 5
+
+
+class Raised(Capped):
+    ceiling: grail.U64 = 9
+
+
+class RaisedWithInvariant(Raised):
+    @grail.invariant
+    def stays_positive(self, _step):
+        return self.ceiling > 0
+
+
+@pytest.mark.parametrize("check", [report.audit, grail.verify])
+@pytest.mark.parametrize("app", [Raised, RaisedWithInvariant])
+def test_a_skipped_invariant_is_named_without_a_warning(check, app):
+    result = check(app, progress=False)
+    [note] = result.as_dict()["skipped"]
+    assert {"stays_low", "ceiling", "start"} & set(note.split()) == {"stays_low", "ceiling"}
+    assert note in " ".join(str(result).split())
+    assert "stays_low" in result._repr_html_()
+    assert not result.warnings
