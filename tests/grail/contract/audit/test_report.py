@@ -43,11 +43,21 @@ def test_unneeded_rules_stand_below_the_verdict():
     assert f"line {audit.unnoticed[0].rule.line}" in below
 
 
+def interrupt(*_):
+    raise KeyboardInterrupt
+
+
+@pytest.mark.parametrize("progress", [True, False])
+def test_a_broken_invariant_is_shown_before_the_search_for_others(monkeypatch, capsys, progress):
+    monkeypatch.setattr(report, "is_interactive", lambda: False)
+    monkeypatch.setattr(search.Search, "skip_invariant", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        written("self.a = n", "self.a == 0").audit(progress=progress)
+    assert ("promise is broken" in "".join(capsys.readouterr())) == progress
+
+
 @pytest.mark.parametrize("progress", [True, False])
 def test_the_verdict_is_shown_before_any_rule_is_tested(monkeypatch, capsys, progress):
-    def interrupt(*_):
-        raise KeyboardInterrupt
-
     monkeypatch.setattr(report, "is_interactive", lambda: False)
     monkeypatch.setattr(mutants.MutantSearch, "search_without_rule", interrupt)
     with pytest.raises(KeyboardInterrupt):
