@@ -53,17 +53,25 @@ def move_to_boundary(
 def generate_boundary_steps(
     chain: AuditChain, state: AuditState | None, step: StepInput
 ) -> Iterator[StepInput]:
-    """Yield the step, then copies with more and more arguments at a boundary.
+    """Yield the step, then copies with more and more arguments at a boundary, each once.
 
     The order of the moves matters, so the arguments are taken both forwards and backwards.
     """
     yield step
     parameters = list(flatten_arguments(chain, step))
+    steps = [step]
+    # Most moves change nothing, so both orders try the same ones. Steps are given by their indexes.
+    moves: dict[tuple[int, str], int] = {}
     for names in (parameters, parameters[::-1]):
-        pushed = step
+        index = 0
         for name in names:
-            pushed = move_to_boundary(chain, state, pushed, name)
-            yield pushed
+            if (index, name) not in moves:
+                moved = move_to_boundary(chain, state, steps[index], name)
+                if moved not in steps:
+                    steps.append(moved)
+                    yield moved
+                moves[index, name] = steps.index(moved)
+            index = moves[index, name]
 
 
 def find_rejection(

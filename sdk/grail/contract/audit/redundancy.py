@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+import math
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -265,8 +266,11 @@ def _collect_samples(search: Search, rule: Rule, limit: int | None = None) -> li
     return samples
 
 
-def _has_different_effects(one: AuditChain, other: AuditChain, samples: Iterable[Sample]) -> bool:
-    return any(_run_sample(one, sample) != _run_sample(other, sample) for sample in samples)
+def _has_different_effects(one: AuditChain, other: AuditChain, samples: Sequence[Sample]) -> bool:
+    # Similar calls stand together, so passes with a wide stride meet a difference sooner.
+    stride = math.isqrt(len(samples))
+    spread = (sample for first in range(stride) for sample in samples[first::stride])
+    return any(_run_sample(one, sample) != _run_sample(other, sample) for sample in spread)
 
 
 def _run_sample(chain: AuditChain, sample: Sample) -> object:

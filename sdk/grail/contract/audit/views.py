@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
 from functools import cached_property
 from types import FunctionType
 from typing import Any, Self, cast
@@ -362,14 +361,21 @@ def build_map_view(
     app_map: Declared, content: Content, decode: Callable[[Any, int], int]
 ) -> PlainMap | PlainSet:
     """Return a map for invariants. `decode` converts a number of the given type."""
-    first_key = app_map.keys[0]
+    return _build_map_level(app_map, content, decode, (0, *app_map.shape.levels))
+
+
+def _build_map_level(
+    app_map: Declared, content: Content, decode: Callable[[Any, int], int], bounds: Sequence[int]
+) -> PlainMap | PlainSet:
+    """`bounds` says where this level's key starts, and where it and each inner key end."""
+    key_types = app_map.keys[bounds[0] : bounds[1]]
+    first_key = key_types[0]
     first_value = app_map.values[0]
-    end = app_map.shape.levels[0]
 
     def key(numbers: Numbers) -> object:
         if len(numbers) == 1:
             return decode(first_key, numbers[0])
-        return tuple(map(decode, app_map.keys, numbers))
+        return tuple(map(decode, key_types, numbers))
 
     def value(numbers: Numbers) -> object:
         if app_map.form:
@@ -378,19 +384,15 @@ def build_map_view(
             return app_map.record(*map(decode, app_map.values, numbers))
         return decode(first_value, numbers[0])
 
-    if end < len(app_map.keys):
-        inner = replace(
-            app_map,
-            keys=app_map.keys[end:],
-            shape=replace(app_map.shape, keys=app_map.shape.keys[end:]),
-        )
+    if bounds[1] < len(app_map.keys):
+        end = len(key_types)
         groups: dict[Numbers, dict[Numbers, Numbers]] = {}
         for raw_key, numbers in content.items():
             groups.setdefault(raw_key[:end], {})[raw_key[end:]] = numbers
-        nested = PlainMap(
-            {key(raw_key): build_map_view(inner, rest, decode) for raw_key, rest in groups.items()}
-        )
-        nested.zero = build_map_view(inner, {}, decode)
+        nested = PlainMap()
+        for raw_key, rest in groups.items():
+            nested[key(raw_key)] = _build_map_level(app_map, rest, decode, bounds[1:])
+        nested.zero = _build_map_level(app_map, {}, decode, bounds[1:])
         return nested
     if app_map.shape.is_set:
         return PlainSet(key(raw_key) for raw_key, (is_in,) in content.items() if is_in)
