@@ -97,6 +97,17 @@ def comparing() -> Turns:
     return repeated(lambda _: grail.compare([pool], prices, traders=None, progress=False), 1)
 
 
+def audits() -> Turns:
+    """Default audits of the gallery's airdrop, each with other seeds."""
+    from airdrop import Airdrop
+
+    def run_audit(seed: int) -> None:
+        report = Airdrop.audit(seed=seed, progress=False)
+        assert not report.broken, report  # such an audit ends early, so its time means nothing
+
+    return (partial(run_audit, seed) for seed in count(1, 100))
+
+
 def bank(bonus: int) -> Any:
     """Return an app with a map. Each bonus stands for an edit."""
 
@@ -160,6 +171,7 @@ CASES: dict[str, tuple[Callable[[], Turns], int]] = {
     "simulated previews": (previews, 30),
     "simulated refusals, reads and blocks": (exploring, 30),
     "compare on a StableSwap": (comparing, 4),
+    "audits of an airdrop": (audits, 3),
     "starts of four operators": (starts, 10),
     "calls with four operators": (quorum_calls, 30),
     "first calls with a map": (first_calls, 6),
