@@ -203,6 +203,7 @@ SECTIONS = {
     },
     "performance": {
         "how-fast-it-is": "reference/performance.html",
+        "beside-060": "reference/performance.html",
     },
     "privacy": {
         "what-is-hidden-and-what-is-not": "how-to/privacy.html",
