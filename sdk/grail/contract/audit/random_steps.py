@@ -131,6 +131,7 @@ class StepGenerator:
             if not any(_is_price(type_) or escrows_of(type_) for type_ in parameters.values())
         ]
         """The actions that users call if this is the app in another app's field."""
+        self._defaults = defaults_of(chain.app)
         self._collects = chain.layout.code.uses("collect")
         self._may_own = self._collects or chain.layout.code.uses("call")
         number = chain.layout.number
@@ -178,8 +179,7 @@ class StepGenerator:
         """Return a deployment by alice. With `any_owners`, two fields may name the same person."""
         chain = self.chain
         fields = chain.types[0]
-        defaults = defaults_of(chain.app)
-        types: dict[str, Any] = {n: type_ for n, type_ in fields.items() if n not in defaults}
+        types: dict[str, Any] = {n: type_ for n, type_ in fields.items() if n not in self._defaults}
         maps = {name: app_map for name, app_map in maps_of(chain.app).items() if app_map.is_given}
         types = {
             n: t
