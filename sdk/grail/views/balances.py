@@ -1,0 +1,48 @@
+"""The printable result of `net.balances()`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from grail.client.holdings import Holdings, read_as
+from grail.display import Cell, Table, frame
+from grail.wallet.payee import all_names
+
+
+class Balances(Table, list[Holdings]):
+    """A table of what several wallets hold."""
+
+    def table(self) -> dict[str, dict[str, int]]:
+        """For each wallet, its sats and the units of each token by name."""
+        return {holdings.name: holdings.held() for holdings in self}
+
+    def _list_asset_names(self) -> list[str]:
+        return list(dict.fromkeys(asset for holdings in self for asset in holdings.held()))
+
+    def to_frame(self) -> Any:
+        """`table` as a pandas DataFrame, with a row for each wallet. Needs pandas."""
+        table = self.table()
+        columns = self._list_asset_names()
+        data_frame = frame(
+            columns, [[row.get(asset, 0) for asset in columns] for row in table.values()]
+        )
+        data_frame.index = list(table)
+        return data_frame
+
+    def _title(self) -> str:
+        return "balances"
+
+    def _head(self) -> Sequence[str]:
+        return ("wallet", *map(read_as, self._list_asset_names()))
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        table = self.table()
+        columns = self._list_asset_names()
+        return [
+            (
+                all_names(holdings.name, holdings.also),
+                *(table[holdings.name].get(asset, 0) for asset in columns),
+            )
+            for holdings in self
+        ]
