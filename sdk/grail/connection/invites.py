@@ -24,7 +24,8 @@ from grail.display.progress import showing
 from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, TooNew, Unavailable
 from grail.node.node import Node
 from grail.node.own_node import LOGIN, NodeChain, check_node_requirements, move_login_to_file
-from grail.payments.joined_network import list_operator_hosts, update_operators
+from grail.payments.joined_network import list_operator_hosts
+from grail.payments.operator_finder import update_operators
 from grail.payments.session import Session
 from grail.protocol.attestation.root import Root
 from grail.protocol.founding.charter import APPS, Charter, Invite
