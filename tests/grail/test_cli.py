@@ -9,6 +9,7 @@ import subprocess
 import sys
 import warnings
 from importlib.metadata import version
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -316,6 +317,50 @@ def test_help_loads_nothing_heavy() -> None:
     heavy = {"httpx", "anyio", "cbor2", "pandas", "matplotlib", "numpy", "tqdm"}
     heavy |= {"hashlib", "json"}  # a tenth of the time, and few verbs use them
     assert not loaded & (heavy | {"grail._native", "grail.connection", "grail_devnet.devnet"})
+
+
+NOT_FOR_A_BALANCE = {
+    "grail.compat",
+    "grail.contract.audit",
+    "grail.contract.merging",
+    "grail.contract.pooled_compiler",
+    "grail.contract.traced.call",
+    "grail.keeper",
+    "grail.protocol.charms.upstream",
+    "grail.protocol.founding",
+    "grail.quorum.members",
+    "grail.simulation",
+    "grail.verification",
+    "grail.views.views",
+    "grail.web",
+    "grail_devnet.devnet",
+    "grail_enclave",
+    "grail_host",
+    "joblib",
+    "starlette",
+}
+
+BALANCE_WITHOUT_A_NETWORK = """
+import contextlib, gc, json, sys
+from grail.cli import main
+
+with contextlib.suppress(SystemExit):
+    main()
+assert "grail.views.balances" in sys.modules
+import grail.node.http_line, grail_devnet.connection  # what a running devnet adds
+
+print(json.dumps([list(sys.modules), gc.isenabled(), gc.get_freeze_count()]))
+"""
+
+
+def test_a_balance_loads_no_tracer_or_server_and_the_collector_skips_the_sdk(tmp_path) -> None:
+    command = [sys.executable, "-c", BALANCE_WITHOUT_A_NETWORK, "balance"]
+    output = subprocess.check_output(command, env={"HOME": str(tmp_path)})
+    modules, is_collecting, frozen_objects = json.loads(output)
+    assert all(map(find_spec, NOT_FOR_A_BALANCE))
+    assert not set(modules) & (NOT_FOR_A_BALANCE | {"matplotlib", "numpy", "pandas"})
+    assert is_collecting
+    assert frozen_objects > 10_000
 
 
 @pytest.mark.parametrize("verb", ["status", "mine", "logs bitcoind", "kill operator-01", "down"])

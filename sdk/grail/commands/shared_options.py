@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import gc
+import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Annotated, Any, Protocol
@@ -59,9 +61,10 @@ def open_network(network: str | None) -> Iterator[Connection]:
 
     In error messages, the ids of tokens are replaced by the names that they have on this machine.
     """
-    from grail import connect  # imported only now, so that `--help` starts quickly
-    from grail.connection.joining import last_class
-    from grail.payments.joined_network import adapt_hint_to_network
+    with _pause_gc_for_first_import():  # imported only now, so that `--help` starts quickly
+        from grail import connect
+        from grail.connection.joining import last_class
+        from grail.payments.joined_network import adapt_hint_to_network
 
     with last_class(network) or connect(network) as connection:
         try:
@@ -70,6 +73,23 @@ def open_network(network: str | None) -> Iterator[Connection]:
             exc.args = (connection.labels.named(str(exc)),)
             exc.hint = adapt_hint_to_network(exc.hint, connection.session.file)
             raise
+
+
+@contextmanager
+def _pause_gc_for_first_import() -> Iterator[None]:
+    """Pause the garbage collector while the SDK loads, and then let it skip all objects so far.
+
+    Classes and functions stay until the command ends, so examining them only takes time.
+    """
+    if "grail.connection.connection" in sys.modules or not gc.isenabled():
+        yield
+        return
+    gc.disable()
+    try:
+        yield
+        gc.freeze()
+    finally:
+        gc.enable()
 
 
 def print_result(result: CommandResult, *, as_json: bool) -> None:
