@@ -1,7 +1,8 @@
 """The tree of contents and the reference, added to plain pages while they are read.
 
-An item of a list in `docs/reference/python` has a module, a link to its file, and names. It
-becomes the module's own section there, made from the docstrings of these names.
+An item of a list in `docs/reference/python` has a module, a link to its file, names and a summary.
+It becomes the module's own section there, made from the docstrings of these names. Every word in
+backticks counts as a name, so a summary has none.
 """
 
 from __future__ import annotations
