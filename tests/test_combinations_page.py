@@ -111,7 +111,7 @@ REFUSED = {
         "minting an `OwnToken`": (hooks("tx.mint(1, token=self.yes)", OWN), "only the app's"),
     },
     "an action that takes orders": {
-        "a guarded coin with a token for which the pool has no field": (
+        "a guarded coin with a token for which the main UTXO has no field": (
             [
                 each.replace("(PooledApp)", "(PooledApp, any_token=True)")
                 for each in with_orders(
@@ -126,7 +126,7 @@ REFUSED = {
             with_orders("tx.call(sink.put(1), pay={self.gold: 1})", parameters="sink: Sink"),
             ESCROWS,
         ),
-        "an app value in any field of its pool, even one that it does not use": (
+        "an app value in any field of its main UTXO, even one that it does not use": (
             with_orders("pass", "sink: Sink"),
             ESCROWS,
         ),
@@ -161,7 +161,7 @@ REFUSED = {
         ),
     },
     "a signed message": {
-        "a text with `MaxBytes`": (
+        "a string with `MaxBytes`": (
             [
                 "class Letter(NamedTuple): text: Annotated[str, MaxBytes(40)]\n"
                 + app("key: PublicKey", act("x.require_signed(self.key)", "x: Signed[Letter]"))

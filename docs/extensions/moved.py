@@ -101,6 +101,7 @@ SECTIONS = {
     },
     "attestation": {
         "what-is-not-there-yet": "explanation/attestation.html#the-checks",
+        "names-of-refusals": "explanation/attestation.html#link-errors",
     },
     "audit": {
         "promises": "how-to/audit.html#invariants",
@@ -165,6 +166,7 @@ SECTIONS = {
     },
     "links": {
         "limits": "explanation/attestation.html#limits-of-links",
+        "names-of-refusals": "explanation/attestation.html#link-errors",
     },
     "maps": {
         "if-others-are-faster": "reference/app-calls.html#slippage-and-maps",
@@ -251,12 +253,14 @@ SECTIONS = {
         "refusals-and-the-attacks-that-they-answer": "reference/enclave-rejections.html",
     },
     "roster": {
+        "what-is-not-there-yet": "explanation/roster.html#known-limitations",
         "the-roster-who-the-operators-are": "explanation/roster.html",
     },
     "safe-apps": {
         "how-apps-lost-their-users-money": "explanation/app-vulnerabilities.html",
     },
     "security": {
+        "not-there-yet": "explanation/security-model.html#known-limitations",
         "what-is-trusted-and-what-is-not": "explanation/security-model.html",
     },
     "simulation": {
@@ -275,6 +279,9 @@ SECTIONS = {
         "test-your-app": "how-to/testing.html",
     },
     "threats": {
+        "b-d-w-hosts-devnets-and-what-they-and-their-page-show": (
+            "reference/threats.html#b-d-w-hosts-devnets-and-the-web-ui"
+        ),
         "threats": "reference/threats.html",
     },
     "together": {

@@ -34,10 +34,10 @@ NAME = re.compile(r"(?:[A-Z][a-z]+){2,}|Busy")
 CAPITALISED = re.compile(r"(?:[A-Z][a-z]+)+")
 
 EXCEPTED = {
-    "Body": "no refusal: the answer to a `body` frame has it in the place of a rule",
+    "Body": "not a rejection: the answer to a `body` frame has it in the place of a rule",
     "Unchecked": "a rule asks for a result that no earlier rule gave; no shipped rule does: test_robustness, S35",
-    "InternalError": "an unexpected fault in the enclave, which no known request causes: see test_robustness, S35",
-    "DepositDepth": "the name of a rule in the configuration; its refusal is NotConfirmed",
+    "InternalError": "a bug in the enclave, which no known request causes: see test_robustness, S35",
+    "DepositDepth": "the name of a rule in the configuration; its rejection is NotConfirmed",
     "NoSerialOrder": "needs two apps that read each other: see test_order_of_reads, G20",
     "NotCommitted": "without its nonces an enclave cannot sign: see test_signing_together",
     "KeyInvalid": "about the group key: see test_group_key",
@@ -45,8 +45,8 @@ EXCEPTED = {
     "RosterDoubted": "about changes of the roster: see test_epochs",
     "MemberExpelled": "about members that provably lied: see test_expelled",
     "Retired": "the answer to all frames of earlier versions: see test_signing_together",
-    "SignerSighash": "about a signer's script; the enclave refuses his witness before that",
-    "SpellIncorrect": "the name of a group of rules; each refuses by its own name",
+    "SignerSighash": "about a signer's script; the enclave rejects the witness before that",
+    "SpellIncorrect": "the name of a group of rules; each has its own error name",
     "ReadersFixed": "about users' secrets: see test_keystore",
     "EntryOld": "about users' secrets: see test_keystore",
     "QuestionOld": "about users' secrets: see test_keystore",

@@ -20,22 +20,22 @@ PAGE = ROOT / "docs/reference/enclave-rejections.md"
 
 HEAD = """# Enclave rejections
 
-This page lists each refusal of an operator's enclave, with an attack that would succeed without it.
-Each attack is a request to an enclave's socket. The enclave refuses it by the name given, and signs
-the refusal. Without that one rule, the same request gets a vote or signatures: no other rule stops it.
+This page lists each rejection of an operator's enclave, with an attack that would succeed without it.
+Each attack is a request to an enclave's socket. The enclave rejects it with the listed name, and signs
+the rejection. Without that one rule, the same request gets a vote or signatures: no other rule stops it.
 Mallory is the attacker. A star marks rules about the enclave's memory or identity, which stay in place:
 an enclave without that memory, or the operator that the request is for, accepts the same request. If
 another defence also stops an attack, the second table names it. This page is written by
 `python tests/campaigns/socket_attacks/page.py`.
 
-| refusal | attack | who gains what without it | threats |
+| rejection | attack | who gains what without it | threats |
 |---|---|---|---|
 """
 
 BEHIND = """
 Attacks that another defence also stops:
 
-| refusal | attack | also refused by | why |
+| rejection | attack | also rejected by | why |
 |---|---|---|---|
 """
 

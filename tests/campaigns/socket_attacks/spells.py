@@ -257,7 +257,7 @@ def minted_by_forgery(scene: Scene, app: Forgeable) -> SigningRequest:
         Behind(
             "ProofInvalid",
             spell_rule(proof_rules.proof_invalid),
-            "the verifier refuses unsafe keys too, for programs that call only it",
+            "the verifier rejects unsafe keys too, for programs that call only it",
         ),
         Behind(
             "KeyUnsafe",
