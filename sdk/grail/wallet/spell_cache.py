@@ -22,14 +22,14 @@ from grail.contract.compiler import compiler_digest
 from grail.contract.key_cache import Cache
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.charms.app import canonical
-from grail.protocol.charms.case import SpellCase
+from grail.protocol.charms.case import SpellCase, Verify
 from grail.protocol.charms.guarded_coins import Prevout
 from grail.protocol.charms.roster_record import roster_state
 from grail.protocol.charms.rule import SpellRule
 from grail.protocol.charms.rules import RULES
 from grail.protocol.charms.spell_rules import bundle_mismatch
 from grail.storage.private_files import cache_root, private_folder
-from grail.zk.groth16 import verify
+from grail.zk import groth16
 
 MAX_SPELLS = 100_000
 """Maximum number of entries in a file. Each connection verifies the spells beyond it again."""
@@ -66,7 +66,7 @@ class SpellCache:
         self._has_unsaved_keys = False
 
     def _check_spell(self, case: SpellCase) -> None:
-        if case.verify is not verify:  # the one argument that cannot be hashed
+        if not _is_real_verifier(case.verify):  # the one argument that cannot be hashed
             _check_all_rules(case)
             return
         key = _hash_case(case, self._code_digest)
@@ -111,6 +111,11 @@ def open_spell_cache(network: Network) -> SpellCache | None:
         return SpellCache(Cache(folder), network, _hash_code())
     except (InvalidInput, OSError, Unavailable):
         return None
+
+
+def _is_real_verifier(verify: Verify) -> bool:
+    """Go by where it was defined: a user's test may patch it before this module is imported."""
+    return getattr(verify, "__globals__", None) is vars(groth16)
 
 
 def _check_all_rules(case: SpellCase) -> None:

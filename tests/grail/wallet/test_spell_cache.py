@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import fcntl
 import os
+import runpy
 import shutil
 import subprocess
 import sys
@@ -19,6 +20,7 @@ from spellbook import NETWORK, TOKEN, ZKBTC, Draft, person
 import grail
 from grail import native
 from grail.bitcoin.network import SIGNET
+from grail.contract.key_cache import Cache
 from grail.errors import ProofInvalid, SpellIncorrect
 from grail.payments.session import Session
 from grail.protocol.charms.roster_record import Record
@@ -117,6 +119,17 @@ def test_a_replaced_verifier_adds_no_entry(monkeypatch) -> None:
         patch.setattr(groth16, "verify", book.yes)
         assert isinstance(judge_with_cache(book.swap()), CheckedTx)
     assert judge_with_cache(book.swap()) == "ProofInvalid"
+
+
+def test_a_verifier_replaced_before_the_import_adds_no_entry(folder, monkeypatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(groth16, "verify", book.yes)
+        fresh_module = runpy.run_path(spell_cache.__file__)
+        cache = fresh_module["SpellCache"](Cache(folder), NETWORK, b"code")
+        assert isinstance(judge(book.swap(), cache.rules), CheckedTx)
+    assert judge(book.swap(), cache.rules) == "ProofInvalid"
+    cache.save()
+    assert not folder.exists()
 
 
 def test_changed_code_verifies_again(verifier, tmp_path, monkeypatch) -> None:
