@@ -12,6 +12,7 @@ because saved states are shared, and a forged entry would make a wallet show for
 from __future__ import annotations
 
 import hashlib
+import sys
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
@@ -91,6 +92,8 @@ class SpellCache:
         # A full file drops the entries of abandoned chains first.
         keys = self._used | dict.fromkeys(self._read_keys())
         with suppress(InvalidInput, OSError):
+            if _has_code_changed():
+                return
             self._files.store(self._name, b"".join(islice(keys, MAX_SPELLS)))
             self._delete_old_files()
 
@@ -105,10 +108,16 @@ class SpellCache:
 
 
 def open_spell_cache(network: Network) -> SpellCache | None:
-    """Open the user's cache for a network. Returns None if it can have no private folder."""
+    """Open the user's cache for a network.
+
+    Returns None if it can have no private folder, or if the code changed while this process ran.
+    """
     try:
         folder = private_folder(cache_root() / "spells")
-        return SpellCache(Cache(folder), network, _hash_code())
+        code_digest = _hash_code()
+        if _has_code_changed():  # after hashing, so that a change in between is noticed
+            return None
+        return SpellCache(Cache(folder), network, code_digest)
     except (InvalidInput, OSError, Unavailable):
         return None
 
@@ -144,6 +153,17 @@ def _describe_prevout(prevout: Prevout) -> list[object]:
 
 def _list_sources() -> list[Path]:
     return [path for pattern in _SOURCES for path in sorted(_PACKAGE.glob(pattern))]
+
+
+def _has_code_changed() -> bool:
+    """Whether the files may differ from the loaded code, as after an upgrade in a notebook.
+
+    An installer can restore a file's mtime, but not its ctime.
+    """
+    # The package has the time, because this module may be loaded long after the rules.
+    import_time = sys.modules["grail"]._IMPORT_TIME_NS  # noqa: SLF001
+    paths = [*_list_sources(), *_PACKAGE.glob("_native*")]
+    return any(path.stat().st_ctime_ns > import_time for path in paths)
 
 
 def _hash_code() -> bytes:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import fcntl
+import math
 import os
 import runpy
 import shutil
@@ -18,7 +19,7 @@ import spellbook as book
 from spellbook import NETWORK, TOKEN, ZKBTC, Draft, person
 
 import grail
-from grail import native
+from grail import _IMPORT_TIME_NS, native
 from grail.bitcoin.network import SIGNET
 from grail.contract.key_cache import Cache
 from grail.errors import ProofInvalid, SpellIncorrect
@@ -37,6 +38,8 @@ def folder(tmp_path, monkeypatch) -> Path:
     root = tmp_path / "cache"
     monkeypatch.setattr(spell_cache, "cache_root", lambda: root)
     monkeypatch.setattr(spell_cache, "open_spell_cache", open_spell_cache)
+    # As in a process that started after the last change of any file.
+    monkeypatch.setattr(grail, "_IMPORT_TIME_NS", math.inf)
     return root / "spells"
 
 
@@ -140,6 +143,22 @@ def test_changed_code_verifies_again(verifier, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(spell_cache, "compiler_digest", lambda: b"another extension")
     judge_with_cache(book.swap())
     assert verifier.call_count == 3
+
+
+@pytest.mark.usefixtures("verifier")
+@pytest.mark.parametrize("name", ["codec.py", "_native.so"])
+def test_an_upgrade_turns_the_cache_off_in_a_running_process(
+    name, folder, tmp_path, monkeypatch
+) -> None:
+    monkeypatch.setattr(spell_cache, "_PACKAGE", tmp_path)
+    monkeypatch.setattr(grail, "_IMPORT_TIME_NS", _IMPORT_TIME_NS - 10**9)  # file times are coarse
+    cache = open_spell_cache(NETWORK)
+    (tmp_path / name).write_text("new")
+    os.utime(tmp_path / name, (0, 0))
+    judge(book.swap(), cache.rules)
+    cache.save()
+    assert list(folder.iterdir()) == []
+    assert open_spell_cache(NETWORK) is None
 
 
 def test_all_code_that_the_rules_import_is_hashed() -> None:
