@@ -5,6 +5,7 @@ This is the first half of a compilation. It is never cached: its result is the k
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -24,7 +25,7 @@ from grail.contract.checks import (
     shared_lists,
     unsigned_differences,
 )
-from grail.contract.checks.size_limits import CircuitSizeLimiter
+from grail.contract.checks.size_limits import CircuitSizeLimiter, list_size_limits
 from grail.contract.debug import printing
 from grail.contract.description import (
     CoinClass,
@@ -131,10 +132,7 @@ class TracedApp:
         if edition.Correction.LIST_REFERENCES.applies:
             shared_lists.check_list_aliasing(self.layout, self.runs)
         self.view_paths = self._trace_methods(self.views, trial=False)
-        is_watched = edition.Correction.WATCHED_HELPERS.applies
-        self.type_queries = (
-            watched_code.check_traced_code(self.layout, self._summarize_paths) if is_watched else []
-        )
+        self.type_queries: list[Doubt] = []
         if edition.Correction.ONE_SIGN.applies:
             for method_paths in self.action_paths.values():
                 successful = (path for path in method_paths if not isinstance(path, FailingPath))
@@ -165,6 +163,15 @@ class TracedApp:
         )
         self._shared_key += repr((self.app_rules, self._describe_children(), edition.get_variant()))
         self.fingerprints = self._fingerprint_all_paths()
+
+    def watch_methods(self) -> None:
+        """Trace all methods again under `watched_code`, and raise its errors.
+
+        This is slow, but no cache may replace it: the mistakes that it finds leave no mark in a
+        trace, so an edit can add one without changing a fingerprint.
+        """
+        if edition.Correction.WATCHED_HELPERS.applies:
+            self.type_queries = watched_code.check_traced_code(self.layout, self._summarize_paths)
 
     def _describe_children(self) -> tuple[tuple[str, bytes], ...]:
         return tuple(
@@ -291,6 +298,13 @@ class TracedApp:
             *failing,
             *trials,
         )
+
+    def hash_trace(self) -> str:
+        """Hash all that decides whether the app is too large. Empty if a path cannot be cached."""
+        if not all(fingerprint.key for fingerprint in self.fingerprints.values()):
+            return ""
+        inputs = self.key(with_lines=False), list_size_limits()
+        return hashlib.sha256(repr(inputs).encode()).hexdigest()
 
     def compare_with_python(self, description: Description) -> None:
         """Compare sample calls in Python and on trial circuits, which prove no map or signature."""

@@ -18,6 +18,7 @@ from grail.contract.pooled_compiler import (
     add_other_errors,
     check_without_keys,
     describe,
+    packed_description,
     trace_rules,
 )
 from grail.contract.reflection import debuggers
@@ -253,9 +254,11 @@ def find_deploy_error(world: World, app: Deployed) -> InvalidInput | None:
 
 def _try_compile(app: Deployed) -> Description | InvalidInput:
     try:
-        return describe(app.plain.rules.app)
+        description = describe(app.plain.rules.app)
+        packed_description(description)  # as a deploy does; it also fills the cache on disk
     except InvalidInput as error:
         return error
+    return description
 
 
 def _replace_message(error: InvalidInput, message: str) -> InvalidInput:

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
-from grail.contract import app_bytes, app_cache, pooled_compiler
+import grail
+from grail.contract import app_bytes, app_cache, compression, pooled_compiler
+from grail.contract.checks import size_limits
 from grail.contract.description import Description
 from grail.contract.guarded import CARRIER, PooledApp, action
 from grail.contract.price import Price
 from grail.contract.values import U64, OracleKey, Token
-from grail.errors import Unsatisfied
+from grail.contract.watching import watched_code
+from grail.errors import InvalidInput, TooLarge, Unsatisfied
 from grail.protocol.charms.fact_list import IN, OWN, Fact, Name
 
 MOST = 5
@@ -107,6 +111,85 @@ def test_what_comes_from_elsewhere_makes_another_app(
     found = pooled_compiler.describe(jar())
     assert compiled[3:] == ["take"]
     assert "expected at most 6" in refusal(found)
+
+
+def ladder(most: int = 9) -> type[PooledApp]:
+    """A class with a method that forks, as a new process has it."""
+    pooled_compiler._compiled_apps.clear()
+
+    class Ladder(PooledApp):
+        height: U64 = 0
+
+        @action
+        def climb(self, tx, steps: U64):
+            tx.require(steps <= most, "too far")
+            self.height += steps
+
+        @action
+        def jump(self, _tx, to: U64):
+            if to > self.height:
+                self.height += to
+
+    return Ladder
+
+
+@pytest.fixture
+def _ladder_must_merge(compiled: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let the last of the ladder's circuits exceed the limit."""
+    circuits = pooled_compiler.describe(ladder()).compiled.circuits.values()
+    constraints = sum(circuit.constraints for circuit in circuits)
+    monkeypatch.setattr(size_limits, "MERGE_CONSTRAINTS", constraints - 10)
+    compiled.clear()
+
+
+@pytest.mark.usefixtures("_ladder_must_merge")
+def test_a_class_that_must_merge_compiles_each_path_once(compiled: list[str]) -> None:
+    with patch.object(watched_code, "check_traced_code", return_value=[]) as watch:
+        description = pooled_compiler.describe(ladder())
+    assert compiled == ["deploy", "climb", "jump.y", "jump.n", "jump"]
+    assert watch.call_count == 1
+    assert description.compiled.vk == pooled_compiler._compile_uncached(ladder()).compiled.vk
+
+
+@pytest.mark.usefixtures("_ladder_must_merge")
+def test_a_check_leaves_nothing_to_compile_for_the_next_process(compiled: list[str]) -> None:
+    sim = grail.simulate()
+    sim.wallet("alice").deploy(ladder())
+    sim.check()
+    compiled.clear()
+    assert list(pooled_compiler.describe(ladder()).compiled.circuits) == ["deploy", "climb", "jump"]
+    assert compiled == []
+    pooled_compiler.describe(ladder(most=8))  # an edit may make the forked paths fit
+    assert compiled == ["climb", "jump.y", "jump.n"]
+
+
+def test_a_check_rejects_a_description_that_no_deploy_could_send(monkeypatch) -> None:
+    monkeypatch.setattr(compression, "MAX_PACKED", 100)
+    sim = grail.simulate()
+    sim.wallet("alice").deploy(ladder())
+    with pytest.raises(TooLarge):
+        sim.check()
+
+
+def test_an_edit_that_changes_no_trace_is_still_watched() -> None:
+    marker = None
+    helpers = {"step": lambda flag: 2 if flag is marker else 1}
+
+    class Counter(PooledApp):
+        count: U64 = 0
+
+        @action
+        def add(self, tx, amount: U64):
+            is_small = amount < 5
+            tx.require(is_small, "too much")
+            self.count += helpers["step"](is_small)
+
+    pooled_compiler.packed_description(Counter)
+    key = pooled_compiler._Compilation(Counter).key()
+    marker = True
+    assert pooled_compiler._Compilation(Counter).key() == key
+    with pytest.raises(InvalidInput, match="flag is marker"):
+        pooled_compiler.describe(Counter)
 
 
 def test_a_price_by_another_key_makes_another_app() -> None:

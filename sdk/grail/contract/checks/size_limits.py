@@ -37,6 +37,20 @@ _CLAIM_ITEMS = 4
 """The least number of CBOR items that a statement takes in a description."""
 
 
+def list_size_limits() -> list[int]:
+    """Return the limits beyond which a class merges all its methods."""
+    return [
+        MERGE_BYTES,
+        MERGE_CONSTRAINTS,
+        compression.MAX_UNPACKED,
+        compact.MAX_EXPANDED,
+        compact.MAX_SUMS,
+        compact.MAX_PROGRAMS,
+        compact.MAX_SYSTEM,
+        compact.MAX_PROGRAM,
+    ]
+
+
 def count_cbor_items(parts: Iterable[bytes]) -> int:
     """Count the items of valid CBOR at all depths. Only a string's content may span parts."""
     count = 0

@@ -238,6 +238,7 @@ def _collect_findings(run: Callable[[], object]) -> list[SuspectNode]:
     findings: dict[ast.AST, SuspectNode | None] = {}
     nodes_by_file: dict[str, dict[int, list[tuple[ast.AST, ast.AST]]]] = {}
     display_frames: list[FrameType] = []
+    sdk_modules: set[str] = set()  # nearly all calls are theirs, so each is classified only once
     seeded_runs: list[object] = []  # the runs of methods that have given `random` a seed
 
     def inspect_line(scope: FrameScope) -> None:
@@ -278,13 +279,15 @@ def _collect_findings(run: Callable[[], object]) -> list[SuspectNode]:
         return trace_line
 
     def trace_call(frame: FrameType, _event: str, _argument: object) -> Any:
+        if frame.f_globals.get("__name__") in sdk_modules or display_frames:
+            return None
         module = frame.f_globals.get("__name__") or ""
         file = frame.f_code.co_filename
-        if display_frames:
-            return None
         if module.partition(".")[0] in DISPLAY_PACKAGES:
             display_frames.append(frame)
         elif source.is_foreign(module, file):
+            if module.startswith("grail."):
+                sdk_modules.add(module)
             return None
         elif file not in nodes_by_file:
             nodes_by_file[file] = _index_candidate_nodes(text_of(frame.f_code, frame.f_globals))
