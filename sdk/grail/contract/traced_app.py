@@ -78,7 +78,7 @@ class TracedApp:
         skipped: Collection[str],
         compile_dependencies: Callable[[Layout], Mapping[str, CompiledClass]],
     ) -> None:
-        """Trace the app. Only a search for more errors sets `skipped`; it checks the source."""
+        """Trace the app. A caller that sets `skipped` must check the source itself."""
         class_name(app.__name__)
         refresh_class_caches(app)
         limits.check_classes(app)
@@ -144,9 +144,10 @@ class TracedApp:
             for method_paths in (self.action_paths | self.view_paths).values()
             for path in method_paths
         ]
-        unsigned_differences.record_subtractions(
-            app, (path[1].circuit for path in paths if isinstance(path, tuple))
-        )
+        if not skipped:
+            unsigned_differences.record_subtractions(
+                app, (path[1].circuit for path in paths if isinstance(path, tuple))
+            )
         for call in list_successful_calls(paths):
             self.doubts += call.doubts
         self.recorders = [call.recorder for call in list_successful_calls(paths)]

@@ -113,6 +113,11 @@ class AppCode:
         return bool(self.enums)
 
     @property
+    def has_dynamic_lookup(self) -> bool:
+        """Whether a function uses `getattr` or the like, and so may call what no code names."""
+        return self._walk.has_lookup
+
+    @property
     def files(self) -> set[str]:
         """The files and cells of the `functions`."""
         return {function.__code__.co_filename for function in self.functions}

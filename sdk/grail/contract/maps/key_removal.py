@@ -40,6 +40,21 @@ def find_maps_needing_removal(runs: Sequence[Recorder]) -> frozenset[str]:
     return frozenset((searched & deleted) | (counted & emptied))
 
 
+def has_soft_deletes(runs: Sequence[Recorder]) -> bool:
+    """Return whether these runs delete from a map in which none of them looks for a key."""
+    deleted = {name for run in runs for name in run.deletes}
+    return not deleted <= find_maps_needing_removal(runs)
+
+
+def find_deleting_methods(code: AppCode, methods: Collection[str]) -> Collection[str]:
+    """Return those of an app's methods that may delete a key; all, if its code does not tell."""
+    deleting = {function for function in code.reachable if _may_delete(function.__code__)}
+    callees = {name: code.find_called_functions(name, "before") for name in methods}
+    if code.has_dynamic_lookup or deleting.difference(*callees.values()):
+        return methods
+    return [name for name in methods if deleting.intersection(callees[name])]
+
+
 def resolve_maps(layout: Layout, removing: Collection[str] | None = None) -> dict[str, Declared]:
     """Return an app's maps. The first call fixes which remove keys: by default, as traced."""
     resolved = _maps_by_layout.get(layout)

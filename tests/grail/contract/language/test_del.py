@@ -4,6 +4,7 @@ import pickle
 import re
 from contextlib import nullcontext
 from random import Random
+from unittest.mock import patch
 
 import pytest
 from map_forms import maps, removals
@@ -14,6 +15,7 @@ from two_meanings import HEAD, Compiled, Refused, agreed, app_of, some_state
 
 import grail
 from grail import U64, Map, Owner, PooledApp, Set, action
+from grail.contract import branches
 from grail.contract.plain.app import PlainApp
 from grail.contract.pooled_compiler import describe, trace_if_needed
 from grail.errors import InvalidInput, Unsatisfied
@@ -74,6 +76,47 @@ def test_keys_leave_only_the_maps_that_no_release_has_compiled(asks, removes):
     app = app_of(source(f"del self.m[a]; return self.m.{asks}", head=""))
     with nullcontext() if removes else pytest.warns(UserWarning, match="removes=True"):
         assert shape_of(app).removes == removes
+
+
+def test_a_simulation_traces_only_the_methods_that_delete():
+    class Queue(PooledApp):
+        due: Map[U64, U64] = Map(capacity=7)
+        paid: Map[U64, U64] = Map(capacity=7)
+
+        def _take(self, day):
+            return self.due.pop(day)
+
+        @action
+        def add(self, _tx, day: U64):
+            self.due[day] += 1
+
+        @action
+        def pay(self, _tx, day: U64):
+            self.paid[day] = self._take(day)
+
+    with patch.object(branches, "find_execution_paths", wraps=branches.find_execution_paths) as spy:
+        trace_if_needed(Queue)
+    assert [call.args[1] for call in spy.call_args_list] == ["pay"]
+    assert [each.shape.removes for each in PlainApp(Queue).maps] == [True, False]
+
+
+def test_keys_leave_a_map_if_one_method_deletes_and_another_looks():
+    view = "    def knows(self, a: U64):\n        return self.m.has(a)\n"
+    assert shape_of(app_of(source("del self.m[a + b]", head="") + view)).removes
+
+
+def test_keys_leave_a_map_whose_deleting_helper_has_a_computed_name():
+    class Queue(PooledApp):
+        due: Map[U64, U64] = Map(capacity=7)
+
+        def _take(self, day):
+            return self.due.pop(day)
+
+        @action
+        def pay(self, _tx, day: U64):
+            return getattr(self, "_TAKE".lower())(day)
+
+    assert shape_of(Queue).removes
 
 
 class Shelf(PooledApp):
