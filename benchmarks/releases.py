@@ -27,7 +27,7 @@ from typing import Any
 from simulate import in_grail
 
 import grail
-from grail import U64, Call, Map, Owner, action
+from grail import U64, Call, Map, Owner, Price, Token, action
 from grail.errors import Unsatisfied
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -165,6 +165,42 @@ def lending() -> Turns:
     yield partial(main, grail.local(1, 1, proofs=False))
 
 
+def check_and_replay() -> Turns:
+    """`sim.check()` and then `sim.replay()` of a port of Compound III, with 900,000 constraints."""
+    sys.path.append(str(ROOT / "tests" / "support" / "first_drafts"))
+    from comet import Comet
+
+    class Market(Comet):
+        """Takes its prices one by one, because release 0.7 compiles no tuple of them."""
+
+        @action
+        def withdraw(self, tx: Call, asset: Token, amount: U64, a: Price, b: Price) -> None:
+            super().withdraw(tx, asset, amount, (a, b))
+
+        @action
+        def absorb(self, tx: Call, who: Owner, a: Price, b: Price) -> None:
+            super().absorb(tx, who, (a, b))
+
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    bob = sim.wallet("bob")
+    usd = alice.issue(10**9, "USD").token
+    assets = [bob.issue(10**9, name).token for name in ("ETH", "GOLD")]
+    oracle = grail.Oracle()
+    app = alice.deploy(Market(base=usd, oracle=oracle, assets=assets))
+
+    def sign_prices(price: int) -> list[Any]:
+        return [oracle.sign(app, price * 10**8, of=asset) for asset in assets]
+
+    alice.use(app.supply(usd, 1_000_000))
+    bob.use(app.supply(assets[0], 1_000))
+    bob.use(app.withdraw(usd, 500_000, *sign_prices(1_000)))
+    sim.mine(10)
+    alice.use(app.absorb(bob, *sign_prices(600)))
+    yield sim.check
+    yield partial(sim.replay, grail.local(1, 1, proofs=False, automine=True))
+
+
 CASES: dict[str, tuple[Callable[[], Turns], int]] = {
     "simulated swaps": (partial(swaps, False), 30),
     "simulated swaps with a map": (partial(swaps, True), 30),
@@ -178,6 +214,7 @@ CASES: dict[str, tuple[Callable[[], Turns], int]] = {
     "later calls with a map": (partial(calls, proofs=False), 20),
     "later calls with a map and proofs": (partial(calls, proofs=True), 5),
     "thirty edits": (edits, 30),
+    "check and replay of a large app": (check_and_replay, 2),
     "the lending market": (lending, 1),
 }
 """Each case with its number of turns."""
