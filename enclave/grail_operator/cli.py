@@ -201,7 +201,7 @@ def run(
     ] = False,
     settings: Annotated[
         Path | None,
-        typer.Option(metavar="FILE", help="Settings of the host (JSON) that replace the usual."),
+        typer.Option(metavar="FILE", help="Host settings (JSON) that override the defaults."),
     ] = None,
     home: Home = None,
     as_json: Json = False,

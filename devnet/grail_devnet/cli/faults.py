@@ -18,7 +18,7 @@ commands = typer.Typer()
 
 @commands.command(epilog=format_epilog("devnet kill operator-16", READ_EXITS))
 def kill(node: NodeArgument, *, name: NameOption = None, as_json: Json = False) -> None:
-    """End an operator without warning. `restart` starts it again."""
+    """Kill an operator without warning. `restart` starts it again."""
     with attach_devnet(name) as devnet:
         devnet.kill(node)
     emit({"killed": node}, as_json=as_json, text=f"killed {node}")
@@ -31,7 +31,7 @@ def kill_zone(
     name: NameOption = None,
     as_json: Json = False,
 ) -> None:
-    """End all enclaves and hosts in a zone, as when a data centre fails.
+    """Kill all enclaves and hosts in a zone, as when a data centre fails.
 
     Operators with enclaves in other zones continue there after some seconds: see `up --replicas`.
     `grail devnet restart ZONE` starts the zone again.

@@ -208,7 +208,7 @@ def together(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Use several apps in one transaction: all steps happen, or none."""
+    """Call several apps in one transaction: all steps happen, or none."""
     minimums = parse_token_limits(at_least or ())
     with open_network(network) as net:
         batch = net.existing(wallet).together(
@@ -252,7 +252,7 @@ def place(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Leave an order, or another escrow, for an app.
+    """Place an order, or another escrow, for an app.
 
     An action of the app fills or cancels it: give the order's id to `grail app use`.
     """
@@ -346,7 +346,7 @@ def public_key(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """The key with which a wallet signs messages for an app."""
+    """Show the public key of a wallet's signed messages for an app."""
     with open_network(network) as net:
         key = net.existing(wallet).public_key(
             load_app_class(which) if ":" in which else open_app(net, which)
@@ -383,7 +383,7 @@ def sign(
 
 @verbs.command("show", epilog=format_epilog("app show JAR", READ_EXITS))
 def show_app(which: AppName, *, network: Network = None, as_json: Json = False) -> None:
-    """An app's state, its coins, and what it can do."""
+    """Show an app's state, coins and actions."""
     from grail.client.app_coins import coin_told
 
     with open_network(network) as net:
@@ -425,7 +425,7 @@ def show_keys(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Who made an app's proving keys; or send them to the hosts again."""
+    """Show who made an app's proving keys, or resend them to the hosts."""
     from grail.client.keys.deployed import inspect_proving_keys, send_keys
 
     if keys is not None and not send:

@@ -22,7 +22,7 @@ TEMPLATE_PATHS = {"test.yml": ".github/workflows/test.yml", "gitignore": ".gitig
 """Files of the template that get another path in the project."""
 
 Name = Annotated[
-    str, typer.Argument(metavar="NAME", help="The app's name: small letters, digits and _.")
+    str, typer.Argument(metavar="NAME", help="The app's name: lowercase letters, digits and _.")
 ]
 
 
@@ -33,7 +33,7 @@ verbs = typer.Typer()
 def init(name: Name, *, as_json: Json = False) -> None:
     """Write a new project: an app, its tests, a notebook, a CI file.
 
-    All of it works as it is. Change the app, and let the tests and the audit tell what breaks.
+    The project runs as it is. When you change the app, the tests and the audit show what breaks.
     """
     check_project_name(name)
     source = read_install_source()

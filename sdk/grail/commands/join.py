@@ -79,7 +79,7 @@ def page(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Show a network and your wallets on a page in the browser, until Ctrl-C.
+    """Show a network and your wallets in the web UI, until Ctrl-C.
 
     Only this machine can reach the web UI. Use the whole printed address: it has a secret token.
     """

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from grail.contract.compiler import CompiledApp
 
 verbs = typer.Typer(
-    name="keys", help="Hold a ceremony that makes the keys of proofs.", no_args_is_help=True
+    name="keys", help="Run a trusted setup ceremony for proving keys.", no_args_is_help=True
 )
 
 Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="The ceremony's folder.")]
@@ -117,7 +117,7 @@ def contribute(
 def verify(folder: Folder, *, classes: Classes = None, as_json: Json = False) -> None:
     """Verify every contribution, and show the contributors.
 
-    Exit code 1: a key is false, has no contribution, or lacks the one that you made.
+    Exit code 1: a key is invalid, has no contribution, or lacks the one that you made.
     """
     from grail.contract.ceremony import folder as ceremony
 

@@ -29,7 +29,7 @@ Once = Annotated[
     str | None,
     typer.Option(
         metavar="KEY",
-        help="Any text that names this payment, for scripts and cron jobs. A second command with "
+        help="An idempotency key (any string), for scripts and cron jobs. A second command with "
         "the same KEY pays nothing, and shows the first receipt.",
     ),
 ]

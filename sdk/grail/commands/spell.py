@@ -27,7 +27,9 @@ MAX_FILE = 8_000_000
 
 TX_INPUT_HINT = "give a txid of 64 hexadecimal digits, or a file with a whole transaction in hex"
 
-verbs = typer.Typer(name="spell", help="What transactions do to charms.", no_args_is_help=True)
+verbs = typer.Typer(
+    name="spell", help="Show and verify transactions' spells.", no_args_is_help=True
+)
 
 KeyFolder = Annotated[
     Path | None,
@@ -91,7 +93,7 @@ def verify(
     keys: KeyFolder = None,
     as_json: Json = False,
 ) -> None:
-    """Verify the proof of a spell of Charms.
+    """Verify the proof of a Charms spell.
 
     The exit code is 0 if the proof is valid, 1 if not, 2 if FILE is not a transaction of Charms,
     and 4 if the proof's key is not on this machine. FILE may also have the JSON that Charms writes.

@@ -20,7 +20,7 @@ verbs = typer.Typer()
 
 @verbs.command(epilog=format_epilog("tx-status TXID --json", READ_EXITS))
 def tx_status(txid: TxidArgument, *, network: Network = None, as_json: Json = False) -> None:
-    """Show the state of a transaction that this machine sent.
+    """Show the status of a transaction that this machine sent.
 
     Besides confirmed and waiting, there are four states. Dropped: the node no longer has it, and it
     is sent again. Overtaken: an unconfirmed transaction spends one of its coins. Lost: a confirmed
@@ -47,7 +47,7 @@ def fate(txid: TxidArgument, *, network: Network = None, as_json: Json = False) 
 
 @verbs.command(epilog=format_epilog("lost --json", READ_EXITS))
 def lost(*, network: Network = None, as_json: Json = False) -> None:
-    """List transactions whose coins a block has spent otherwise.
+    """List transactions that conflict with a confirmed one.
 
     Each one stands for one call that has paid nothing. A call with --once is safe to repeat. Repeat
     a call without a key only if it shows "never": until then, a reorganisation can bring it back,
