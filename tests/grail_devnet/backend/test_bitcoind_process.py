@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import socket
+from pathlib import Path
 
 import pytest
 
 from grail.errors import InvalidInput, Unavailable
-from grail_devnet.backend.bitcoind_process import explain, free_ports
+from grail_devnet.backend.bitcoind_process import command, explain, free_ports
 
 FULL = """2026-12-22T05:32:40Z init message: Done loading
 2026-12-22T05:32:41Z Error: A fatal internal error occurred: Disk space is too low!
@@ -30,6 +31,12 @@ def test_other_errors_keep_their_own_hint() -> None:
     error.is_node = True
     explain(error, "all is well")
     assert error.hint == "less"
+
+
+@pytest.mark.parametrize("again", [False, True])
+def test_the_node_runs_no_self_tests_that_grow_with_its_chain(tmp_path: Path, again: bool) -> None:
+    options = command(Path("bitcoind"), tmp_path / "node", 18_443, again=again)
+    assert {"-checkblockindex=0", "-checkmempool=0"} <= set(options)
 
 
 def test_a_free_port_is_given_to_nobody_else_until_its_server_listens() -> None:
