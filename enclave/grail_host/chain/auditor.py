@@ -15,7 +15,7 @@ import asyncio
 import hashlib
 import logging
 import time
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
@@ -41,6 +41,7 @@ from grail.types import BlockHash, OutPoint, Txid
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.off_loop import off_loop
 from grail_host.runtime.periodic import run_periodically
+from grail_host.storage.app_store import AppStore
 
 POLL_SECONDS = 3.0
 """Seconds between two searches for anchors that have been confirmed."""
@@ -52,8 +53,13 @@ MAX_ATTEMPTS = 8
 """Number of attempts to check an anchor, with exponential back-off."""
 MAX_QUEUED = 1_024
 """Maximum number of anchors that wait for a check. The oldest anchor is dropped first."""
-MAX_AUDITED = 2_048
-"""Maximum number of checked transactions to remember. An enclave remembers at least as many."""
+MAX_AUDITED = 50_000
+"""Maximum number of checked transactions to remember. Spending a coin of a forgotten transaction
+repeats the audit of its whole history, so the host must not forget before its enclave does."""
+MIN_RESENT = 32
+"""Number of checked ancestors that are first sent again if the enclave has lost a result."""
+RESENT_FACTOR = 8
+"""How many times as many checked ancestors each further attempt sends."""
 MAX_HISTORY_TXS = 50_000
 """Maximum number of transactions in the history of one anchor."""
 MAX_KEPT_BUNDLES = 256
@@ -86,6 +92,7 @@ class Auditor:
     node: Node
     enclave: EnclaveClient
     part_pause: float = PART_PAUSE_SECONDS
+    apps: AppStore = field(default_factory=AppStore)
     _queue: OrderedDict[Txid, _QueuedAnchor] = field(init=False, default_factory=OrderedDict)
     _audited: Bounded[Txid, Txid] = field(init=False, default_factory=lambda: Bounded(MAX_AUDITED))
     _bundles: Bounded[bytes, bytes] = field(
@@ -167,22 +174,29 @@ class Auditor:
         log.log(level, "the history of %s is not checked in full: %s", txid, error)
 
     async def _audit_anchor(self, txid: Txid) -> bool:
-        """Check the history of an anchor. Returns False if no block contains the anchor yet."""
-        try:
-            return await self._collect_and_send_history(txid)
-        except Refused as exc:
-            is_cache_lost = exc.rule == "HistoryMissing" or exc.got in map(
-                str, self._audited.values()
-            )
-            if not is_cache_lost or not self._audited:
-                raise
-            log.info("the enclave has lost cached results; sending the whole history of %s", txid)
-        self._audited.clear()
-        return await self._collect_and_send_history(txid)
+        """Check the history of an anchor. Returns False if no block contains the anchor yet.
 
-    async def _collect_and_send_history(self, txid: Txid) -> bool:
+        An enclave loses results in a reorganisation, when its cache is full, and at a restart. Only
+        a restart loses all, so each attempt goes further back than the one before.
+        """
+        max_resent = 0
+        while True:
+            try:
+                return await self._collect_and_send_history(txid, max_resent)
+            except Refused as exc:
+                if max_resent >= len(self._audited) or not self._is_result_lost(exc):
+                    raise
+            log.info("the enclave has lost cached results; sending more ancestors of %s", txid)
+            max_resent = max(MIN_RESENT, RESENT_FACTOR * max_resent)
+
+    def _is_result_lost(self, error: Refused) -> bool:
+        return error.rule == "HistoryMissing" or (
+            error.rule == "HistoryInvalid" and error.got in map(str, self._audited.values())
+        )
+
+    async def _collect_and_send_history(self, txid: Txid, max_resent: int) -> bool:
         self._blocks.clear()
-        history = await self._collect_history(txid)
+        history = await self._collect_history(txid, max_resent)
         if history is None:
             return False
         try:
@@ -192,7 +206,7 @@ class Auditor:
             if exc.rule not in ("HistoryMissing", "HistoryInvalid"):
                 raise
             try:
-                full_history = await self._collect_history(txid, follow_change=True)
+                full_history = await self._collect_history(txid, max_resent, follow_change=True)
                 if full_history is None or full_history.keys() <= history.keys():
                     raise
                 await self._send_history(txid, full_history)
@@ -213,23 +227,24 @@ class Auditor:
         )
 
     async def _collect_history(
-        self, tip: Txid, *, follow_change: bool = False
+        self, tip: Txid, max_resent: int, *, follow_change: bool = False
     ) -> dict[Txid, _HistoryEntry] | None:
         """The unchecked history of a transaction, or None if the transaction is unconfirmed.
 
-        Without `follow_change`, it ends at change outputs: no spell lists them, so they have no
-        charms.
+        It includes the nearest `max_resent` ancestors that were checked before. Without
+        `follow_change`, it ends at change outputs: no spell lists them, so they have no charms.
         """
         history: dict[Txid, _HistoryEntry] = {}
-        output_counts: dict[
-            Txid, int
-        ] = {}  # for each transaction, how many outputs need its history
-        stack = [OutPoint(tip, 0)]
+        # For each transaction, how many outputs need its history.
+        output_counts: dict[Txid, int] = {}
+        outpoints = deque([OutPoint(tip, 0)])
         seen = {tip}
-        while stack:
-            outpoint = stack.pop()
+        resent_count = 0
+        while outpoints:
+            outpoint = outpoints.popleft()
             txid = outpoint.txid
-            if self._audited.get(txid) is not None:
+            is_audited = self._audited.get(txid) is not None
+            if is_audited and resent_count >= max_resent:
                 continue
             if txid in history or (txid in output_counts and outpoint.vout >= output_counts[txid]):
                 continue
@@ -246,7 +261,8 @@ class Auditor:
                 raise InvalidInput(f"transaction {txid} is in no block")
             parents = tuple(dict.fromkeys(txin.outpoint.txid for txin in tx.inputs))
             history[txid] = _HistoryEntry(status.block, parents)
-            stack += [txin.outpoint for txin in tx.inputs]
+            resent_count += is_audited
+            outpoints += [txin.outpoint for txin in tx.inputs]
             seen.update(parents)
             if len(seen) > MAX_HISTORY_TXS:
                 raise TooLarge(f"its history has more than {MAX_HISTORY_TXS} transactions")
@@ -261,7 +277,7 @@ class Auditor:
         proofs = {
             txid: await self._fetch_inclusion_proof(txid, history[txid].block) for txid in txids
         }
-        bundles = self._get_cached_bundles(txs[txid] for txid in txids)
+        bundles = self._load_bundles(txs[txid] for txid in txids)
         for part in parts(txids, KnownChain(txs, proofs), bundles, TXS_PER_PART):
             frame = Frame(HISTORY, part.fields())
             if len(frame.raw) > MAX_FRAME:
@@ -297,8 +313,16 @@ class Auditor:
         txids, coinbase = self._blocks[block]
         return prove_inclusion(block, txids, txid, coinbase)
 
-    def _get_cached_bundles(self, txs: Iterable[Tx]) -> list[bytes]:
-        return [raw for vk in spell.vks(txs) if (raw := self._bundles.get(vk)) is not None]
+    def _load_bundles(self, txs: Iterable[Tx]) -> list[bytes]:
+        """Return the known bundles of these transactions' apps.
+
+        Requests bring only the bundles of recent ancestors. After a restart, those of earlier
+        ancestors are only in the store.
+        """
+        bundles = (
+            self._bundles.get(vk) or self.apps.read_part(vk, "bundle") for vk in spell.vks(txs)
+        )
+        return [raw for raw in bundles if raw is not None]
 
 
 def _select_txids_to_audit(request: SigningRequest) -> list[Txid]:

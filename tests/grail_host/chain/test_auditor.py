@@ -7,6 +7,7 @@ import logging
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock
 
@@ -24,6 +25,11 @@ from grail.protocol.requests.full_history import ancestors
 from grail.types import OutPoint, Txid, TxOut
 from grail_enclave.enclave import Enclave
 from grail_host.chain import auditor
+from grail_host.host import OperatorHost
+from grail_host.runtime.peers import Peers
+from grail_host.storage.app_store import AppStore
+from grail_host.storage.file_store import FileStore
+from grail_host.storage.journal import Journal
 
 SWAPS = 20
 
@@ -152,6 +158,112 @@ def test_G13_an_enclave_that_was_restarted_is_shown_all_again(
             await host.auditor.queue_anchors(request.serialize())
             await host.auditor.audit_queued_anchors()
             assert sorted(shown.taken()) == sorted(history(made, request))
+
+    asyncio.run(main())
+
+
+async def audit_next_swap(host: Any, made: MadePool) -> int:
+    """Mine a swap, and audit it. Returns the number of calls to the node."""
+    made.trade(1)
+    made.world.feed(host.enclave)
+    return await audit(host, made.swaps[-1])
+
+
+async def audit(host: Any, tx: Tx) -> int:
+    """Audit a confirmed transaction. Returns the number of calls to the node."""
+    host.node.calls.clear()
+    host.auditor._queue[tx.txid] = auditor._QueuedAnchor()
+    await host.auditor.audit_queued_anchors()
+    assert not host.auditor._queue
+    return len(host.node.calls)
+
+
+def is_fully_checked(host: Any, tx: Tx) -> bool:
+    trusted = host.enclave.trusted_state()
+    verdict = trusted.verdicts.known(tx.txid, trusted.headers.height_of)
+    return verdict is not None and verdict.whole
+
+
+def test_G14_a_history_is_not_audited_again_after_thousands_of_other_transactions(
+    made: MadePool, hosted: Hosted
+) -> None:
+    async def main() -> None:
+        async with hosted(made.world) as (host, shown):
+            host.auditor.cache_bundles(made.bundles)
+            await audit(host, made.swaps[-1])
+            shown.taken()
+            for number in range(10_000):
+                other_txid = Txid(number.to_bytes(32))
+                host.auditor._audited.put(other_txid, other_txid)
+            assert await audit_next_swap(host, made) < 10
+            assert shown.taken() == [made.swaps[-1].txid]
+
+    asyncio.run(main())
+
+
+def test_G14_after_a_reorg_only_the_nearest_ancestors_are_audited_again(
+    made: MadePool, hosted: Hosted, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(auditor, "MIN_RESENT", 4)
+
+    async def main() -> None:
+        async with hosted(made.world) as (host, shown):
+            host.auditor.cache_bundles(made.bundles)
+            await audit_next_swap(host, made)
+            assert len(shown.taken()) > SWAPS
+            moved = made.swaps[-1]
+            made.world.chain = made.world.chain.fork(made.world.chain.height - 1)
+            made.world.chain.mine_many(1)
+            made.confirm(moved)
+            made.world.feed(host.enclave)
+            assert not is_fully_checked(host, moved)
+            await audit_next_swap(host, made)
+            assert len(shown.taken()) == 1 + 4
+            assert is_fully_checked(host, moved)
+            assert is_fully_checked(host, made.swaps[-1])
+
+    asyncio.run(main())
+
+
+def test_G13_an_audit_goes_back_as_far_as_the_enclave_has_lost_results(
+    made: MadePool, hosted: Hosted, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(auditor, "MIN_RESENT", 1)
+
+    async def main() -> None:
+        async with hosted(made.world) as (host, _):
+            host.auditor.cache_bundles(made.bundles)
+            await audit(host, made.swaps[-2])
+            host.enclave.trusted_state().verdicts.clear()
+            await audit(host, made.swaps[-1])
+            assert all(is_fully_checked(host, swap) for swap in made.swaps)
+
+    asyncio.run(main())
+
+
+def test_G13_a_restarted_host_audits_with_the_bundles_in_its_store(
+    made: MadePool, hosted: Hosted, tmp_path: Path
+) -> None:
+    """Otherwise the audit fails, and each later call reads the whole history again."""
+    AppStore(tmp_path / "apps").try_put_bundles(made.bundles)
+
+    async def main() -> None:
+        async with hosted(made.world) as (host, _):
+            restarted = OperatorHost(
+                host.auditor.node,
+                host.link,
+                made.world.configuration,
+                Peers([]),
+                "",
+                finish_after=60,
+                journal=Journal(),
+                files=FileStore(AppStore(tmp_path / "apps")),
+            )
+            host.auditor = restarted.service.auditor
+            host.auditor.part_pause = 0
+            await audit(host, made.swaps[-2])
+            assert await audit(host, made.swaps[-1]) < 10
+            assert all(is_fully_checked(host, swap) for swap in made.swaps)
 
     asyncio.run(main())
 
@@ -398,10 +510,10 @@ def test_G14_a_long_history_of_change_does_not_end_an_audit_that_may_still_pass(
         async with hosted(made.world) as (host, _):
             back = host.auditor._collect_history
 
-            async def limited(tip: Txid, *, follow_change: bool = False) -> Any:
+            async def limited(tip: Txid, max_resent: int, *, follow_change: bool = False) -> Any:
                 if follow_change:
                     raise TooLarge("its history is too long")
-                return await back(tip)
+                return await back(tip, max_resent)
 
             monkeypatch.setattr(host.auditor, "_collect_history", limited)
             monkeypatch.setattr(
