@@ -32,6 +32,9 @@ from grail.errors import Unsatisfied
 
 ROOT = Path(__file__).resolve().parents[1]
 
+LONG_CHAIN = "a command on a long chain"
+"""The one case that needs Linux and a bitcoind."""
+
 Turns = Iterator[Callable[[], object]]
 """Yields the work of each turn. What a case does between its turns is not timed."""
 
@@ -140,6 +143,32 @@ def quorum_calls() -> Turns:
     return repeated(lambda _: alice.use(app.give(5)), 1)
 
 
+def commands_on_long_chain() -> Turns:
+    """`grail balance` in a new process, on a devnet with 300 proved calls, each in its own block.
+
+    The peak memory is that of the process that makes the chain.
+    """
+    from grail_devnet.devnet import Devnet
+
+    class Counter(grail.PooledApp):
+        total: U64 = 0
+
+        @action
+        def add(self, tx: Call, units: U64) -> None:  # noqa: ARG002
+            self.total += units
+
+    with Devnet(operators=1, quorum=1, progress=lambda _: None) as devnet:
+        with grail.connect(devnet.name, progress=False, funds=10**8) as net:
+            alice = net.wallet("alice")
+            app = alice.deploy(Counter())
+            net.mine()
+            for _ in range(300):
+                alice.use(app.add(1))
+                net.mine()
+        command = [Path(sys.executable).with_name("grail"), "balance", "--network", devnet.name]
+        yield from repeated(lambda _: subprocess.check_output(command), 1)
+
+
 def first_calls() -> Turns:
     """The call that loads a circuit."""
     alice = grail.local(1, 1, proofs=False, automine=True).wallet("alice")
@@ -210,6 +239,7 @@ CASES: dict[str, tuple[Callable[[], Turns], int]] = {
     "audits of an airdrop": (audits, 3),
     "starts of four operators": (starts, 10),
     "calls with four operators": (quorum_calls, 30),
+    LONG_CHAIN: (commands_on_long_chain, 5),
     "first calls with a map": (first_calls, 6),
     "later calls with a map": (partial(calls, proofs=False), 20),
     "later calls with a map and proofs": (partial(calls, proofs=True), 5),
@@ -220,13 +250,19 @@ CASES: dict[str, tuple[Callable[[], Turns], int]] = {
 """Each case with its number of turns."""
 
 
+def read_cpu_seconds() -> float:
+    """Return the CPU time of this process, and of its children that have ended."""
+    children = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return time.process_time() + children.ru_utime + children.ru_stime
+
+
 def serve(case: str) -> None:
     """Take a turn for each line of the input, and print its CPU seconds and the peak in MB."""
     for _, work in zip(sys.stdin, CASES[case][0](), strict=False):
         with redirect_stdout(io.StringIO()):
-            start = time.process_time()
+            start = read_cpu_seconds()
             work()
-            seconds = time.process_time() - start
+            seconds = read_cpu_seconds() - start
         peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
         print(seconds, peak * (1 if sys.platform == "darwin" else 1_024) / 10**6, flush=True)
 
@@ -274,6 +310,13 @@ def main() -> None:
     release = options.release or RELEASES[0]
     if not (cases := [c for c in CASES if any(word in c for word in options.words or [""])]):
         parser.error(f"no case has these words: {'; '.join(CASES)}")
+    if LONG_CHAIN in cases and sys.platform != "linux":
+        print(f"{LONG_CHAIN}: skipped, because a devnet needs Linux")
+        cases.remove(LONG_CHAIN)
+    if LONG_CHAIN in cases:  # or each side would build a bitcoind in its own cache
+        from grail_devnet.bitcoin_core import bitcoind_binary
+
+        os.environ["BITCOIND"] = str(bitcoind_binary.find(print))
     with TemporaryDirectory() as folder:
         sides = {
             Path(folder, "today"): [ROOT / each for each in released_install.PACKAGES],
