@@ -55,7 +55,7 @@ class RedundancyFinder:
 
     def explain_rule(self, rule: Rule) -> str:
         """Say why a rule is redundant, or return an empty string."""
-        is_own = _is_in_own_class(self._search.app, rule)
+        is_own = not _is_inherited(self._search.app, rule)
         if not is_own and _is_never_called(self._chain, rule):
             return f"{self._chain.app.__name__} never calls its method"
         samples = _collect_samples(self._search, rule)
@@ -136,7 +136,7 @@ class RedundancyFinder:
     def _find_stricter_rule(self, rule: Rule, mutation: Mutation) -> str:
         """Name a rule without which this one has an effect."""
         samples = _collect_samples(self._search, rule, STRICTER_SAMPLES)
-        is_own = _is_in_own_class(self._search.app, rule)
+        is_own = not _is_inherited(self._search.app, rule)
         for other in self._rules:
             actions = _list_callers(self._search, other)
             shared = [sample for sample in samples if sample[0].action in actions]
@@ -153,9 +153,7 @@ class RedundancyFinder:
 
     def _find_base(self, rule: Rule, codes: CodeReplacements) -> str:
         for base in reversed(self._search.app.__mro__[1:]):
-            if not issubclass(base, Pooled) or codes.keys().isdisjoint(
-                collect_app_code(base).functions
-            ):
+            if not _is_in_app_code(base, codes):
                 continue
             # An incomplete base may raise anything, as for a field that only its subclasses have.
             with suppress(Exception):
@@ -172,8 +170,24 @@ class RedundancyFinder:
         return self._base_searches[base, seed]
 
 
-def _is_in_own_class(app: type[Pooled], rule: Rule) -> bool:
-    members = list(vars(app).values())
+def _is_inherited(app: type[Pooled], rule: Rule) -> bool:
+    """Return whether a rule comes from a base. A helper that no base uses is the class's own."""
+    if _is_in_class(app, rule):
+        return False
+    return any(
+        _is_in_class(base, rule) or _is_in_app_code(base, rule.without[0])
+        for base in app.__mro__[1:]
+    )
+
+
+def _is_in_app_code(class_: type, codes: CodeReplacements) -> bool:
+    if not issubclass(class_, Pooled):
+        return False
+    return not codes.keys().isdisjoint(collect_app_code(class_).functions)
+
+
+def _is_in_class(class_: type, rule: Rule) -> bool:
+    members = list(vars(class_).values())
     inner_classes = [member for member in members if isinstance(member, type)]
     members += [member for inner in inner_classes for member in vars(inner).values()]
     methods = filter(None, map(source.unwrap_function, members))

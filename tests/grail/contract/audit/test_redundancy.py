@@ -175,3 +175,22 @@ def test_a_rule_that_fails_rarely_or_has_a_twin_still_needs_an_invariant(lines, 
     audit = audit_lines("assert n < 50", *lines)
     assert unneeded in [each.rule.text for each in audit.unnoticed]
     assert not audit.passed
+
+
+def cap_count(count):
+    return min(count, 1_000)
+
+
+class Counts(PooledApp):
+    count: U64 = 0
+
+    @action
+    def bump(self, tx, step: U64):
+        tx.require(step < 2)
+        self.count = cap_count(self.count + step)
+
+
+def test_a_limit_in_a_helper_function_is_not_excused_as_inherited():
+    audit = Counts.audit(progress=False)
+    assert "min(count, 1000)" in [each.rule.text for each in audit.unnoticed]
+    assert not audit.redundant
