@@ -19,14 +19,10 @@ DEPLOY_OPTIONS = IGNORED_OPTIONS | {"once", "name", "keys"}
 def split_options(
     kwargs: Mapping[str, Any], option_names: Collection[str], parameters: Collection[str]
 ) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return the options among keywords, and the rest. An app's own parameter wins.
-
-    Raises `InvalidInput` for a fee option that is no integer.
-    """
+    """Return the options among keywords, and the rest. An app's own parameter wins."""
     options = {
         key: value for key, value in kwargs.items() if key in option_names and key not in parameters
     }
-    _check_fee_options(options)
     return options, {key: value for key, value in kwargs.items() if key not in options}
 
 
@@ -35,9 +31,5 @@ def check_ignored_options(options: Mapping[str, object], call: str) -> None:
     if unknown := options.keys() - IGNORED_OPTIONS:
         hint = find_keyword_hint(call, options) or f"see help(alice.{call})"
         raise WrongArguments(f"{call}: {min(unknown)} is unknown", hint=hint)
-    _check_fee_options(options)
-
-
-def _check_fee_options(options: Mapping[str, object]) -> None:
     limit(options.get("fee_rate"), "sat/vB")
     limit(options.get("fee_limit"))

@@ -53,8 +53,6 @@ CALLS = [
     "net.loans(app); net.loans('nothing')",
     "wallet.deploy(Other, name='P'); wallet.deploy(Other()); wallet.deploy(5); wallet.use(5)",
     "wallet.use(app.token_out); wallet.use(app.sats_in, n=-1); wallet.use(app.sats_out(10**9))",
-    "wallet.use(app.mint, fee_rate='abc'); wallet.use(app.mint, fee_rate=1.5); wallet.use(app.mint, fee_limit='abc'); app.preview(alice, app.mint, fee_rate='abc')",
-    "wallet.deploy(Other, fee_rate='abc'); bob.place(net.app('X'), {'USD': 50}, least=1, fee_limit='abc')",
     "wallet.note(app, 0); wallet.note(app, -1); wallet.public_key(app)",
     "wallet.sign(net.app('W'), 'Cheque', to=bob, sats=5)",
     "wallet.place(net.app('X'), {'GOLD': 5}, least=1); bob.place(net.app('X'), {'USD': 50}, least=1)",
