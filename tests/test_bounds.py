@@ -89,6 +89,8 @@ NOT_MADE = {
     "PageHandler": "Tornado's `write`, which sends others' bytes as they are",
     "Recorder": "its `fields` are wires of a circuit",
     "Views": "its `fields` are values for a reader",
+    "StateViews": "the same",
+    "SpellCache": "its file has a round trip and damaged forms in wallet/test_spell_cache.py",
     "Stored": "it writes a simulated map's entries, in memory",
     "RecordReferences": "it writes records into the state of a proof, in memory",
     "Simulation": "its `save` keeps a snapshot in memory",
