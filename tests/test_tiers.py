@@ -24,9 +24,9 @@ def runs_of_ci():
     return [(Expression.compile(marks), files.split()) for marks, files in runs]
 
 
-@pytest.mark.parametrize("has", [*product([False, True], repeat=3)])
+@pytest.mark.parametrize("has", [*product([False, True], repeat=4)])
 def test_each_test_is_in_exactly_one_run(has):
-    marks = {name for name, yes in zip(("slow", "docs", "ext"), has, strict=True) if yes}
+    marks = {name for name, yes in zip(("slow", "medium", "docs", "ext"), has, strict=True) if yes}
     item = SimpleNamespace(
         path=Path(__file__).resolve(),
         name="test_new",
@@ -53,7 +53,7 @@ def test_the_list_of_slow_tests_names_only_what_exists():
         found = tiers.TESTS / path
         return found.exists() and (not name or f"def {name}(" in found.read_text())
 
-    assert [line for line in tiers.LISTED if not exists(line)] == []
+    assert [line for line in tiers.LISTED | tiers.MEDIUM if not exists(line)] == []
 
 
 def test_a_run_in_ci_names_its_skips_and_fails_a_test_that_leaves_its_folder(tmp_path):

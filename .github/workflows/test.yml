@@ -58,5 +58,5 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - run: rustup toolchain install 1.95.0 --profile minimal
-      - run: make test
+      - run: make test test-medium
       - run: .venv/bin/python -m pytest -q -m "slow and not nightly" tests/grail/contract/{reflection,watching,checks,debug,merging}

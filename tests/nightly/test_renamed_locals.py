@@ -105,7 +105,7 @@ def test_with_other_names_for_all_local_variables_the_unit_tests_pass(tmp_path: 
     shutil.rmtree(tree / "sdk" / "native")
     (tree / "sdk" / "native").symlink_to(ROOT / "sdk" / "native")
     (tmp_path / "shared").symlink_to(ROOT.parent / "shared")  # the published vectors
-    marks = "not slow and not containers and not nightly"  # as `make test`
+    marks = "not slow and not containers and not nightly"  # as `make test test-medium`
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-m", marks]
     command += [f"--deselect=tests/{each}" for each in NOT_FOR_A_COPY]
     paths = os.pathsep.join(str(tree / package) for package in PACKAGES)
