@@ -58,6 +58,8 @@ class RedundancyFinder:
         is_own = not _is_inherited(self._search.app, rule)
         if not is_own and _is_never_called(self._chain, rule):
             return f"{self._chain.app.__name__} never calls its method"
+        if _is_untested(self._search, rule):
+            return ""
         samples = _collect_samples(self._search, rule)
         for mutation, codes in zip(rule.mutations, rule.without, strict=True):
             mutant = self._create_mutant(*self._removed, mutation)
@@ -264,6 +266,14 @@ def _list_callers(search: Search, rule: Rule) -> list[str]:
         for action, names in {**methods, DEPLOY: ("start",)}.items()
         if not rule.without[0].keys().isdisjoint(code.find_called_functions(*names))
     ]
+
+
+def _is_untested(search: Search, rule: Rule) -> bool:
+    """Whether only actions that never succeeded run a rule, so that its effect is unknown."""
+    callers = _list_callers(search, rule)
+    if not callers or DEPLOY in callers:
+        return False
+    return not any(search.accepted[action] for action in callers)
 
 
 def _collect_samples(search: Search, rule: Rule, limit: int | None = None) -> list[Sample]:

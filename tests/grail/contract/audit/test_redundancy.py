@@ -194,3 +194,16 @@ def test_a_limit_in_a_helper_function_is_not_excused_as_inherited():
     audit = Counts.audit(progress=False)
     assert "min(count, 1000)" in [each.rule.text for each in audit.unnoticed]
     assert not audit.redundant
+
+
+class Lottery(Fees):
+    @action
+    def win(self, tx):
+        tx.require(tx.height == 7 * 99991)
+        self.fee = 5
+
+
+def test_no_rule_of_an_action_that_never_succeeded_is_called_redundant():
+    audit = Lottery.audit(progress=False)
+    assert audit.unused
+    assert not audit.redundant
