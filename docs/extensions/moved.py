@@ -141,6 +141,7 @@ SECTIONS = {
     },
     "errors": {
         "errors": "reference/exceptions.html",
+        "the-command": "reference/exceptions.html#exit-codes",
     },
     "exchanges": {
         "strangers-exchanges": "how-to/exchanges.html#untrusted-exchanges",
@@ -158,6 +159,7 @@ SECTIONS = {
     },
     "keys": {
         "what-is-refused": "how-to/trusted-setup.html#verification-errors",
+        "keys-that-a-network-refuses": "how-to/trusted-setup.html#keys-that-a-network-rejects",
         "keys-from-a-ceremony": "how-to/trusted-setup.html",
     },
     "keystore": {
