@@ -128,6 +128,7 @@ def test_a_pickled_audit_still_prints_its_findings() -> None:
     assert len(broken.all_broken) == 2
     assert all(each.story[-1] in str(broken) for each in broken.all_broken)
     clean = load_result("checks: audit of Bank")
+    assert any(each.counterexample for each in clean.findings)
     assert clean.passed
     assert clean.findings[0].rule.text in str(clean)
     assert "zoe.together()" in str(load_result("checks: audit of Pawnshop"))
