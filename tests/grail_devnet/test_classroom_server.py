@@ -123,3 +123,15 @@ def test_the_body_of_a_stranger_is_not_kept(room, path):
 
     assert anyio.run(post).status_code in {400, 401}
     assert len(sent) <= 1
+
+
+def test_a_join_code_with_a_lone_surrogate_is_a_wrong_code(room):
+    async def join():
+        return await room.http.post("/join", content=json.dumps({"code": "\ud800"}))
+
+    response = anyio.run(join)
+    assert (response.status_code, response.json()["title"]) == (401, "TokenMissing")
+
+
+def test_an_rpc_method_with_a_lone_surrogate_is_rejected(room):
+    assert anyio.run(room.node, {"method": "\ud800"}).status_code == 400
