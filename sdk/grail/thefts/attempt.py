@@ -98,7 +98,14 @@ class Theft(Renderable):
         rows += [(name, text) for name, text in details if text]
         return rows
 
+    @property
+    def _has_verdict(self) -> bool:
+        """Whether the answers tell which gates the theft has passed."""
+        return self.succeeded or gates.find_gate_index(self.rule) is not None
+
     def _describe_picture(self) -> Sequence[Sequence[Cell]]:
+        if not self._has_verdict:
+            return [("passed", "unknown")]
         failed_index = gates.find_gate_index(self.rule)
         passed_names = [gate.name for gate in gates.GATES[:failed_index]]
         rows: list[Sequence[Cell]] = [("passed", ", ".join(passed_names) or "nothing")]
@@ -109,7 +116,10 @@ class Theft(Renderable):
 
     def _picture(self) -> Html:
         failed_index = gates.find_gate_index(self.rule)
-        parts = [gates.render_gates(failed_index)]
+        if self._has_verdict:
+            parts = [gates.render_gates(failed_index)]
+        else:
+            parts = [tag("div", "It is unknown which checks this theft passes.")]
         if failed_index is not None:
             criterion = gates.GATES[failed_index].asks
             parts.append(

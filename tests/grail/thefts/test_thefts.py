@@ -148,6 +148,15 @@ def test_an_operator_that_did_not_answer_is_not_said_to_have_refused() -> None:
     assert '<s title="operator-02: no answer">' in shown
 
 
+@pytest.mark.parametrize("answer", [SILENT, "QuotaExceeded"])
+def test_a_theft_that_no_operator_has_checked_shows_no_passed_gate(answer: str) -> None:
+    theft = Theft("a theft", {"operator-01": answer, "operator-02": SILENT}, 2)
+    assert "unknown" in str(theft)
+    assert GATES[-1].name not in str(theft)
+    assert "unknown" in theft._repr_html_()
+    assert 'class="passed"' not in theft._repr_html_()
+
+
 @pytest.mark.devnet
 def test_switching_rules_off_and_on_makes_no_corrupt_operator_honest(world: World) -> None:
     with world.net.undo():
