@@ -70,6 +70,7 @@ def warn_about_suspect_code(code: AppCode) -> None:
     checks = (
         find_lost_decorators,
         _find_shadowed_hooks,
+        _find_action_named_start,
         _find_ignored_coin_methods,
         _find_decorators_ignoring_kwargs,
         _find_unchecked_handlers,
@@ -142,6 +143,17 @@ def _find_shadowed_hooks(code: AppCode) -> Iterator[Doubt]:
                 yield Doubt(
                     _get_definition_line(hook), problem, f"name {base.__name__} before PooledApp"
                 )
+
+
+def _find_action_named_start(code: AppCode) -> Iterator[Doubt]:
+    start = source.unwrap_function(source.get_static_attribute(code.app, "start"))
+    if start is not None and is_action(start):
+        yield Doubt(
+            _get_definition_line(start),
+            f"{code.app.__name__}.start runs when the app is deployed, "
+            "and @action lets anybody call it again",
+            "remove @action to run it only once, or give the action another name",
+        )
 
 
 def find_lost_decorators(

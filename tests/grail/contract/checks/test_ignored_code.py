@@ -65,6 +65,11 @@ REFUSED = {
     """,
 }
 WARNED = {
+    "an action named start": """
+        class App(Base):
+            @action  # here
+            def start(self, tx): self.n = 1
+    """,
     "an override": """
         class App(Base):
             def add(self, tx, n: U64): super().add(tx, n)  # here
