@@ -79,6 +79,21 @@ def group_arguments(
     return grouped
 
 
+def format_keywords(groups: Mapping[str, ParameterGroup], values: Mapping[str, str]) -> list[str]:
+    """Return `name=value` for formatted arguments, with each group at its first item's place."""
+    keywords = {name: f"{name}={value}" for name, value in values.items()}
+    for name, group in groups.items():
+        first, *others = group.name_items(name)
+        items = ", ".join(values[item] for item in (first, *others))
+        if group.container is list:
+            keywords[first] = f"{name}=[{items}]"
+        else:
+            keywords[first] = f"{name}=({items})" if others else f"{name}=({items},)"
+        for item in others:
+            del keywords[item]
+    return list(keywords.values())
+
+
 def _is_coin_type(hint: object) -> bool:
     if typing.get_origin(hint) is messages.Signed:
         return False

@@ -18,6 +18,7 @@ from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed
 from grail.contract.held import maps_of, several_of
 from grail.contract.maps.declared import Declared
+from grail.contract.parameters import format_keywords
 from grail.contract.price import Price
 from grail.contract.signed.keys import PublicKey
 from grail.display import Html, tag
@@ -188,10 +189,11 @@ class _ProgramWriter:
 
     def _format_arguments(self, step: StepInput) -> list[str]:
         parameters = arguments.build_parameters(self.chain, step.action).items()
-        return [
-            f"{name}={self._format_argument(parameter, step.args[name])}"
+        formatted = {
+            name: self._format_argument(parameter, step.args[name])
             for name, parameter in parameters
-        ]
+        }
+        return format_keywords(self.chain.get_parameter_groups(step.action), formatted)
 
     def format_calls(self, first: StepInput, *others: StepInput) -> Iterator[str]:
         chain = self.chain

@@ -50,6 +50,7 @@ from grail.contract.held import (
     fields_of,
 )
 from grail.contract.maps.journal import Numbers
+from grail.contract.parameters import ParameterGroup
 from grail.contract.plain import refusal
 from grail.contract.plain.app import PlainApp
 from grail.contract.plain.around import CallContext
@@ -177,6 +178,13 @@ class AuditChain:
         """Return the parameters of an action, also of one like `pair.sell`, with their types."""
         name, _, rest = action.partition(".")
         return self.others[name][0].types_of(rest) if rest else self.plain.methods[name].types
+
+    def get_parameter_groups(self, action: str) -> Mapping[str, ParameterGroup]:
+        """Return the parameter groups of an action, also of one like `pair.sell`."""
+        name, _, rest = action.partition(".")
+        if rest:
+            return self.others[name][0].get_parameter_groups(rest)
+        return self.plain.methods[name].groups
 
     def build_context(self, _: AuditState) -> CallContext | None:
         """Return what the app finds beside its own coins."""

@@ -34,6 +34,7 @@ from grail.contract.audit.steps import (
 from grail.contract.audit.thief import ExecutedStep, PriceTheft
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.held import several_of
+from grail.contract.parameters import format_keywords
 from grail.contract.price import Price
 from grail.contract.secret import Secret
 from grail.contract.values import Condition
@@ -208,7 +209,7 @@ class TheftScript:
         for name, several in several_of(chain.app).items():
             if all(item in values for item in several.names):
                 values[name] = f"[{', '.join(values.pop(item) for item in several.names)}]"
-        arguments = ", ".join(f"{name}={value}" for name, value in values.items())
+        arguments = ", ".join(format_keywords(chain.get_parameter_groups(first.action), values))
         return f"alice.deploy({chain.app.__name__}({arguments}))"
 
     def _format_honest_steps(self) -> Iterator[str]:
@@ -251,9 +252,8 @@ class TheftScript:
         return f"{step.sender}.use({self._format_call(step)}{slippage})"
 
     def _format_call(self, step: StepInput) -> str:
-        arguments = ", ".join(
-            f"{name}={self._format_argument(self.chain, step, name)}" for name in step.args
-        )
+        values = {name: self._format_argument(self.chain, step, name) for name in step.args}
+        arguments = ", ".join(format_keywords(self.chain.get_parameter_groups(step.action), values))
         path, _, action = step.action.rpartition(".")
         return f"{_format_variable(path)}.{action}({arguments})"
 

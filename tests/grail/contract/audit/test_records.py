@@ -7,7 +7,7 @@ import pytest
 from proved_apps import written
 
 import grail
-from grail import U64, Owner, PooledApp, Token, action
+from grail import U64, OracleKey, Owner, PooledApp, Price, Token, action
 from grail.contract.audit import mutants, report, search
 from grail.contract.audit.named_values import KEYS
 from grail.contract.audit.other_apps import create_chain
@@ -159,3 +159,36 @@ def test_no_token_of_another_app_has_the_number_of_a_key():
 
     [chain] = create_chain(Watcher).others["kiosk"]
     assert len(set(chain.tokens) - set(KEYS)) == 2
+
+
+@pytest.mark.parametrize("hint", ["tuple[Price]", "typing.Annotated[list[Price], Length(2)]"])
+def test_a_counterexample_passes_several_prices_as_one_argument(hint):
+    action = (
+        "for price in p:\n    price.require_signed(self.key, within=6)\n    self.a = price.value"
+    )
+    app = written(action, "self.a == 0", "key: OracleKey", f"p: {hint}")
+    counterexample = grail.verify(app).invariants["promise"].counterexample
+    assert "app.go(p=" in str(counterexample)
+    assert counterexample.replay(grail.simulate()).state.a > 0
+
+
+class PricedKiosk(Kiosk):
+    key: OracleKey
+
+    @action
+    def sell(self, tx, prices: tuple[Price, Price], amount: U64, rate: U64):
+        for price in prices:
+            price.require_signed(self.key, within=6)
+            tx.require(price.value > 0)
+        tx.pay_in(self.gold, amount)
+        tx.pay_out(self.usd, amount * rate)
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")  # the wallet warns of the thief's price
+def test_a_theft_passes_several_prices_as_one_argument(capsys):
+    [broken] = [each for each in PricedKiosk.audit(progress=False).all_broken if each.theft]
+    program = broken.theft.replace("grail.local(proofs=False)", "grail.simulate()")
+    exec(program, {"grail": grail, "PricedKiosk": PricedKiosk})
+    assert int(capsys.readouterr().out.split()[-1]) > 0
+    assert "sell(prices=(" in broken.theft
+    assert "sell(prices=(" in "".join(broken.story)
