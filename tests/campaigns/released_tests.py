@@ -12,16 +12,19 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
 import tempfile
 import tomllib
 from collections import Counter
+from collections.abc import Collection
 from pathlib import Path
 
 import pytest
-from public_tests import Reader
+from old_internals import adapt_source
+from public_tests import Reader, definitions
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -35,6 +38,8 @@ PAGES = {"test_readme.py", "test_notebooks.py", "test_pages.py", "test_page.py"}
 
 WITH_A_NODE = ("tests/e2e/processes", "tests/examples/test_")
 """These start a Bitcoin node, as do the fixtures `devnet` and `shown`. They run last."""
+
+INTERNALS = ROOT / "tests/released/internals.toml"
 
 CHOSEN, OUTCOMES = Path("chosen.json"), Path("outcomes.jsonl")
 
@@ -50,10 +55,15 @@ def checked_out(release: str, folder: Path) -> Path:
     return root
 
 
+def read_offered(release: str) -> dict[str, dict]:
+    surface = ROOT / "tests/released/records" / release / "surface.json"
+    return json.loads(surface.read_text())["python"]
+
+
 def public_tests(release: str, root: Path) -> dict[str, str]:
     """The release's public tests as `FILE::FUNCTION`, with hashes of their code."""
-    surface = ROOT / "tests/released/records" / release / "surface.json"
-    reader, found = Reader(root, json.loads(surface.read_text())["python"]), {}
+    reader = Reader(root, read_offered(release))
+    found = {}
     for path in sorted(root.glob("tests/**/test_*.py")):
         file = path.relative_to(root).as_posix()
         if path.name in PAGES and not file.startswith("tests/e2e"):
@@ -65,6 +75,35 @@ def public_tests(release: str, root: Path) -> dict[str, str]:
     return found
 
 
+def adapt_tests(root: Path, offered: Collection[str], chosen: Collection[str]) -> None:
+    """Edit the chosen tests' files and all helpers, as far as they use internals that are gone."""
+    internals = tomllib.loads(INTERNALS.read_text())
+    chosen_files = {name.partition("::")[0] for name in chosen}
+    for path in [*root.glob("tests/**/*.py"), *root.glob("benchmarks/*.py")]:
+        file = path.relative_to(root).as_posix()
+        is_needed = file in chosen_files or not path.name.startswith("test_")
+        if file.startswith(tuple(internals["replaced"])):
+            shutil.copy(ROOT / file, path)
+        elif is_needed and not file.startswith("tests/released"):
+            source = path.read_text()
+            for old, new in internals["renamed"].get(file, {}).items():
+                source = re.sub(rf"\b{re.escape(old)}\b", new, source)
+            private_tests = [
+                name
+                for name in definitions(path)
+                if name.startswith("test_") and {file, f"{file}::{name}"}.isdisjoint(chosen)
+            ]
+            path.write_text(adapt_source(source, offered, private_tests))
+
+
+def install_plugin(root: Path) -> None:
+    for module in ("released_tests.py", "public_tests.py", "old_internals.py"):
+        shutil.copy(Path(__file__).with_name(module), root)
+        (root / "tests/campaigns" / module).unlink(missing_ok=True)  # it would be imported first
+    # Some tests start a process that has only the helpers on its path.
+    shutil.copy(root / "old_internals.py", root / "tests/support")
+
+
 def run(release: str, folder: Path, *options: str) -> dict[str, str]:
     """Run a release's public tests. Returns `passed`, `skipped` or `failed` for each case."""
     newer = {
@@ -74,11 +113,14 @@ def run(release: str, folder: Path, *options: str) -> dict[str, str]:
     }
     root = checked_out(release, folder)
     chosen = [name for name, code in public_tests(release, root).items() if code not in newer]
+    adapt_tests(root, read_offered(release), chosen)
+    install_plugin(root)
+    return run_chosen(root, chosen, *options)
+
+
+def run_chosen(root: Path, chosen: list[str], *options: str) -> dict[str, str]:
     (root / CHOSEN).write_text(json.dumps(chosen))
-    (root / OUTCOMES).touch()
-    for module in ("released_tests.py", "public_tests.py"):
-        shutil.copy(Path(__file__).with_name(module), root)
-        (root / "tests/campaigns" / module).unlink(missing_ok=True)  # it would be imported first
+    (root / OUTCOMES).write_text("")
     command = [
         *(sys.executable, "-m", "pytest", "-q", "-p", "released_tests", "--tb=short"),
         *("-m", "not nightly and not ext and not containers", "--continue-on-collection-errors"),
