@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import subprocess
+import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -156,12 +158,23 @@ def _may_mount() -> bool:
 
 
 def fill(folder: Path) -> Path:
-    """Leave no room in a folder's file system."""
-    path = folder / "filler"
-    with path.open("wb", buffering=0) as file:
-        try:
-            while file.write(bytes(512)):
-                pass
-        except OSError:
+    """Leave no room in a folder's file system until the returned file is deleted.
+
+    Running programs delete files at any time. Each file gets a hard link, so that this frees nothing.
+    """
+    filler = folder / "filler"
+    _append_until_full(filler)
+    files = [Path(parent, name) for parent, _, names in os.walk(folder) for name in names]
+    files.remove(filler)
+    links = Path(tempfile.mkdtemp(prefix="links-", dir=folder))
+    for number, path in enumerate(files):
+        with suppress(FileNotFoundError):
+            (links / str(number)).hardlink_to(path)
+    _append_until_full(filler)  # a file may have been deleted before it got its link
+    return filler
+
+
+def _append_until_full(path: Path) -> None:
+    with path.open("ab", buffering=0) as file, suppress(OSError):
+        while file.write(bytes(512)):
             pass
-    return path

@@ -126,9 +126,10 @@ def test_D18_hosts_without_disk_sign_and_finish_from_memory_and_say_so_once(life
         return full and len({path.parent for path in found}) >= QUORUM
 
     with own_disk(folder, "16m"):
-        for path in written():  # what is in blocks: dropped later, it would make room
-            path.unlink(missing_ok=True)
         filler = fill(folder)
+        for path in written():  # these transactions are in blocks
+            path.unlink(missing_ok=True)
+        assert shutil.disk_usage(folder).free == 0
         kept = life.said(IN_MEMORY)
         left = call(session.sign, request_of(life, 1_631)).tx  # and its user goes away
         until(lambda: life.said(IN_MEMORY) >= kept + QUORUM, "the hosts say nothing")
