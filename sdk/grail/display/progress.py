@@ -22,9 +22,14 @@ def print_status_line(text: str) -> None:
     (sys.stderr if shell() is None else sys.stdout).write(f"{text}\n")
 
 
+def _is_in_notebook() -> bool:
+    # A script that runs notebooks imports ipykernel too, but has no shell.
+    return "ipykernel" in sys.modules and shell() is not None
+
+
 def is_interactive() -> bool:
     """Return whether a progress bar can be seen: in a terminal or a notebook."""
-    return sys.stderr.isatty() or "ipykernel" in sys.modules
+    return sys.stderr.isatty() or _is_in_notebook()
 
 
 class Showing:
@@ -35,7 +40,7 @@ class Showing:
         self._steps = steps
         self._finished_steps = -1
         self._visible_from = time.monotonic() + DELAY
-        self._cell = CellLine() if shown and "ipykernel" in sys.modules else None
+        self._cell = CellLine() if shown and _is_in_notebook() else None
         self._bar: Any = None
         if shown and sys.stderr.isatty():
             from tqdm import tqdm  # type: ignore[import-untyped]  # it ships no types
@@ -110,7 +115,7 @@ TransferCallback = Callable[[int, int], None]
 def show_transfer_progress(label: str, *, visible: bool) -> Iterator[TransferCallback]:
     """Show a progress bar for a download or an upload during the `with` block."""
     visible_from = time.monotonic() + DELAY
-    cell = CellLine() if visible and "ipykernel" in sys.modules else None
+    cell = CellLine() if visible and _is_in_notebook() else None
     bar: Any = None
     if visible and sys.stderr.isatty():
         from tqdm import tqdm

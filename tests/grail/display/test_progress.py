@@ -61,6 +61,7 @@ def test_notebook_shows_one_line_and_ends_with_none(monkeypatch: pytest.MonkeyPa
 
     monkeypatch.setattr(display, "display", shown)
     monkeypatch.setitem(sys.modules, "ipykernel", sys)
+    monkeypatch.setattr(progress, "shell", object)
     with showing("swap", 2, shown=True) as step:
         step("prove")
         step("sign")
@@ -69,6 +70,17 @@ def test_notebook_shows_one_line_and_ends_with_none(monkeypatch: pytest.MonkeyPa
         ({"text/plain": "swap: sign (2 of 2)"}, True),
         ({}, True),
     ]
+
+
+def test_a_script_that_imports_ipykernel_prints_no_progress(monkeypatch, capsys):
+    monkeypatch.setitem(sys.modules, "ipykernel", sys)
+    monkeypatch.setattr(progress, "shell", lambda: None)
+    with showing("swap", 1, shown=True) as step:
+        step("prove")
+    with progress.show_transfer_progress("the key", visible=True) as report:
+        report(1, 2)
+    assert not progress.is_interactive()
+    assert capsys.readouterr() == ("", "")
 
 
 def test_line_that_was_never_shown_closes_in_silence(capsys: pytest.CaptureFixture[str]) -> None:
