@@ -175,6 +175,7 @@ SECTIONS = {
     },
     "monitoring": {
         "metrics-and-logs": "how-to/monitoring.html",
+        "room-for-apps": "how-to/monitoring.html#storage-quotas",
     },
     "networks": {
         "the-same-calls-on-every-network": "how-to/networks.html",
@@ -297,7 +298,10 @@ SECTIONS = {
         "tutorial-your-first-exchange": "tutorials/first-app.html",
     },
     "upgrade": {
-        "what-is-now-refused": "how-to/upgrade.html#refused-inputs",
+        "what-is-now-refused": "how-to/upgrade.html#rejected-inputs",
+        "refused-inputs": "how-to/upgrade.html#rejected-inputs",
+        "classes-that-are-refused": "how-to/upgrade.html#rejected-classes",
+        "where-releases-conflict": "how-to/upgrade.html#conflicts-with-040",
     },
     "wallets": {
         "seed-words": "how-to/wallets.html#back-up-and-restore-a-mnemonic",
