@@ -18,6 +18,7 @@ NAMES: dict[str, str | tuple[str, str]] = {
     ),
     "grail.apps.pool.fairness:check_swap": ("grail.compat.pools:check_swap", "check_path"),
     "grail.apps.pool.quotes:without_surplus": ("grail.compat.pools:without_surplus", "wallet.swap"),
+    "grail.comparison.arbitrage:best_amount": "grail.comparison.arbitrage:find_best_amount",
     "grail.views.pool_curve:draw": ("grail.compat.pools:draw", "net.pool(..), which draws itself"),
     "grail.apps.pool.quotes:MIN_LP": "grail.apps.pool.rules:LOCKED",
     "grail.apps.pool.quotes:quote_create": (

@@ -28,3 +28,14 @@ def test_on_a_constant_sum_it_is_all_that_the_exchange_accepts(most, guess):
 @pytest.mark.parametrize("profit", [lambda n: -n / 1000, lambda _: None, lambda _: 0])
 def test_without_a_profit_there_is_no_trade(profit):
     assert find_best_amount(profit, 10**6) == 0
+
+
+def test_a_copy_of_the_market_of_0_5_finds_its_imports():
+    """The manual of that release told users to copy `play.py`, which imports these names."""
+    from grail.comparison.market import Order
+
+    with pytest.warns(DeprecationWarning, match="find_best_amount"):
+        from grail.comparison.arbitrage import best_amount
+
+    assert Order._fields == ("sells", "size", "tolerance")
+    assert best_amount(lambda n: n * (2 * X - n), X // 5) == pytest.approx(X, rel=0.01)
