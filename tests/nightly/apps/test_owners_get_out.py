@@ -8,12 +8,14 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from released_install import ROOT, install
+from released_install import ROOT, files_of, install
 
 from grail_devnet.devnet import Devnet
 from grail_devnet.network.state import StateFolder
 
 pytestmark = [pytest.mark.nightly, pytest.mark.devnet]
+
+RELEASE = "82f20601"
 
 FLOOD = int(os.environ.get("FLOOD", "300"))
 
@@ -34,7 +36,10 @@ def users(tmp_path, monkeypatch):
     def run(step, *numbers, python=sys.executable):
         if step == "withdraw":
             shutil.rmtree(home)
-        own = {"XDG_CACHE_HOME": str(home), "PYTHONPATH": str(ROOT / "tests" / "support")}
+        # Helpers use internals, so the release gets its own version of those that it has.
+        roots = [ROOT] if python == sys.executable else [files_of(RELEASE), ROOT]
+        helpers = os.pathsep.join(str(root / "tests" / "support") for root in roots)
+        own = {"XDG_CACHE_HOME": str(home), "PYTHONPATH": helpers}
         command = [python, ROOT / "tests/campaigns/savers.py", step, "net", *map(str, numbers)]
         subprocess.run(command, cwd=tmp_path, env=os.environ | own, check=True)
 
@@ -65,7 +70,7 @@ def test_I13_owners_get_out_after_a_flood_and_with_new_operators(users):
 
 def test_I13_a_network_of_0_6_upgrades_with_its_apps_and_serves_old_wallets(users, tmp_path):
     (release := tmp_path / "release").mkdir()
-    old, pipe = install("82f20601", release) / "python", subprocess.PIPE
+    old, pipe = install(RELEASE, release) / "python", subprocess.PIPE
     with subprocess.Popen(
         [old, "-c", RUN_UNTIL_TOLD], stdin=pipe, stdout=pipe, cwd=tmp_path
     ) as net:
