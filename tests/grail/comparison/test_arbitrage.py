@@ -30,8 +30,8 @@ def test_without_a_profit_there_is_no_trade(profit):
     assert find_best_amount(profit, 10**6) == 0
 
 
-def test_a_copy_of_the_market_of_0_5_finds_its_imports():
-    """The manual of that release told users to copy `play.py`, which imports these names."""
+def test_the_names_that_a_copied_play_py_imports_still_work():
+    """The manual of 0.5.0 told users to copy that file."""
     from grail.comparison.market import Order
 
     with pytest.warns(DeprecationWarning, match="find_best_amount"):
