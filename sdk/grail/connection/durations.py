@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import warnings
 from decimal import Decimal
 from numbers import Real
 
@@ -10,6 +11,9 @@ from grail.display.user_input import as_given, whole
 from grail.errors import InvalidInput, WrongArguments
 
 BLOCKS_PER_DAY = 144
+
+MAX_ROUNDING_ERROR = 0.05
+"""The share of a step that rounding may add or drop without a warning."""
 
 _HINT = "write net.travel(1_008), or net.travel(days=7)"
 
@@ -29,4 +33,26 @@ def read_travel_blocks(blocks: object, days: object) -> int:
             f"days: got {as_given(days)}, expected a finite number of 0 or more",
             hint="to go back in time: net.revert(snapshot)",
         )
-    return round(exact_blocks)
+    rounded = round(exact_blocks)
+    if abs(rounded - exact_blocks) > MAX_ROUNDING_ERROR * exact_blocks:
+        # Short steps are made in loops, and `warnings.warn` shows a repeated message only once.
+        warnings.warn(
+            f"travel: a step of {10 * exact_blocks:.3g} minutes is rounded to {10 * rounded}, "
+            "because a block takes 10 minutes. The difference is not carried to the next step. "
+            "Give whole blocks, as in net.travel(1), or take longer steps",
+            stacklevel=3,
+        )
+    return rounded
+
+
+def check_travel_limit(blocks: int, limit: int) -> None:
+    """Raise `InvalidInput` unless one call of `travel` can mine this many blocks."""
+    if 0 <= blocks <= limit:
+        return
+    hint = "to go back in time: net.revert(snapshot), or `with net.undo():`"
+    if blocks > limit:
+        hint = (
+            f"one call covers at most {limit // BLOCKS_PER_DAY:,} days on this network: travel in "
+            "several steps, or use grail.simulate(), which has no such limit"
+        )
+    raise InvalidInput(f"blocks: got {blocks:,}, expected 0 to {limit:,}", hint=hint)
