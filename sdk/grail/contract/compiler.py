@@ -13,8 +13,10 @@ does not know. Their cache key is a hash of their constraints (`grail.contract.a
 from __future__ import annotations
 
 import hashlib
+import secrets
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cache, cached_property, partial
 from pathlib import Path
@@ -32,6 +34,7 @@ from grail.errors import DecodeError, InvalidInput, SpellIncorrect, Unsatisfied
 from grail.protocol.charms.bundle import Bundle
 from grail.runtime.copying import Immutable
 from grail.runtime.old_names import old_names
+from grail.storage.sdk_files import has_changed_since_import
 from grail.zk import groth16
 
 PACKAGE = Path(__file__).parents[1]
@@ -395,7 +398,7 @@ def compile_app(
         {action: action_files.compiled() for action, action_files in files_by_name.items()},
         setup_seed,
     )
-    if name:
+    if name and not has_compiler_changed():
         for action_files in files.values():
             action_files.keep()
         store.store(name, write_manifest(compiled))
@@ -425,29 +428,56 @@ def manifest_name(app: type, seed: bytes = DEVNET_SETUP) -> str:
 
 @cache
 def compiler_digest() -> bytes:
-    """Return a hash of the compiler and the project's apps, for use in cache keys."""
-    folders = (
-        PACKAGE / folder for folder in ("apps", "protocol/charms", "contract", "crypto", "zk")
-    )
-    sources = sorted(path for folder in folders for path in folder.rglob("*.py"))
-    sources_hash = _hash_files(PACKAGE / "codec.py", *sources)
+    """Return a hash of the compiler and the project's apps, for use in cache keys.
+
+    Ask `has_compiler_changed` before storing a result under such a key.
+    """
+    sources_hash = _hash_loaded_files(_list_compiler_sources())
     return hashlib.sha256(_hash_native_extension() + sys.version.encode() + sources_hash).digest()
+
+
+def has_compiler_changed() -> bool:
+    """Return whether this process may run other code than `compiler_digest` stands for.
+
+    Even a digest from before an upgrade is wrong afterwards, because modules are imported lazily.
+    """
+    return has_changed_since_import(_list_compiler_sources())
+
+
+@cache
+def _list_compiler_sources() -> Sequence[Path]:
+    folders = ("apps", "protocol/charms", "contract", "crypto", "zk")
+    sources = {path for folder in folders for path in (PACKAGE / folder).rglob("*.py")}
+    # The compiler never imports the audit, so an edit of the audit keeps the cached circuits.
+    audit_sources = set((PACKAGE / "contract/audit").rglob("*.py"))
+    return (PACKAGE / "codec.py", *sorted(sources - audit_sources))
 
 
 @cache
 def _hash_native_extension() -> bytes:
     """Return a hash of the Rust extension, so that a new build of it makes new Groth16 keys."""
-    return _hash_files(*sorted(PACKAGE.glob("_native*")))
+    return _hash_loaded_files(sorted(PACKAGE.glob("_native*")))
+
+
+def _hash_loaded_files(files: Sequence[Path]) -> bytes:
+    """Hash files of the SDK. If they have changed, return a value that no other process has."""
+    with suppress(FileNotFoundError):  # an upgrade has deleted a file
+        digest = _hash_files(*files)
+        if not has_changed_since_import(files):  # after hashing, to notice a change in between
+            return digest
+    return secrets.token_bytes(32)
 
 
 def _hash_files(*files: Path) -> bytes:
     """Return one hash over the names and contents of these files.
 
-    Reading all files takes 30 ms. So the hash is cached, with the files' sizes and modification
-    times as the cache key.
+    Reading all files takes 30 ms. So the hash is cached, with the files' sizes and times as the
+    cache key.
     """
     stats = [(str(path), path.stat()) for path in files]
-    fingerprints = [(name, stat.st_size, stat.st_mtime_ns) for name, stat in stats]
+    fingerprints = [
+        (name, stat.st_size, stat.st_mtime_ns, stat.st_ctime_ns) for name, stat in stats
+    ]
     store = Cache()
     name = f"{hashlib.sha256(repr(fingerprints).encode()).hexdigest()}.files"
     digest = store.load(name)

@@ -13,7 +13,7 @@ from weakref import WeakValueDictionary
 from grail import codec
 from grail.contract import app_bytes, app_cache, compression
 from grail.contract.circuits import memory
-from grail.contract.compiler import manifest_name
+from grail.contract.compiler import has_compiler_changed, manifest_name
 from grail.contract.description import Description
 from grail.contract.guarded import PooledApp
 from grail.contract.key_cache import Cache
@@ -33,7 +33,8 @@ def load_or_compile(app: type[PooledApp]) -> tuple[Bundle, bytes]:
     description = describe(app)
     bundle = description.compiled.bundle
     packed = packed_description(description)
-    cache.store(name, codec.encode([bundle.serialize(), packed]))
+    if not has_compiler_changed():
+        cache.store(name, codec.encode([bundle.serialize(), packed]))
     return bundle, packed
 
 

@@ -12,7 +12,6 @@ because saved states are shared, and a forged entry would make a wallet show for
 from __future__ import annotations
 
 import hashlib
-import sys
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
@@ -30,6 +29,7 @@ from grail.protocol.charms.rule import SpellRule
 from grail.protocol.charms.rules import RULES
 from grail.protocol.charms.spell_rules import bundle_mismatch
 from grail.storage.private_files import cache_root, private_folder
+from grail.storage.sdk_files import has_changed_since_import
 from grail.zk import groth16
 
 MAX_SPELLS = 100_000
@@ -156,14 +156,7 @@ def _list_sources() -> list[Path]:
 
 
 def _has_code_changed() -> bool:
-    """Whether the files may differ from the loaded code, as after an upgrade in a notebook.
-
-    An installer can restore a file's mtime, but not its ctime.
-    """
-    # The package has the time, because this module may be loaded long after the rules.
-    import_time = sys.modules["grail"]._IMPORT_TIME_NS  # noqa: SLF001
-    paths = [*_list_sources(), *_PACKAGE.glob("_native*")]
-    return any(path.stat().st_ctime_ns > import_time for path in paths)
+    return has_changed_since_import([*_list_sources(), *_PACKAGE.glob("_native*")])
 
 
 def _hash_code() -> bytes:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from grail.contract.ceremony.keys import hash_contributions
-from grail.contract.compiler import compiler_digest
+from grail.contract.compiler import compiler_digest, has_compiler_changed
 from grail.errors import DecodeError, GrailError
 from grail.storage.private_files import private_folder, read_private, state_root, write_private
 from grail.zk.phase2 import Contribution
@@ -81,6 +81,8 @@ def is_verified(*hashes: bytes) -> bool:
 
 def mark_verified(*hashes: bytes) -> None:
     """Remember that the files with these hashes have passed their check."""
+    if has_compiler_changed():
+        return
     with suppress(GrailError):
         write_private(_get_marker_path(hashes), b"")
 
