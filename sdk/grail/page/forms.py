@@ -13,7 +13,7 @@ from grail.payments.session import Session
 from grail.wallet.payee import wallet_names
 from grail.web.site import link, section
 
-ResultDisplay = Literal["receipt", "answer", "theft", "wallet", "nothing"]
+ResultDisplay = Literal["receipt", "retry", "cancellation", "answer", "theft", "wallet", "nothing"]
 """How the script shows a form's result."""
 
 TOKEN_LIST_ID = "tokens"  # noqa: S105 -- not a secret
@@ -32,22 +32,25 @@ def render_form(
     answer: ResultDisplay = "receipt",
     sends_wallet: bool = False,
     output: str = "",
+    accessible_name: str = "",
 ) -> Html:
     """A form with the id `name`, which posts its fields to the API's path `post`.
 
     With `preview`, that path is asked first, and the user confirms its answer. With `sends_wallet`,
     the toolbar's wallet is sent as `wallet`. `output` is the id of a `render_form_output()`
-    element outside the form, for a form that disappears when it succeeds.
+    element outside the form, for a form that disappears when it succeeds. `accessible_name` tells
+    the button apart from others with the same text.
     """
     options = {
         "data_preview": preview,
         "data_output": output,
         "data_wallet": "chosen" * sends_wallet,
     }
+    button_attributes = {"aria_label": accessible_name} if accessible_name else {}
     return tag(
         "form",
         *fields,
-        tag("button", button),
+        tag("button", button, **button_attributes),
         "" if output else render_form_output(),
         id=name,
         data_post=post,

@@ -19,6 +19,7 @@ from grail.page.chain import render_block_page, render_chain_page
 from grail.page.classroom import render_class_page, set_mining_permission
 from grail.page.forms import render_toolbar
 from grail.page.operators import render_operators_page
+from grail.page.pending import render_pending_section
 from grail.page.requests import render_request_page
 from grail.page.traces import render_trace_page
 from grail.page.transactions import render_transaction_page
@@ -55,9 +56,9 @@ def _add_toolbar(view: View) -> View:
             if class_list.is_shared_with_class(request.session.store)
             else []
         )
-        return replace(
-            response, toolbar=response.toolbar or [render_toolbar(request.session)], menu=menu
-        )
+        toolbar = response.toolbar or [render_toolbar(request.session)]
+        pending = render_pending_section(request.session)
+        return replace(response, toolbar=[*toolbar, pending], menu=menu)
 
     return replace(view, make=render_with_toolbar)
 

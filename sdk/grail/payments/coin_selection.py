@@ -209,7 +209,7 @@ def select_coins_to_respend(
         _find_conflicting_coins(attempt, script, free, reserved, session.ledger)
         for attempt in attempts
     ]
-    return _pick_covering_coins([exclude_at_risk(session, group) or group for group in groups])
+    return pick_covering_coins([exclude_at_risk(session, group) or group for group in groups])
 
 
 def _find_conflicting_coins(
@@ -239,7 +239,7 @@ def _filter_own_coins(outpoints: Iterable[OutPoint], script: bytes, ledger: Ledg
     return [coin for coin in map(ledger.coin, outpoints) if coin and coin.output.script == script]
 
 
-def _pick_covering_coins(groups: Sequence[Sequence[Coin]]) -> list[Coin]:
+def pick_covering_coins(groups: Sequence[Sequence[Coin]]) -> list[Coin]:
     """Return a small set of coins that includes one from each non-empty group."""
     group_counts = Counter(coin.outpoint for group in groups for coin in group)
     selection: dict[OutPoint, Coin] = {}
@@ -267,7 +267,7 @@ def select_coins_to_cancel_all(session: WalletState, script: bytes) -> list[Coin
             if not status.displaced and not any(map(ledger.coin, job.coins)):
                 raise hints.make_must_wait_error(status)
             groups.append(_filter_own_coins(job.coins, script, ledger))
-    return _pick_covering_coins(groups)
+    return pick_covering_coins(groups)
 
 
 def select_coins_to_cancel_one(session: WalletState, script: bytes, job: Outgoing) -> list[Coin]:
@@ -275,7 +275,7 @@ def select_coins_to_cancel_one(session: WalletState, script: bytes, job: Outgoin
     outbox = session.outbox
     ledger = session.ledger
     reserved = outbox.list_reserved_coins(job.intent, ledger) if job.intent else set()
-    return _pick_covering_coins(
+    return pick_covering_coins(
         [_filter_own_coins(job.coins - reserved - outbox.held_for_resend(ledger), script, ledger)]
     )
 

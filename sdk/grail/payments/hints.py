@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import logging
-import warnings
 from collections.abc import Callable, Iterable
 
-from grail.calls import open_payments
+from grail.calls import open_payments, user_warnings
 from grail.display import amount, notebook, progress
 from grail.draft.assembled import Assembled
 from grail.errors import Unavailable
@@ -116,8 +115,8 @@ def warn_of_interrupted_calls(
                 "the present call spends its coins, so it will not take place. Repeat the earlier "
                 "call if you want both"
             )
-        warnings.warn(
-            f"a call was cut short before: {summary}. {job.txid}: {outcome}", stacklevel=2
+        user_warnings.warn(
+            UserWarning(f"a call was cut short before: {summary}. {job.txid}: {outcome}")
         )
 
 

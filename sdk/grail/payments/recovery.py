@@ -264,7 +264,7 @@ async def cancel_all(
         funding = coin_selection.select_funding(
             session, script, CoinPolicy.UNCONFIRMED, cancel=True
         )
-        receipts.append(await _send_cancellation(session, account, coins, funding, fee_rate))
+        receipts.append(await send_cancellation(session, account, coins, funding, fee_rate))
     return receipts
 
 
@@ -272,10 +272,10 @@ async def cancel_pending(session: SendContext, account: Account, job: Outgoing) 
     """Cancel one pending transaction, if it spends a coin of the account, and leave the others."""
     if coins := coin_selection.select_coins_to_cancel_one(session, account.script, job):
         funding = coin_selection.select_funding(session, account.script, CoinPolicy.UNCONFIRMED)
-        await _send_cancellation(session, account, coins, funding, None)
+        await send_cancellation(session, account, coins, funding, None)
 
 
-async def _send_cancellation(
+async def send_cancellation(
     session: SendContext, account: Account, coins: list[Coin], funding: Purse, fee_rate: int | None
 ) -> Receipt:
     """Spend coins of pending transactions to their owner. `funding` adds coins for the fee."""

@@ -33,6 +33,7 @@ from grail.errors import (
 )
 from grail.payments.joined_network import adapt_hint_to_network
 from grail.payments.session import Session
+from grail.storage.store import MemoryStore
 from grail.web.hints import rewrite_hint_for_api
 from grail.web.site import Network
 
@@ -44,6 +45,9 @@ IDEMPOTENCY_HEADER: Final = "Idempotency-Key"
 
 SOURCE_ATTRIBUTE: Final = "app_source"
 """The attribute of an error that has the line of an app's code."""
+
+IN_PROCESS_ATTRIBUTE: Final = "is_network_in_process"
+"""The attribute of an error that says whether its network exists only in this process."""
 
 MOST_SENT = 100_000
 """Maximum number of bytes of a form, or of a script's request."""
@@ -254,6 +258,7 @@ class JsonApi:
                 exc.hint = adapt_hint_to_network(
                     net.session.labels.named(exc.hint), net.session.file
                 )
+                vars(exc)[IN_PROCESS_ATTRIBUTE] = isinstance(net.session.store, MemoryStore)
                 raise
 
         @open_payments.acknowledged_on_return
@@ -337,9 +342,9 @@ def error_to_problem(error: GrailError) -> Problem:
     """An error as the API reports it."""
     rule = error.rule if isinstance(error, Refused | RuleBroken) else ""
     source = vars(error).get(SOURCE_ATTRIBUTE, "")
-    return Problem(
-        type(error).__name__, str(error), rewrite_hint_for_api(error.hint), rule, source=source
-    )
+    is_in_process = vars(error).get(IN_PROCESS_ATTRIBUTE, False)
+    hint = rewrite_hint_for_api(error.hint, is_in_process=is_in_process)
+    return Problem(type(error).__name__, str(error), hint, rule, source=source)
 
 
 def make_error_response(status: int, message: str, hint: str = "", **headers: str) -> Response:

@@ -15,7 +15,7 @@ const NO_ANSWER = {
 const GROUPED = /^-?[1-9]\d{0,2}([,'_ \u00a0\u202f])\d{3}(\1\d{3})*$/;
 
 // For each form: its fields and idempotency key until it succeeds, its preview, and whether it was
-// sent without an answer.
+// sent without an answer. They end with the view; the list of pending calls then finishes a call.
 const attempts = new WeakMap();
 
 // Builds an element. Strings become text, never markup.
@@ -56,13 +56,19 @@ async function call(path, body, key) {
 // ---- answers
 
 function warnings(said) {
-  return said.warnings.map((each) => element("p", { class: "bad" }, each));
+  return said.warnings.map((each) => element("p", { class: "bad" }, inPageTerms(each)));
 }
 
 function receipt(said) {
   const link = element("a", { href: `transactions/${said.txid}` }, "See the transaction");
   const again = said.earlier ? "Done before, and not paid again" : "Done";
   return [headline(`${again}: ${said.summary}`), facts([...said.change_rows, ...said.rows]), ...warnings(said), link];
+}
+
+function cancellation({ receipt: sent }) {
+  if (!sent) return [headline("No further cancellation is needed. Nothing was sent.")];
+  const link = element("a", { href: `transactions/${sent.txid}` }, "See the transaction");
+  return [headline("The cancellation is sent."), facts(sent.rows), link];
 }
 
 function preview(said) {
@@ -97,6 +103,7 @@ const REFUSALS = {
   Refused: "Refused",
   LimitMissed: "Not done: the result is now worse than the one you saw",
   QuorumNotReached: "Not signed by enough operators",
+  AlreadyPaid: "Too late to cancel",
 };
 
 // Advice that the page's own buttons and fields make shorter.
@@ -104,6 +111,11 @@ const HINTS = {
   LimitMissed: "preview it again, or allow more slippage",
   WarningNotAccepted: "preview it again, and read the warning",
 };
+
+// The page has buttons for the API's routes, and its forms keep their keys themselves.
+function inPageTerms(text = "") {
+  return text.replace(/ \(POST \w+\)/g, "").replaceAll("with the same Idempotency-Key", "from this form, without leaving or reloading the page");
+}
 
 function problem(said, hint = HINTS[said.error] ?? said.hint) {
   const rule = said.error === "LimitMissed" ? "" : said.rule;
@@ -114,7 +126,7 @@ function problem(said, hint = HINTS[said.error] ?? said.hint) {
     element("b", { class: "bad" }, title),
     element("p", {}, message.replace(/^not done: /, "")),
     said.source && element("p", {}, element("code", {}, said.source)),
-    facts([["rule", rule], ["what to do", hint]]),
+    facts([["rule", rule], ["what to do", inPageTerms(hint)]]),
   ];
 }
 
@@ -130,6 +142,8 @@ function unanswered(form) {
 
 const ANSWERS = {
   receipt,
+  retry: receipt,
+  cancellation,
   theft,
   answer: (said) => [headline(`Result: ${said.text}`)],
   wallet: (said) => [element("a", { href: `wallets/${encodeURIComponent(said.name)}` }, `Open the wallet ${said.name}`)],
@@ -247,25 +261,55 @@ function showSlippage(form) {
   form.querySelector(".slippage")?.classList.remove("unneeded");
 }
 
+// Says how a call relates to the wallet's pending ones. Only the user knows whether an equal call is
+// a repeat or a second payment.
+async function pendingNotices(wallet, attempt) {
+  const calls = await call(`wallets/${encodeURIComponent(wallet)}/pending`);
+  return calls.filter((each) => each.may_still_pay || each.state === "paid").map((each) => {
+    if (each.key === attempt.key) {
+      const separate = element("button", { "data-separate": "" }, "Make it a second call");
+      return element("p", {}, `This repeats ${each.summary}, so only one of the two pays. `, separate);
+    }
+    const risk = each.may_still_pay ? "may still pay" : "has paid";
+    const advice = each.retry ? " If you only want that one, finish it under Pending calls instead." : "";
+    return element("p", { class: "bad" }, `This is a new call, in addition to ${each.summary}, which ${risk}.${advice}`);
+  });
+}
+
+// Clears the error in the form that made a pending call. Once the call has paid, an equal one is a
+// second payment and needs a new key. A cancelled call keeps its key, because it may still pay.
+function closeAttempt(key, isPaid) {
+  for (const form of document.forms) {
+    if (attempts.get(form)?.key !== key) continue;
+    show(outputOf(form), "", []);
+    if (!isPaid) continue;
+    attempts.delete(form);
+    empty(form);
+  }
+}
+
 // Shows a preview or a quote with a button to send it. `above` is shown before it.
 async function look(form, fields, attempt, output, above = []) {
   const path = form.dataset.preview;
   const confirm = element("button", { class: "main", "data-confirm": "" }, `Send as ${fields.wallet}`);
+  const notices = await pendingNotices(fields.wallet, attempt);
   if (path === "quote") {
     const { wallet, ...asked } = fields;
     const said = await call(`quote?${new URLSearchParams(asked)}`);
     attempt.shown = { wallet, give: fields.give, amount: said.amount, pools: said.pools, tokens: said.tokens, least: said.least };
-    show(output, "offer", [...above, ...quote(said), confirm]);
+    show(output, "offer", [...above, ...quote(said), ...notices, confirm]);
   } else {
     const said = await call(path, fields);
     attempt.shown = { ...fields, preview: said.id };
     if (Object.keys(said.limits).length) showSlippage(form);
-    show(output, "offer", [...above, ...preview(said), confirm]);
+    show(output, "offer", [...above, ...preview(said), ...notices, confirm]);
   }
 }
 
 async function submit(form, button) {
   const output = outputOf(form);
+  const pendingKey = form.closest("[data-key]")?.dataset.key;
+  if (button?.hasAttribute("data-separate")) attempts.delete(form);
   let sent, fields;
   try {
     fields = fieldsOf(form);
@@ -280,6 +324,7 @@ async function submit(form, button) {
     if (form.dataset.answer !== "nothing") show(output, "offer", ["Working…"]);
     const said = await call(form.dataset.post, attempt.shown ?? fields, attempt.key);
     attempts.delete(form);
+    if (pendingKey) closeAttempt(pendingKey, form.dataset.answer === "retry");
     if (form.dataset.answer === "receipt") empty(form);
     show(output, form.dataset.answer === "theft" ? "failed" : "done", ANSWERS[form.dataset.answer](said));
     document.dispatchEvent(new Event("acted"));
@@ -290,6 +335,7 @@ async function submit(form, button) {
       const missed = problem(error, "send the new result below, or allow more slippage");
       await look(form, fields, sent, output, missed).catch((next) => show(output, "failed", [...problem(error, ""), ...problem(next)]));
     } else show(output, "failed", sent?.unanswered ? unanswered(form) : problem(error));
+    if (sent) document.dispatchEvent(new Event("acted")); // the call may be pending now
   }
 }
 

@@ -4,9 +4,29 @@ from __future__ import annotations
 
 import re
 
+from grail.payments.hints import PENDING_HINT
+
+_RETRY = "Retry under Pending calls (POST retry)"
+_CANCEL = "Cancel under Pending calls (POST cancel)"
+
+_WEB_CONTROLS = {
+    PENDING_HINT: (
+        f"the call is pending, and may still pay. When enough operators can sign, use {_RETRY}: "
+        f"it pays only once. If you no longer want it, use {_CANCEL}"
+    ),
+    "wallet.retry(), or `grail retry`": _RETRY,
+    "wallet.give_up(), or `grail give-up`,": _CANCEL,
+    "wallet.give_up(), or `grail give-up`": _CANCEL,
+    "wallet.recover(deposit), or `grail recover`": "Take back (POST recover)",
+}
+"""The SDK's advice for which the web UI has a button, and the API a route."""
+
 _CALL = r"\([^()]*\)"
 
 _REWRITES = (
+    # with another key, it would be a second payment
+    (r"([Mm]ake the same call again)", r"\1 with the same Idempotency-Key"),
+    (r"`grail tx-status (\w+)`", r"transaction \1"),
     (r"net\.mine\((\d+)\)(, or `[^`]*`)?", r"mine \1 blocks"),
     (r"net\.mine\(\)(, or `[^`]*`)?", "mine a block"),
     (r"mine 1 blocks", "mine a block"),
@@ -15,7 +35,6 @@ _REWRITES = (
     (r"wallet\.deposits\(\)", "the wallet's deposits"),
     (r"wallet\.balance\(\)", "the wallet's balance"),
     (rf"call wallet\.take_back{_CALL}", "take it back"),
-    (rf"[\w.]+{_CALL},? or (`grail [^`]*`)", r"\1"),
     (rf": \w+\.\w+{_CALL}(?=\. |; |$)", ""),  # an example of the words before it
     (r"(?:\bonce=KEY or --once KEY)", "an Idempotency-Key"),
     (r"\bmin_out\b", "least"),  # its name in the API's requests
@@ -24,25 +43,40 @@ _REWRITES = (
     (r'"least": (\d+)', r'"least": "\1"'),
 )
 
+_CALL_OR_COMMAND = re.compile(rf"(?P<call>[\w.]+{_CALL}),? or (?P<command>`grail [^`]*`)")
+
 _CLAUSE = re.compile(r"(; |\. |,? or )")
 
 PYTHON_SYNTAX = re.compile(r"\w\(|\w=|\b(?:app|wallet|net|grail|oracle)\.\w|(?<![\w`] )--\w|^--\w")
 """Finds a call, a keyword argument, an attribute or a command's flag."""
 
 
-def rewrite_hint_for_api(hint: str) -> str:
+def name_web_controls(text: str) -> str:
+    """Replace Python calls and shell commands by the buttons and routes that do the same."""
+    for advice, control in _WEB_CONTROLS.items():
+        text = text.replace(advice, control)
+    return text
+
+
+def rewrite_hint_for_api(hint: str, *, is_in_process: bool = False) -> str:
     """Return a hint in the API's terms. Advice that only a Python program can follow is left out.
 
     A hint that names Python is meant for the API: some values, such as a hash, are made there.
+    No shell command can reach a network that `is_in_process`, so its hints name the Python call.
     """
+    hint = name_web_controls(hint)
     if "Python" in hint:
         return hint
     for pattern, replacement in _REWRITES:
         hint = re.sub(pattern, replacement, hint)
+    alternative = r"\g<call> in Python" if is_in_process else r"\g<command>"
+    hint = _CALL_OR_COMMAND.sub(alternative, hint)
     parts = ["", *_CLAUSE.split(hint)]
     clauses = zip(parts[::2], parts[1::2], strict=True)
     api_clauses = [
-        (separator, text) for separator, text in clauses if not PYTHON_SYNTAX.search(text)
+        (separator, text)
+        for separator, text in clauses
+        if "Python" in text or not PYTHON_SYNTAX.search(text)
     ]
     new_hint = "".join(
         separator * bool(index) + text for index, (separator, text) in enumerate(api_clauses)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from grail.page.api import actions, apps, network, stream, swaps, wallets
+from grail.page.api import actions, apps, network, pending, stream, swaps, wallets
 from grail.web.api import Endpoint, Stream
 
 ROUTES: Sequence[Endpoint | Stream] = (
@@ -21,6 +21,10 @@ ROUTES: Sequence[Endpoint | Stream] = (
     Endpoint("GET", "wallets", wallets.list_wallets),
     Endpoint("POST", "wallets", wallets.create_wallet),
     Endpoint("GET", "wallets/{wallet}", wallets.get_wallet),
+    Endpoint("GET", "wallets/{wallet}/pending", pending.list_pending),
+    Endpoint("POST", "retry", pending.retry),
+    Endpoint("POST", "cancel", pending.cancel),
+    Endpoint("POST", "dismiss", pending.dismiss),
     Endpoint("POST", "faucet", wallets.faucet, pays=True),
     Endpoint("POST", "pay", wallets.pay, pays=True),
     Endpoint("POST", "deposit", wallets.deposit, pays=True),

@@ -18,6 +18,7 @@ from grail.page.api.values import (
     Receipt,
     TokenName,
     WalletName,
+    collect_warnings,
     find_spending_receipt,
     open_local_wallet,
     parse_decimal,
@@ -176,26 +177,30 @@ async def pay(call: ApiCall, body: Payment) -> Receipt:
     """Pay sats or tokens."""
     wallet = open_local_wallet(call.session, body.wallet)
     units = parse_decimal(body.amount, "amount")
-    if body.token is None:
-        sdk_receipt = await wallet.pay(units, body.to, fee_rate=body.fee_rate, once=call.once)
-    else:
-        sdk_receipt = await wallet.transfer(
-            body.token, units, body.to, fee_rate=body.fee_rate, once=call.once
-        )
-    return await to_api_receipt(wallet, sdk_receipt)
+    with collect_warnings() as warnings:
+        if body.token is None:
+            sdk_receipt = await wallet.pay(units, body.to, fee_rate=body.fee_rate, once=call.once)
+        else:
+            sdk_receipt = await wallet.transfer(
+                body.token, units, body.to, fee_rate=body.fee_rate, once=call.once
+            )
+    return await to_api_receipt(wallet, sdk_receipt, warnings)
 
 
 async def deposit(call: ApiCall, body: NewDeposit) -> Receipt:
     """Pay a deposit: the first step of a peg-in. Its outpoint is TXID:0."""
     wallet = open_local_wallet(call.session, body.wallet)
-    new_deposit = await wallet.deposit(
-        parse_decimal(body.sats, "sats"), fee_rate=body.fee_rate, once=call.once
-    )
+    with collect_warnings() as warnings:
+        new_deposit = await wallet.deposit(
+            parse_decimal(body.sats, "sats"), fee_rate=body.fee_rate, once=call.once
+        )
     session = wallet.session
     tx = await session.known(new_deposit.txid)
     _, fee = await size_and_fees(session.ledger, [tx.txid])
     return await to_api_receipt(
-        wallet, receipt.Receipt("deposit", tx.txid, fee, tx.vsize, earlier=new_deposit.earlier)
+        wallet,
+        receipt.Receipt("deposit", tx.txid, fee, tx.vsize, earlier=new_deposit.earlier),
+        warnings,
     )
 
 
@@ -203,22 +208,24 @@ async def peg_in(call: ApiCall, body: OfDeposit) -> Receipt:
     """Turn a deposit that is deep enough into zkBTC."""
     wallet = open_local_wallet(call.session, body.wallet)
     deposit_or_receipt = await _find_deposit_or_receipt(wallet, body.deposit, call.once)
-    if isinstance(deposit_or_receipt, PendingDeposit):
-        deposit_or_receipt = await wallet.peg_in(
-            deposit_or_receipt, fee_rate=body.fee_rate, once=call.once
-        )
-    return await to_api_receipt(wallet, deposit_or_receipt)
+    with collect_warnings() as warnings:
+        if isinstance(deposit_or_receipt, PendingDeposit):
+            deposit_or_receipt = await wallet.peg_in(
+                deposit_or_receipt, fee_rate=body.fee_rate, once=call.once
+            )
+    return await to_api_receipt(wallet, deposit_or_receipt, warnings)
 
 
 async def recover(call: ApiCall, body: OfDeposit) -> Receipt:
     """Take back a deposit that has not become zkBTC, from the height `recoverable_at` on."""
     wallet = open_local_wallet(call.session, body.wallet)
     deposit_or_receipt = await _find_deposit_or_receipt(wallet, body.deposit, call.once)
-    if isinstance(deposit_or_receipt, PendingDeposit):
-        deposit_or_receipt = await wallet.recover(
-            deposit_or_receipt, fee_rate=body.fee_rate, once=call.once
-        )
-    return await to_api_receipt(wallet, deposit_or_receipt)
+    with collect_warnings() as warnings:
+        if isinstance(deposit_or_receipt, PendingDeposit):
+            deposit_or_receipt = await wallet.recover(
+                deposit_or_receipt, fee_rate=body.fee_rate, once=call.once
+            )
+    return await to_api_receipt(wallet, deposit_or_receipt, warnings)
 
 
 async def _find_deposit_or_receipt(
@@ -240,7 +247,8 @@ async def _find_deposit_or_receipt(
 async def peg_out(call: ApiCall, body: PegOut) -> Receipt:
     """Burn zkBTC, and get as many sats from the vault, less the fee."""
     wallet = open_local_wallet(call.session, body.wallet)
-    sdk_receipt = await wallet.peg_out(
-        parse_decimal(body.sats, "sats"), body.to, fee_rate=body.fee_rate, once=call.once
-    )
-    return await to_api_receipt(wallet, sdk_receipt)
+    with collect_warnings() as warnings:
+        sdk_receipt = await wallet.peg_out(
+            parse_decimal(body.sats, "sats"), body.to, fee_rate=body.fee_rate, once=call.once
+        )
+    return await to_api_receipt(wallet, sdk_receipt, warnings)

@@ -1,0 +1,221 @@
+"""The API's endpoints for a wallet's pending calls: list, retry, cancel and dismiss."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated
+
+from msgspec import Meta, Struct
+
+from grail.display import user_input
+from grail.errors import NodeError, Refused
+from grail.page.api.formatting import format_holdings
+from grail.page.api.values import (
+    Input,
+    Paying,
+    Receipt,
+    WalletName,
+    open_local_wallet,
+    to_api_receipt,
+)
+from grail.payments import pending_actions
+from grail.payments.flow import NOBODY, flow_of
+from grail.payments.hints import CANCELLATION
+from grail.payments.operation import get_idempotency_key
+from grail.payments.pending_calls import (
+    CallState,
+    PendingCall,
+    find_affected_by_cancel,
+    find_affected_by_retry,
+    list_pending_calls,
+)
+from grail.payments.records import Outgoing
+from grail.payments.session import Session
+from grail.payments.signing import OUTDATED
+from grail.web.api import ApiCall
+
+STATUS_TEXTS = {
+    CallState.RUNNING: "In progress.",
+    CallState.PAID: "Paid, although its caller got no receipt.",
+    CallState.PENDING: "Interrupted, and may still pay.",
+    CallState.DROPPED: "Dropped by the node, and may still pay: the wallet keeps sending it.",
+    CallState.CONFLICTED: (
+        "Lost to another transaction, but may still pay until that one is final ({depth}). "
+        "If you still want it, cancel it or wait, and then send a new call."
+    ),
+    CallState.CANCELLING: (
+        "Cancelled, but may still pay until the transaction that spent its coins is final "
+        "({depth})."
+    ),
+    CallState.CANCELLED: "Cancelled. It has not paid, and never will.",
+    CallState.FAILED: "Lost to another transaction. It has not paid, and never will.",
+}
+
+RETRY_LATER_HINT = (
+    "the call may still pay. Look at its state under Pending calls; then retry it when enough "
+    "operators can sign, or cancel it"
+)
+
+TOO_OLD_HINT = "this transaction is too old for a retry. Cancel it, and then send a new call"
+
+MAX_RECIPIENTS = 3
+"""Number of a payment's recipients that its summary names."""
+
+Affects = Annotated[
+    list[str], Meta(description="The txids of the other pending calls that this affects.")
+]
+
+
+class Remedy(Struct):
+    """A retry or a cancellation that is possible now. Post it with the wallet's name."""
+
+    txid: str
+    affects: Affects
+
+
+class Pending(Struct):
+    """A call that has not ended. `key` is its idempotency key, and `status` explains its `state`.
+
+    `retry` and `cancel` are null if they are not possible now.
+    """
+
+    txid: str
+    summary: str
+    key: str | None
+    state: CallState
+    status: str
+    may_still_pay: bool
+    retry: Remedy | None
+    cancel: Remedy | None
+
+
+class DismissRequest(Input):
+    """One of the wallet's pending calls."""
+
+    wallet: WalletName
+    txid: str
+
+
+class RetryRequest(DismissRequest):
+    """A pending call to finish. It is rejected if it would affect more calls than `affects`."""
+
+    affects: Affects = []  # noqa: RUF012 -- msgspec copies it
+
+
+class CancelRequest(Paying):
+    """A pending call to cancel. It is rejected if it would affect more calls than `affects`."""
+
+    wallet: WalletName
+    txid: str
+    affects: Affects = []  # noqa: RUF012 -- msgspec copies it
+
+
+class Cancellation(Struct):
+    """The cancelling transaction (null if none was needed), and the wallet's calls after it."""
+
+    receipt: Receipt | None
+    pending: list[Pending]
+
+
+def summarize_call(session: Session, job: Outgoing) -> str:
+    """Say whose call this is, and what it would pay and get."""
+    flow = flow_of(job.psbt.tx, session.ledger, session.labels)
+    owner = next(filter(None, map(session.labels.owners.get, job.accounts)), "")
+    name = "cancellation" if job.what == CANCELLATION else job.what
+    title = f"{owner}'s {name} {str(job.txid)[:8]}" if owner else f"{name} {str(job.txid)[:8]}"
+    if flow is None or not owner:
+        return title
+    changes = flow.gets(owner, job.fee)
+    recipients = sorted(
+        {part.whose for part in flow.made} - {part.whose for part in flow.spent} - {NOBODY, owner}
+    )
+    if len(recipients) > MAX_RECIPIENTS:
+        recipients[MAX_RECIPIENTS:] = ["others"]
+    details = {
+        "pays": format_holdings({token: -units for token, units in changes.items() if units < 0}),
+        "gets": format_holdings({token: units for token, units in changes.items() if units > 0}),
+        "to": ", ".join(recipients),
+    }
+    text = "; ".join(f"{label} {value}" for label, value in details.items() if value)
+    return f"{title} ({text})" if text else title
+
+
+def to_api_pending(
+    session: Session, script: bytes, call: PendingCall, calls: Sequence[PendingCall]
+) -> Pending:
+    """One of `calls` as the API reports it to the wallet with this script."""
+
+    def to_remedy(affected: list[PendingCall] | None) -> Remedy | None:
+        if affected is None:
+            return None
+        return Remedy(str(call.txid), [str(other.txid) for other in affected])
+
+    attempt = call.current
+    depth = f"{attempt.status.rival_depth} of {attempt.status.needed} confirmations"
+    return Pending(
+        txid=str(call.txid),
+        summary=summarize_call(session, attempt.job),
+        key=get_idempotency_key(attempt.job.intent),
+        state=call.state,
+        status=STATUS_TEXTS[call.state].format(depth=depth),
+        may_still_pay=call.may_still_pay,
+        retry=to_remedy(find_affected_by_retry(call, calls)),
+        cancel=to_remedy(find_affected_by_cancel(call, calls, script)),
+    )
+
+
+def _list_wallet_calls(session: Session, script: bytes) -> list[Pending]:
+    calls = list_pending_calls(session)
+    return [
+        to_api_pending(session, script, call, calls) for call in calls if call.is_made_by(script)
+    ]
+
+
+async def list_pending(call: ApiCall) -> list[Pending]:
+    """The wallet's calls that were interrupted, or whose transactions the node has lost."""
+    wallet = open_local_wallet(call.session, call.path_params["wallet"])
+    await call.session.refresh()
+    return _list_wallet_calls(call.session, wallet.script)
+
+
+async def retry(call: ApiCall, body: RetryRequest) -> Receipt:
+    """Finish a pending call. It builds no new transaction, so a repeat pays nothing more."""
+    wallet = open_local_wallet(call.session, body.wallet)
+    txid = user_input.txid(body.txid)
+    affects = set(map(user_input.txid, body.affects))
+    try:
+        receipt = await pending_actions.retry_call(call.session, wallet.script, txid, affects)
+    except (Refused, NodeError) as exc:
+        # The SDK advises to repeat the original call, but the client may have lost its key.
+        is_outdated = isinstance(exc, Refused) and exc.rule in OUTDATED
+        exc.hint = TOO_OLD_HINT if is_outdated else RETRY_LATER_HINT
+        raise
+    return await to_api_receipt(wallet, receipt)
+
+
+async def cancel(call: ApiCall, body: CancelRequest) -> Cancellation:
+    """Cancel a pending call, by spending one of its coins back to the wallet, for a fee.
+
+    This needs no operators. The call may still pay until the cancellation is final.
+    """
+    session = call.session
+    wallet = open_local_wallet(session, body.wallet)
+    txid = user_input.txid(body.txid)
+    affects = set(map(user_input.txid, body.affects))
+    receipt = await pending_actions.cancel_call(
+        session, wallet.account, txid, affects, body.fee_rate
+    )
+    await session.refresh()
+    pending = _list_wallet_calls(session, wallet.script)
+    if receipt is None:
+        return Cancellation(None, pending)
+    # The cancellation itself counts as running until the client has this answer.
+    pending = [other for other in pending if other.txid != str(receipt.txid)]
+    return Cancellation(await to_api_receipt(wallet, receipt), pending)
+
+
+async def dismiss(call: ApiCall, body: DismissRequest) -> list[Pending]:
+    """Remove a call that can never pay from the list. Returns the remaining calls."""
+    wallet = open_local_wallet(call.session, body.wallet)
+    await pending_actions.dismiss_call(call.session, wallet.script, user_input.txid(body.txid))
+    return _list_wallet_calls(call.session, wallet.script)

@@ -1,0 +1,81 @@
+"""The list of pending calls above each view, with the buttons Retry and Cancel."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+
+from grail.display import Html, tag
+from grail.errors import GrailError
+from grail.page.api.pending import Pending, Remedy, summarize_call, to_api_pending
+from grail.page.forms import ResultDisplay, render_form, render_form_output, render_hidden_field
+from grail.payments.pending_calls import UNPAID_STATES, CallState, list_pending_calls
+from grail.payments.session import Session
+from grail.wallet.payee import namesakes
+from grail.web.site import section
+
+OUTPUT_ID = "pending-result"
+
+
+def render_pending_section(session: Session) -> Html:
+    """Render the pending calls of all wallets on this machine. Without any, nothing is visible."""
+    try:
+        calls = list_pending_calls(session)
+    except GrailError as exc:  # a damaged file must not hide every view
+        notice = f"The pending calls are unknown. {exc}. {exc.hint}"
+        return section("pending", tag("p", notice, class_="bad"))
+    # Every call runs for a moment. Listing it would move the page under the user's pointer.
+    idle_calls = [call for call in calls if call.state is not CallState.RUNNING]
+    rows = []
+    if idle_calls:
+        summaries = {str(call.txid): summarize_call(session, call.current.job) for call in calls}
+        for account, *_ in namesakes(session.store, session.network.chain).values():
+            for call in idle_calls:
+                if call.is_made_by(account.script):
+                    pending = to_api_pending(session, account.script, call, calls)
+                    rows.append(_render_call(account.name, pending, summaries))
+    box = tag("div", tag("h2", "Pending calls"), tag("ul", *rows), class_="card") if rows else ""
+    return section("pending", box, render_form_output(id=OUTPUT_ID))
+
+
+def _render_call(wallet: str, call: Pending, summaries: Mapping[str, str]) -> Html:
+    def render_button(
+        path: str, label: str, answer: ResultDisplay, note: str = "", remedy: Remedy | None = None
+    ) -> Html:
+        request: dict[str, object] = {"wallet": wallet, "txid": call.txid}
+        if remedy is not None and remedy.affects:
+            request["affects"] = remedy.affects
+            effect = "Also cancels" if path == "cancel" else "Needs the same UTXO as"
+            note += f" {effect} {' and '.join(summaries[txid] for txid in remedy.affects)}."
+            if path == "retry":
+                note += " Only one transaction can spend it."
+        return render_form(
+            f"{path}-{wallet}-{call.txid}",
+            path,
+            label,
+            render_hidden_field("request", json.dumps(request), data_fields=""),
+            tag("small", note),
+            answer=answer,
+            output=OUTPUT_ID,
+            accessible_name=f"{label}: {call.summary}. {note}".strip(),
+        )
+
+    buttons = []
+    if call.state is CallState.PAID:
+        buttons.append(render_button("retry", "Get the receipt", "retry"))
+    elif call.retry is not None:
+        note = "Finishes this call. It pays only once."
+        buttons.append(render_button("retry", "Retry", "retry", note, call.retry))
+    if call.cancel is not None:
+        note = "Cancels this call, for a miners' fee."
+        buttons.append(render_button("cancel", "Cancel", "cancellation", note, call.cancel))
+    if call.state in UNPAID_STATES:
+        buttons.append(render_button("dismiss", "Dismiss", "nothing"))
+    return tag(
+        "li",
+        tag("b", call.summary),
+        tag("p", call.status),
+        *buttons,
+        id=f"pending-{wallet}-{call.txid}",
+        data_key=call.key or "",
+    )

@@ -1,0 +1,164 @@
+"""Retries or cancels one chosen call, by the steps that `retry()` and `give_up()` take for all.
+
+The user chooses from a list that may be out of date. So a request names the other calls that it
+may affect, and nothing is sent if it would affect any more. Repeating a request is harmless.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from grail.errors import CoinsTaken, GrailError, InvalidInput
+from grail.payments import ancestor_fees, coin_selection, recovery
+from grail.payments.operation import CoinPolicy
+from grail.payments.pending_calls import (
+    UNPAID_STATES,
+    CallState,
+    PendingCall,
+    find_affected_by_cancel,
+    find_affected_by_retry,
+    list_pending_calls,
+)
+from grail.payments.receipt import Receipt
+from grail.payments.send import retry_while_coins_locked
+from grail.payments.session import Session
+from grail.payments.status import DROPPED
+from grail.types import Txid
+from grail.wallet.account import Account
+
+RELOAD_HINT = "nothing was sent now. Look at the wallet's pending calls again"
+
+
+class PendingChanged(GrailError):
+    """The request does not fit the wallet's pending calls as they are now."""
+
+
+class AlreadyPaid(GrailError):
+    """The call has paid, so it cannot be cancelled."""
+
+
+async def retry_call(
+    session: Session, script: bytes, txid: Txid, affects: Collection[Txid]
+) -> Receipt:
+    """Finish one call. If it has paid in the meantime, return its receipt with `earlier`.
+
+    Raises `PendingChanged`, and the same errors as `recovery.finish_pending`.
+    """
+
+    async def attempt_retry() -> Receipt:
+        await session.refresh()
+        calls = list_pending_calls(session)
+        call = _find_idle_call(calls, script, txid)
+        if call is None:
+            tx = await session.known(_find_payment(session, txid))
+            _, fee = await ancestor_fees.size_and_fees(session.ledger, [tx.txid])
+            return Receipt("call", tx.txid, fee, tx.vsize, earlier=True)
+        _require_accepted("retried", call, find_affected_by_retry(call, calls), affects)
+        receipt = await recovery.finish_pending(session, call.txid)
+        return replace(receipt, earlier=call.state is CallState.PAID)
+
+    return await retry_while_coins_locked(session, script, attempt_retry)
+
+
+async def cancel_call(
+    session: Session, account: Account, txid: Txid, affects: Collection[Txid], fee_rate: int | None
+) -> Receipt | None:
+    """Cancel one call. Returns the cancellation's receipt, or None if none was needed any more.
+
+    Raises `AlreadyPaid`, `PendingChanged` or `InsufficientFunds`.
+    """
+    script = account.script
+
+    async def attempt_cancel() -> Receipt | None:
+        await session.refresh()
+        calls = list_pending_calls(session)
+        call = _find_idle_call(calls, script, txid)
+        if call is None or call.state is CallState.PAID:
+            payment = _find_payment(session, txid if call is None else call.txid)
+            raise AlreadyPaid(
+                f"the call has already paid, in transaction {payment}",
+                hint="it cannot be cancelled any more. Nothing was sent now",
+            )
+        if call.state in (CallState.CANCELLING, *UNPAID_STATES):
+            return None
+        affected = find_affected_by_cancel(call, calls, script)
+        targets = [call, *_require_accepted("cancelled", call, affected, affects)]
+        others = [other for other in calls if other not in targets]
+        return await _double_spend(session, account, targets, others, fee_rate)
+
+    return await retry_while_coins_locked(session, script, attempt_cancel)
+
+
+async def dismiss_call(session: Session, script: bytes, txid: Txid) -> None:
+    """Forget a call that can never pay. Raises `PendingChanged` for any other listed call."""
+    await session.refresh()
+    call = _find_idle_call(list_pending_calls(session), script, txid)
+    if call is None:
+        return
+    if call.state not in UNPAID_STATES:
+        raise _make_state_error("dismissed", call)
+    for attempt in call.attempts:
+        session.outbox.acknowledge(attempt.job.txid)
+
+
+async def _double_spend(
+    session: Session,
+    account: Account,
+    targets: Sequence[PendingCall],
+    others: Sequence[PendingCall],
+    fee_rate: int | None,
+) -> Receipt:
+    """Spend a coin of each attempt of `targets`, and no coin that `others` need."""
+    script = account.script
+    groups = [attempt.list_own_coins(script) for call in targets for attempt in call.open_attempts]
+    funding = coin_selection.select_funding(session, script, CoinPolicy.UNCONFIRMED, cancel=True)
+    # The funding lacks the coins of a dropped target, which may be the only ones for the fee.
+    available = {coin.outpoint: coin for group in (*groups, funding.coins) for coin in group}
+    needed = {outpoint for call in others for outpoint in call.collect_own_coins(script)}
+    fee_coins = [coin for outpoint, coin in available.items() if outpoint not in needed]
+    coins = coin_selection.pick_covering_coins(groups)
+    return await recovery.send_cancellation(
+        session, account, coins, replace(funding, coins=fee_coins), fee_rate
+    )
+
+
+def _find_idle_call(calls: Sequence[PendingCall], script: bytes, txid: Txid) -> PendingCall | None:
+    """Return the wallet's call with this transaction. Raises `CoinsTaken` while it runs."""
+    for call in calls:
+        if call.is_made_by(script) and any(attempt.job.txid == txid for attempt in call.attempts):
+            if call.state is CallState.RUNNING:
+                raise CoinsTaken(f"the call {txid} is still running", hint="wait until it ends")
+            return call
+    return None
+
+
+def _find_payment(session: Session, txid: Txid) -> Txid:
+    """Return the txid by which an unlisted call has paid. Raises `PendingChanged` without one."""
+    try:
+        status = session.last_fate(txid)
+    except InvalidInput:
+        status = None
+    if status is None or not status.sent or status.state == DROPPED:
+        raise PendingChanged(f"the wallet has no pending call {txid}", hint=RELOAD_HINT)
+    return status.by or txid
+
+
+def _require_accepted(
+    verb: str, call: PendingCall, affected: list[PendingCall] | None, accepted: Collection[Txid]
+) -> list[PendingCall]:
+    """Return the affected calls. Raises `PendingChanged` unless the user has accepted them all."""
+    if affected is None:
+        raise _make_state_error(verb, call)
+    if unnamed := [other for other in affected if other.txid not in accepted]:
+        names = ", ".join(f"{other.current.job.what} {other.txid}" for other in unnamed)
+        raise PendingChanged(
+            f"the call was not {verb}, because that would also affect: {names}", hint=RELOAD_HINT
+        )
+    return affected
+
+
+def _make_state_error(verb: str, call: PendingCall) -> PendingChanged:
+    return PendingChanged(
+        f'the call {call.txid} cannot be {verb} now: its state is "{call.state}"', hint=RELOAD_HINT
+    )

@@ -1,0 +1,195 @@
+"""Lists the calls that have not ended, and which of them a retry or a cancellation would affect.
+
+Nothing here writes a file or asks the node: all answers are as of the session's last refresh.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+
+from grail.payments.hints import CANCELLATION, RECOVERY
+from grail.payments.operation import get_idempotency_key
+from grail.payments.records import Outgoing
+from grail.payments.session import Session
+from grail.payments.status import DROPPED, TxStatus
+from grail.types import OutPoint, Txid
+from grail.wallet.coins import Coin
+
+
+class CallState(StrEnum):
+    """The state of a call. Of its attempts' states, the one that is listed first here applies."""
+
+    RUNNING = "running"
+    PAID = "paid"
+    PENDING = "pending"
+    DROPPED = "dropped"
+    CONFLICTED = "conflicted"
+    CANCELLING = "cancelling"
+    CANCELLED = "cancelled"
+    FAILED = "failed"
+
+
+UNPAID_STATES = (CallState.CANCELLED, CallState.FAILED)
+"""A conflicting transaction is final, so the call can never pay."""
+
+OPEN_STATES = (CallState.RUNNING, CallState.PENDING, CallState.DROPPED, CallState.CONFLICTED)
+"""The call may still pay, and its owner has not cancelled it."""
+
+
+@dataclass(frozen=True)
+class CallAttempt:
+    """One transaction of a call.
+
+    `inputs` include those of its ancestors that the node lacks, and `coins` are the unspent ones.
+    Spending any of them cancels the transaction.
+    """
+
+    job: Outgoing
+    status: TxStatus
+    state: CallState
+    inputs: frozenset[OutPoint]
+    coins: tuple[Coin, ...]
+
+    def list_own_coins(self, script: bytes) -> list[Coin]:
+        """Return the coins by which the owner of a script can cancel the transaction."""
+        return [coin for coin in self.coins if coin.output.script == script]
+
+
+@dataclass(frozen=True, eq=False)
+class PendingCall:
+    """A call that has not ended. At most one of its `attempts` can confirm."""
+
+    attempts: tuple[CallAttempt, ...]
+
+    @property
+    def current(self) -> CallAttempt:
+        """The attempt that is closest to paying."""
+        states = list(CallState)
+        return min(self.attempts, key=lambda a: (states.index(a.state), a.status.rival_depth))
+
+    @property
+    def txid(self) -> Txid:
+        """The txid of the current attempt."""
+        return self.current.job.txid
+
+    @property
+    def state(self) -> CallState:
+        """The state of the current attempt."""
+        return self.current.state
+
+    @property
+    def may_still_pay(self) -> bool:
+        """Whether the call has not paid, but one of its transactions could still confirm."""
+        return self.state in (*OPEN_STATES, CallState.CANCELLING)
+
+    @property
+    def open_attempts(self) -> list[CallAttempt]:
+        """The attempts with which a cancellation has to conflict."""
+        if self.state not in OPEN_STATES:
+            return []
+        return [attempt for attempt in self.attempts if attempt.state in OPEN_STATES]
+
+    def is_made_by(self, script: bytes) -> bool:
+        """Whether the wallet with this script made the call."""
+        return script in self.current.job.accounts
+
+    def collect_own_coins(self, script: bytes) -> dict[OutPoint, Coin]:
+        """Return the coins of a script that the call needs."""
+        return {
+            coin.outpoint: coin
+            for attempt in self.open_attempts
+            for coin in attempt.list_own_coins(script)
+        }
+
+
+def list_pending_calls(session: Session) -> list[PendingCall]:
+    """Return the calls of all local wallets that have no receipt, or that the node has lost."""
+    outbox = session.outbox
+    jobs = dict(outbox.pending.jobs())
+    for job in outbox.list_absent(session.ledger):
+        status = session.last_fate(job.txid)
+        if status.state == DROPPED or (status.displaced and not status.dead):
+            jobs.setdefault(job.txid, job)
+    locked = outbox.locks.locked()
+    attempts = [_inspect_attempt(session, jobs[txid], locked) for txid in sorted(jobs)]
+    return _group_by_call(attempts)
+
+
+def _inspect_attempt(session: Session, job: Outgoing, locked: set[OutPoint]) -> CallAttempt:
+    outbox = session.outbox
+    status = outbox.status(job, session.ledger)
+    conflict = None if status.by is None else outbox.get(status.by)
+    # `status.cancelled` misses a cancellation that spends a coin of an ancestor.
+    is_cancelled = status.cancelled or (conflict is not None and conflict.what == CANCELLATION)
+    if status.dead:
+        state = CallState.CANCELLED if is_cancelled else CallState.FAILED
+    elif status.displaced:
+        state = CallState.CANCELLING if is_cancelled else CallState.CONFLICTED
+    elif not job.coins.isdisjoint(locked):
+        state = CallState.RUNNING
+    elif status.state == DROPPED:
+        state = CallState.DROPPED if status.sent else CallState.PENDING
+    else:
+        state = CallState.PAID
+    inputs = outbox.collect_needed_inputs(job, session.ledger)
+    coins = filter(None, map(session.ledger.coin, sorted(inputs)))
+    return CallAttempt(job, status, state, inputs, tuple(coins))
+
+
+def _group_by_call(attempts: Iterable[CallAttempt]) -> list[PendingCall]:
+    """Group the attempts. Equal calls without a key are one call only if they share a coin."""
+    groups_by_intent = dict[tuple[object, ...], list[list[CallAttempt]]]()
+    for attempt in attempts:
+        job = attempt.job
+        has_key = get_idempotency_key(job.intent) is not None
+        groups = groups_by_intent.setdefault((job.accounts, job.intent or job.txid), [])
+        for group in groups:
+            if has_key or all(job.coins & other.job.coins for other in group):
+                group.append(attempt)
+                break
+        else:
+            groups.append([attempt])
+    return [PendingCall(tuple(group)) for groups in groups_by_intent.values() for group in groups]
+
+
+def find_affected_by_retry(
+    call: PendingCall, calls: Sequence[PendingCall]
+) -> list[PendingCall] | None:
+    """Return the other calls that need the same inputs, or None if `call` cannot be retried.
+
+    Two calls of one app spend the same UTXO, so the operators sign only one of them.
+    """
+    if call.state not in (CallState.PENDING, CallState.PAID):
+        return None
+    inputs = call.current.inputs
+    return [
+        other
+        for other in calls
+        if other is not call and any(attempt.inputs & inputs for attempt in other.open_attempts)
+    ]
+
+
+def find_affected_by_cancel(
+    call: PendingCall, calls: Sequence[PendingCall], script: bytes
+) -> list[PendingCall] | None:
+    """Return the calls that are cancelled with `call`, or None if the wallet cannot cancel it.
+
+    These share a coin of the wallet with it, directly or through a chain of other calls.
+    """
+    if call.state not in OPEN_STATES or call.current.job.what in (CANCELLATION, RECOVERY):
+        return None
+    group = [call]
+    for member in group:
+        outpoints = member.collect_own_coins(script).keys()
+        group += [
+            other
+            for other in calls
+            if other not in group and not outpoints.isdisjoint(other.collect_own_coins(script))
+        ]
+    if any(member.state is CallState.RUNNING for member in group):
+        return None
+    if not all(attempt.list_own_coins(script) for attempt in call.open_attempts):
+        return None
+    return group[1:]

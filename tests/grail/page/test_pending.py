@@ -1,0 +1,203 @@
+"""The API lists a wallet's pending calls, and retries or cancels only those that a request names."""
+
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+import pytest
+from page_world import Served, furnish
+from unreliable_nodes import Nodes
+
+import grail
+from grail.errors import QuorumNotReached, Unavailable
+
+
+@pytest.fixture(scope="module")
+def network():
+    with grail.local(1, 1, proofs=False) as net:
+        furnish(net)
+        net.wallet("alice").transfer("TOK", 10_000, "bob")
+        net.mine()
+        yield net
+
+
+@pytest.fixture
+def served(network):
+    with network.undo(), Served(network) as server:
+        yield server
+
+
+@contextmanager
+def outage(served):
+    served.post("operators/operator-01/stop")
+    try:
+        yield
+    finally:
+        served.post("operators/operator-01/start")
+
+
+def swap(served, key, status=200, wallet="bob"):
+    return served.post(
+        "swap", status, key, wallet=wallet, give="TOK", amount="1000", pools=["POOL"]
+    )
+
+
+def list_pending(served):
+    return {call["key"]: call for call in served.get("wallets/bob/pending")}
+
+
+def list_states(served):
+    return {key: call["state"] for key, call in list_pending(served).items()}
+
+
+def interrupt_swaps(served, *keys):
+    with outage(served):
+        for key in keys:
+            swap(served, key, 503)
+    return [list_pending(served)[key] for key in keys]
+
+
+def press(served, button, call, status=200):
+    return served.post(button, status, wallet="bob", **call[button])
+
+
+def press_at_once(served, call, *buttons):
+    def post(button):
+        return served.http.post(button, json={"wallet": "bob", **call[button]})
+
+    with ThreadPoolExecutor() as threads:
+        return list(threads.map(post, buttons))
+
+
+def add_coins_for_a_second_swap(served):
+    served.net.wallet("alice").transfer("TOK", 10_000, "bob")
+    served.net.faucet("bob", 1_000_000)
+
+
+def test_a_retry_pays_once_and_an_equal_swap_after_it_is_a_second_one(served):
+    [call] = interrupt_swaps(served, "first")
+    assert (call["state"], call["may_still_pay"]) == ("pending", True)
+    assert "1,000 TOK" in call["summary"]
+    hint = swap(served, "after a reload", 400)["hint"]
+    assert "POST retry" in hint
+    assert "`grail" not in hint
+
+    receipts = [answer.json() for answer in press_at_once(served, call, "retry", "retry")]
+    assert {receipt["txid"] for receipt in receipts} == {call["txid"]}
+    assert sorted(receipt["earlier"] for receipt in receipts) == [False, True]
+    assert swap(served, "first")["earlier"]
+    assert press(served, "cancel", call, 409)["error"] == "AlreadyPaid"
+    assert (served.units("bob", "TOK"), list_pending(served)) == (9_000, {})
+
+    swap(served, "second")
+    assert served.units("bob", "TOK") == 8_000
+
+
+def test_a_cancelled_call_may_still_pay_until_the_cancellation_is_final(served):
+    sats = int(served.get("wallets/bob")["sats"])
+    [call] = interrupt_swaps(served, "first")
+    with outage(served):
+        assert press(served, "retry", call, 503)["error"] == "QuorumNotReached"
+        answers = press_at_once(served, call, "cancel", "cancel")
+    [receipt] = filter(None, (answer.json()["receipt"] for answer in answers))
+    for blocks in (1, 4, 1):
+        cancelled = list_pending(served)["first"]
+        assert (cancelled["state"], cancelled["may_still_pay"]) == ("cancelling", True)
+        assert press(served, "retry", call, 409)["error"] == "PendingChanged"
+        served.post("dismiss", 409, wallet="bob", txid=call["txid"])
+        served.net.mine(blocks)
+    cancelled = list_pending(served)["first"]
+    assert (cancelled["state"], cancelled["may_still_pay"]) == ("cancelled", False)
+    assert served.post("dismiss", wallet="bob", txid=call["txid"]) == []
+    assert int(served.get("wallets/bob")["sats"]) == sats - int(receipt["fee"])
+    swap(served, "second")
+    assert served.units("bob", "TOK") == 9_000
+
+
+def test_of_a_simultaneous_retry_and_cancel_only_one_succeeds(served):
+    [call] = interrupt_swaps(served, "first")
+    retried, cancelled = press_at_once(served, call, "retry", "cancel")
+    assert {retried.status_code, cancelled.status_code} == {200, 409}
+    assert served.units("bob", "TOK") == (9_000 if retried.is_success else 10_000)
+
+
+def test_cancelling_one_of_two_equal_swaps_leaves_the_other(served):
+    add_coins_for_a_second_swap(served)
+    first, second = interrupt_swaps(served, "first", "second")
+    assert first["cancel"]["affects"] == []
+    press(served, "cancel", first)
+    assert list_states(served) == {"first": "cancelling", "second": "pending"}
+    press(served, "retry", second)
+    assert served.units("bob", "TOK") == 19_000
+
+
+def test_a_retry_must_name_the_call_that_it_displaces(served):
+    add_coins_for_a_second_swap(served)
+    [stale] = interrupt_swaps(served, "first")
+    [second] = interrupt_swaps(served, "second")
+    assert second["txid"] in press(served, "retry", stale, 409)["message"]
+    press(served, "retry", list_pending(served)["first"])
+    assert list_states(served) == {"second": "conflicted"}
+    assert list_pending(served)["second"]["retry"] is None
+    swap(served, "second")
+    assert (served.units("bob", "TOK"), list_pending(served)) == (18_000, {})
+
+
+def test_a_rebuilt_call_is_listed_once_and_cancelled_whole(served):
+    [stale] = interrupt_swaps(served, "first")
+    swap(served, "faster", wallet="alice")
+    [rebuilt] = interrupt_swaps(served, "first")
+    assert rebuilt["txid"] != stale["txid"]
+    assert served.get("wallets/bob/pending") == [rebuilt]
+    press(served, "cancel", stale)
+    assert list_states(served) == {"first": "cancelling"}
+
+
+def test_cancelling_a_chain_of_dropped_payments_must_name_all_of_them(served):
+    with Nodes(served.net.network) as nodes:
+        served.post("pay", key="parent", wallet="bob", to="alice", amount="5000")
+        child = served.post("pay", key="child", wallet="bob", to="alice", amount="6000")
+        nodes.lose(for_good=True)
+        parent = list_pending(served)["parent"]
+        assert parent["cancel"]["affects"] == [child["txid"]]
+        served.post("cancel", 409, wallet="bob", txid=parent["txid"])
+        assert list_states(served) == {"parent": "dropped", "child": "dropped"}
+        press(served, "cancel", parent)
+        assert list_states(served) == {"parent": "cancelling", "child": "cancelling"}
+
+
+def test_a_call_that_paid_without_a_receipt_cannot_be_cancelled(served, monkeypatch):
+    publish = served.net.session.publish
+
+    async def lose_answer(tx):
+        await publish(tx)
+        raise Unavailable("the connection broke")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(served.net.session, "publish", lose_answer)
+        swap(served, "first", 503)
+    call = list_pending(served)["first"]
+    assert (call["state"], call["cancel"]) == ("paid", None)
+    assert served.post("cancel", 409, wallet="bob", txid=call["txid"])["error"] == "AlreadyPaid"
+    assert press(served, "retry", call)["earlier"]
+    assert (served.units("bob", "TOK"), list_pending(served)) == (9_000, {})
+
+
+def test_a_payment_that_takes_the_coins_of_a_pending_call_says_so(served):
+    [call] = interrupt_swaps(served, "first")
+    [warning] = served.post("pay", wallet="bob", to="alice", amount="5000")["warnings"]
+    assert call["txid"] in warning
+    assert list_states(served) == {"first": "cancelling"}
+
+
+def test_only_its_own_wallet_finishes_a_call_from_python(served):
+    fund = served.net.app("FUND")
+    with outage(served), pytest.raises(QuorumNotReached):
+        served.net.wallet("bob").use(fund.pledge, 700)
+    call = list_pending(served)[None]
+    assert served.get("wallets/alice/pending") == []
+    for button in ("retry", "cancel"):
+        served.post(button, 409, wallet="alice", txid=call["txid"])
+    error = served.post("apps/FUND/preview/pledge", 400, wallet="bob", arguments={"amount": "700"})
+    assert "POST retry" in error["hint"]
+    press(served, "retry", call)
+    assert fund.state.raised == 700
