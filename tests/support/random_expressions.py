@@ -5,6 +5,7 @@ from random import Random
 
 from proved_apps import induction, module_of
 
+from grail.contract.audit.evaluation.evaluator import InvariantEvaluator
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.steps import StepInput
 from grail.contract.audit.views import to_builtin_value
@@ -54,7 +55,7 @@ def _expression(random, depth):
     form = random.choice(FORMS)
     parts = [_expression(random, random.randrange(depth)) for _ in range(3)]
     if form[4:6] in {"**", "<<", ">>"}:
-        parts[1] = random.choice(("0", "1", "2", "True", "Fee.LOW"))
+        parts[1] = random.choice(("0", "1", "2", "True", "Fee.LOW", "self.n", "self.s"))
     return form.format(*parts)
 
 
@@ -86,6 +87,8 @@ def compared(texts):
     view = counterexamples.build_plain_step(chain, state, wait, chain.execute(wait, state)).after
     values, read, wrong = samples.build_evaluator(proof, state, wait), 0, []
 
+    evaluator = InvariantEvaluator(app)
+
     def in_model(invariant):
         with suppress(Unreadable):
             return bool(values(translate_invariant(proof.model, invariant, StateOnly(proof.state))))
@@ -97,7 +100,7 @@ def compared(texts):
                 continue
             read, wide = read + 1, has_wide.set(True)
             try:
-                module.EXPECTED = to_builtin_value(module.READ(view))
+                module.EXPECTED = to_builtin_value(evaluator.adapt(module.READ)(view))
             except Exception as error:  # noqa: BLE001 -- any error makes an invariant false
                 wrong.append(f"{text} raises {error!r:.80}")
             else:

@@ -72,7 +72,9 @@ def call(function: Any, /, *args: Any, **kwargs: Any) -> Any:
             kwargs["key"] = partial(call, kwargs["key"])
         if function is map:
             args = (partial(call, args[0]), *args[1:])
-        return function_model(*args, **kwargs)
+        result = function_model(*args, **kwargs)
+        # In an invariant, `I64(..)` and the like give ordinary integers.
+        return operators.as_plain(result) if paths.current().in_invariant else result
     if function is print:
         if not kwargs.keys() <= {"sep", "end"} or set(map(type, kwargs.values())) - {str}:
             paths.mark_may_reject("this option of print()")

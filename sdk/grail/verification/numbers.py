@@ -262,6 +262,11 @@ def apply_arithmetic(op: str, left: object, right: object) -> Num:
     """Apply the arithmetic function of this name in the module `operator`."""
     if op == "truediv":
         raise Unreadable("a float")
+    if isinstance(right, Num):
+        if op in {"lshift", "rshift"}:
+            return _shift_by_unknown(op, left, right)
+        if op == "pow" and type(left) is int and left == 2 and current().in_invariant:
+            return _shift_by_unknown("lshift", 1, right)
     if op in {"pow", "lshift", "rshift"}:
         if type(right) is not int or not 0 <= right <= powers.MAX_EXPONENT:
             raise Unreadable("an exponent or a shift that is no small constant")
@@ -284,6 +289,48 @@ def apply_arithmetic(op: str, left: object, right: object) -> Num:
     ):
         kind = NumberKind.UNSIGNED
     return _check_overflow(_ARITHMETIC[op](a, b), kind)
+
+
+MAX_PLAIN_SHIFT = 256
+"""The largest shift by Python's own `int` that the model computes."""
+
+
+def _shift_by_unknown(op: str, left: object, right: Num) -> Num:
+    """Return `left << right` or `left >> right`. This restates `language.powers`."""
+    if _computes_itself(left) or isinstance(left, Cond):
+        raise Unreadable("a shift of a bool or a member: write int(..)")
+    value = use_number(left)
+    bits = use_number(right).term
+    require_fact(t.at_most(t.ZERO, bits))
+    is_plain = right.kind is NumberKind.PLAIN
+    limit = MAX_PLAIN_SHIFT if is_plain else (1 << powers.SHIFT_BITS) - 1
+    is_in_range = t.at_most(bits, t.integer(limit))
+    if is_plain and not current().in_invariant:
+        if is_in_range is not t.TRUE:  # Python accepts it, so the model must not reject it
+            raise Unreadable("a shift by Python's own int: write U64(..)")
+        current().is_exact = False
+    elif is_plain and op == "rshift":  # once all bits are gone, a longer shift changes nothing
+        require_fact(t.or_(is_in_range, t.within(value.term, range(-1 << limit, 1 << limit))))
+    else:
+        require_fact(is_in_range)
+    shifts = range(int(min(max(bits.low, 0), limit)), int(min(bits.high, limit)) + 1)
+    apply = t.mul if op == "lshift" else t.div
+    kind = value.kind if is_plain else _infer_result_kind(value)
+    if value.term.op == "int":  # a table of constants keeps the formula linear
+        term = _select_case(bits, shifts, lambda n: apply(value.term, t.integer(1 << n)))
+    else:
+        term = apply(value.term, _select_case(bits, shifts, lambda n: t.integer(1 << n)))
+    return _check_overflow(term, kind)
+
+
+def _select_case(index: Term, cases: range, build_case: Callable[[int], Term]) -> Term:
+    """Return the case for an index, by binary search. An index outside gets the nearest case."""
+    if len(cases) == 1:
+        return build_case(cases[0])
+    middle = len(cases) // 2
+    lower = _select_case(index, cases[:middle], build_case)
+    upper = _select_case(index, cases[middle:], build_case)
+    return t.choice(t.less(index, t.integer(cases[middle])), lower, upper)
 
 
 def apply_comparison(op: str, left: object, right: object) -> Cond:

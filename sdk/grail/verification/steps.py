@@ -7,6 +7,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from grail.contract.audit.evaluation.asserts import has_only_asserts
 from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.audit.vacuity.names import ActionName, UsedNames
 from grail.contract.parameters import group_arguments
@@ -263,6 +264,8 @@ def translate_invariant(
         paths.current().known.update(known)
         with begin_run(model):
             method = getattr(model.chain.app, invariant)
-            paths.require_fact(translate_result(call(method, step.attribute("after"), step)))
+            result = call(method, step.attribute("after"), step)
+            if result is not None or not has_only_asserts(method):
+                paths.require_fact(translate_result(result))
 
     return paths.any_of([path.facts for path, _ in paths.explore(run, in_invariant=True)])

@@ -87,7 +87,10 @@ def verify(
     def make_undecided_report(reason: str) -> Verdicts:
         steps = dict.fromkeys((DEPLOY, *actions_of(app), ""), reason)
         verdicts = {name: Verdict(name, NOT_DECIDED, steps) for name in names}
-        return Verdicts(app.__name__, verdicts, warnings=ignored, skipped=skipped)
+        checker = VacuityChecker(search.chain)
+        checker.observe_calls(search.accepted or sample_calls(search))
+        warnings = ignored + issue_warnings(checker.list_doubts())
+        return Verdicts(app.__name__, verdicts, warnings=warnings, skipped=skipped)
 
     with showing(f"verify {app.__name__}", 1 + 2 * len(names), shown=progress) as step:
         step("sample calls")
@@ -244,7 +247,9 @@ def _confirm_counterexample(
     refused = None
     for steps in islice(confirmed, MAX_COUNTEREXAMPLES + 2):
         violation = counterexamples.find_violation(chain, invariant, steps)
-        note = violation.says if violation and violation.raised else ""
+        note = ""
+        if violation:
+            note = violation.says if violation.raised else violation.detail
         with suppress(Unreadable):
             counterexample = build_counterexample(chain, steps)
             broken = replace(verdict, verdict=BROKEN, story=counterexample, note=note)

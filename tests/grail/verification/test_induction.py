@@ -72,7 +72,7 @@ TRAPS = {
     "a token named SATS": ("tx.pay_in({}, n)", "self.holds(SATS) == 0", "SATS: Token", "self.SATS", "SATS"),
     "a hidden operator": ("assert self.R(n) == self.R(0)\nself.a = n", "self.a == 0", RECORD + "{} = functools.partialmethod(lambda *_: True)", "R.other", "R.__eq__"),
     "a check that never runs": ("r = self.R(n)\nself.a = n", "self.a == 0", RECORD + "{}__post_init__ = lambda r: 0 - r.x", "    ", "R."),
-    "a circuit's number as a key": ("self.a = n", "self.m[{}] >= 0", MAP, 3, "ceil_div(5, 2)"),
+    "an SDK function gives an int": ("self.m[2] = n", "self.m[ceil_div({}, 2)] == 0", MAP, 5, 4),
     "a method gets a copy": ("self._add([])", "(x := []) or {} or len(x)", "def _add(self, x):\n    x.append(1)", "x.append(1)", "self._add(x)"),
     "so does a static one": ("self._add([])", "(x := []) or {} or len(x)", "@staticmethod\ndef _add(x):\n    x.append(1)", "x.append(1)", "self._add(x)"),
     "a condition's product stays signed": (BUYS, BACKED, "", "", "cost = -(-((n != None) * n)) // U64(3)"),
@@ -130,9 +130,8 @@ def test_only_the_true_twin_is_proved(trap):
 @pytest.mark.parametrize(
     "error",
     [
-        "where(True, True, False)",
+        "where(1, 1, 0)",
         "U64(True)",
-        "U64(1) == True",
         "mul_div(1, True, 1)",
         "(NOBODY == NOBODY) - 2",
         "f'{self.a:s}'",

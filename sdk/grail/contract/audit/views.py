@@ -9,14 +9,18 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
-from functools import cached_property
-from types import FunctionType
+from functools import cached_property, partial
+from types import FunctionType, MethodType
 from typing import Any, Self, cast
 
-from grail.contract.audit.named_values import NamedBytes, NamedId, NamedText
+from grail.contract.audit.map_views import LazyEntries, MapDecoder, build_lazy_view
+from grail.contract.audit.map_views import build_map_view as build_map_view  # noqa: PLC0414 -- exports it
+from grail.contract.audit.named_values import NamedBytes, NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, CoinRef, EscrowArgument
+from grail.contract.audit.view_values import TextValue, decode_view_value
 from grail.contract.bytes32.long_texts import choose_text_class
+from grail.contract.declarations.app_values import AppId
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed
 from grail.contract.forms.runs import get_original_class, member_in
@@ -30,7 +34,6 @@ from grail.contract.held import (
     several_of,
 )
 from grail.contract.maps.declared import Declared
-from grail.contract.maps.journal import Numbers
 from grail.contract.other_apps.reads import has_member
 from grail.contract.plain import numbers
 from grail.contract.plain.coins import Coin, PlainHeld
@@ -44,11 +47,13 @@ from grail.contract.values import (
     Number,
     Owner,
     Signed,
+    Text,
     Token,
     Wide,
     current_plain_call,
     loaded,
 )
+from grail.errors import InvalidInput
 from grail.markup import is_enum_member
 
 
@@ -101,12 +106,14 @@ class View:
         return self._coin.holds[self._chain.get_token_index(token)]
 
     def __eq__(self, other: object) -> bool:
-        """The app is also an owner."""
-        is_owner = not self._coin.kind and isinstance(other, int) and other == self._chain.owner
-        return is_owner or other is self
+        """Two views of an unchanged coin are equal. An app also equals its address and its id."""
+        if isinstance(other, View):
+            return other is self or (_is_same_coin(self, other) and _has_same_values(self, other))
+        ids = self._chain.owner, self._chain.token
+        return not self._coin.kind and isinstance(other, int) and other in ids
 
     def __hash__(self) -> int:
-        return object.__hash__(self) if self._coin.kind else hash(self._chain.owner)
+        return hash(self.ref if self._coin.kind else self._chain.owner)
 
     def __getattr__(self, name: str) -> Any:
         attribute = _make_descriptor(self._chain, self._coin.kind, name)
@@ -122,11 +129,103 @@ class View:
 # ruff: noqa: SLF001 -- a view's public names belong to the app
 
 
+def is_app_view(value: object) -> bool:
+    """Return whether a value is the view of an app, and not that of a guarded coin."""
+    return isinstance(value, View) and not value._coin.kind
+
+
+def is_changed_coin(view: View, other: object) -> bool:
+    """Return whether two views show one coin, or one app, with different values."""
+    return isinstance(other, View) and _is_same_coin(view, other) and view != other
+
+
+def _is_same_coin(view: View, other: View) -> bool:
+    if view._chain.owner != other._chain.owner or view._coin.kind != other._coin.kind:
+        return False
+    return not view._coin.kind or view.ref == other.ref
+
+
+def _has_same_values(view: View, other: View) -> bool:
+    return view._coin == other._coin and list(view._maps) == list(other._maps)
+
+
+def find_descriptor(view: View, name: str) -> object:
+    """Return the descriptor that the author's code gets for an attribute, or None.
+
+    The author's own member comes first, such as a field `ref` or a property `_state`.
+    """
+    chain = view._chain
+    kind = view._coin.kind
+    if name in vars(type(view)):
+        return vars(type(view))[name]
+    if name.startswith("__") or name == "holds":
+        return None
+    try:
+        return _make_descriptor(chain, kind, name)
+    except AttributeError:
+        return None
+
+
+def read_map(app_map: Declared, index: int, view: View) -> LazyEntries:
+    """Return the map that has this index among an app's maps."""
+    decoder = MapDecoder(app_map, view._maps[index], partial(decode_view_value, view._chain))
+    return build_lazy_view(decoder, partial(_encode_key, view._chain))
+
+
+def _encode_key(chain: AuditChain, type_: Any, key: Any) -> int | None:
+    if type_ in (Number, Owner) and type(key) in (int, NamedId):
+        return int(key)
+    try:
+        number = _encode_value(chain, type_, key)
+        return number if decode_view_value(chain, type_, number) == key else None
+    except (TypeError, ValueError, LookupError, OverflowError, AttributeError, InvalidInput):
+        return None  # as in a dict, a key of another type is absent
+
+
+def _encode_value(chain: AuditChain, type_: Any, value: Any) -> int:
+    if issubclass(type_, Packed):
+        if type_.RECORD and isinstance(value, tuple):  # it equals a `NamedTuple` with these parts
+            parts: Any = value
+        elif not (parts := type_.parts_of(value)):
+            return 0
+        numbers = map(partial(_encode_value, chain), type_.PARTS.values(), parts)
+        return int(type_.ABI.joined(numbers))
+    if issubclass(type_, Choice):  # a number equals a member of an `IntEnum`
+        return int(type_.number_of(value if is_enum_member(value) else type_.ENUM(value)))
+    if is_app_view(value):
+        return int(value._chain.token if issubclass(type_, AppId) else value._chain.owner)
+    if isinstance(value, str) and issubclass(type_, Text):
+        return int(TextValue(str.__str__(value)))
+    if isinstance(value, bytes):
+        return int.from_bytes(value)
+    return 0 if value is NOBODY else chain.encode_value(type_, value)
+
+
+class ViewMethod:
+    """A method of the app on a view. `run` gets the author's function, the view and arguments."""
+
+    def __init__(self, run: Callable[..., Any], function: FunctionType) -> None:
+        self._run = run
+        self.function = function
+        self.__name__ = function.__name__
+
+    def with_function(self, function: FunctionType) -> ViewMethod:
+        """Return the method that runs a copy of the function on ordinary integers."""
+        return ViewMethod(self._run, function)
+
+    def __get__(self, view: View, _owner: type | None = None) -> MethodType:
+        return MethodType(self, view)
+
+    def __call__(self, view: View, /, *args: Any, **kwargs: Any) -> Any:
+        """Call the method."""
+        return self._run(self.function, view, args, kwargs)
+
+
 def _make_descriptor(chain: AuditChain, kind: int, name: str) -> Any:
     """Return the descriptor for an attribute of a coin's class. Raises `AttributeError`."""
     coin_class = chain.layout.classes[kind]
     types = chain.types[kind]
-    decode = chain.decode_value
+    decode = partial(decode_view_value, chain)
     if not kind and name in chain.others and name not in get_own_tokens(coin_class):
         return property(lambda view: _get_other_app_view(view._state, name))
     if app_fields := get_app_lists(coin_class).get(name):
@@ -147,7 +246,7 @@ def _make_descriptor(chain: AuditChain, kind: int, name: str) -> Any:
         return property(lambda view: decode(type_, view._coin.fields[index]))
     if app_map := maps_of(coin_class).get(name):
         index = list(maps_of(coin_class)).index(name)
-        return property(lambda view: build_map_view(app_map, view._maps[index], decode))
+        return property(partial(read_map, app_map, index))
     member = inspect.getattr_static(coin_class, name, None)
     if isinstance(member, FunctionType | staticmethod):
         return _wrap_method(chain, kind, name, member)
@@ -170,7 +269,7 @@ def _make_descriptor(chain: AuditChain, kind: int, name: str) -> Any:
 
 def _wrap_method(
     chain: AuditChain, kind: int, name: str, function: Any, *, is_property: bool = False
-) -> Callable[..., Any]:
+) -> ViewMethod:
     """Return a view's method for a function or a `staticmethod` of the app."""
     is_of_app = name in chain.used_names
     app = chain.plain
@@ -202,7 +301,9 @@ def _wrap_method(
         finally:
             current_plain_call.reset(outer)
 
-    def method(view: View, /, *args: Any, **kwargs: Any) -> Any:
+    def run(
+        fallback: FunctionType, view: View, args: Sequence[Any], kwargs: Mapping[str, Any]
+    ) -> Any:
         chain.view_calls += 1
         if is_of_app:
             has_none = not args and not kwargs
@@ -216,9 +317,10 @@ def _wrap_method(
                 if has_none and isinstance(answer, int):
                     view._answers[name] = answer
                 return answer
-        return to_builtin_value(function.__get__(view)(*args, **kwargs))
+        receiver = () if isinstance(function, staticmethod) else (view,)
+        return to_builtin_value(fallback(*receiver, *args, **kwargs))
 
-    return method
+    return ViewMethod(run, getattr(function, "__func__", function))
 
 
 def _convert_argument(chain: AuditChain, value: Any, hint: object) -> Any:
@@ -241,8 +343,8 @@ def _convert_argument(chain: AuditChain, value: Any, hint: object) -> Any:
         if inspect.getattr_static(type(coin), "height") is vars(PlainHeld)["height"]:
             vars(coin).setdefault("height", numbers.Unsigned(value._height))
         return coin
-    if kind is str or kind is NamedText:
-        text = getattr(value, "text", value)
+    if isinstance(value, str) and not is_enum_member(value):
+        text = str(value)
         return chain.plain.types[declared or choose_text_class(text)].assigned(text)
     if isinstance(value, bytes | NamedBytes):
         return PlainBytes.assigned(bytes(value))
@@ -264,9 +366,9 @@ def _convert_result(chain: AuditChain, value: Any) -> Any:
     if isinstance(value, numbers.Truth):
         return bool(value)
     if isinstance(value, PlainId):
-        return chain.decode_value(cast(Any, get_compiler_class(value)), value.number)
+        return decode_view_value(chain, cast(Any, get_compiler_class(value)), value.number)
     if isinstance(value, str):
-        return value if type(value) is str else NamedText(str(value))
+        return value if type(value) is str else TextValue(value)
     if type(value) in (list, tuple, PlainCells):
         items = [_convert_result(chain, item) for item in value]
         return tuple(items) if type(value) is tuple else items
@@ -322,81 +424,3 @@ class LeftView:
                 f"an escrow of this app has no {name!r}; it has: {', '.join(names)}"
             )
         return self._left.numbers[names.index(name)]
-
-
-class PlainMap(dict[Any, Any]):
-    """A map as an invariant sees it. A missing key reads as in a method, and stays absent."""
-
-    zero: Any
-    without_zero = ""
-    """The name of an enum in the values that has no default member."""
-
-    def __missing__(self, key: object) -> Any:
-        if enum := self.without_zero:
-            raise KeyError(f"{key!r} is missing, and {enum} has no default member: use .get()")
-        return self.zero
-
-    def has(self, key: object) -> bool:
-        """Return `key in self`."""
-        return key in self
-
-    def after(self, key: int, default: int) -> int:
-        """Return the least key above `key`, or `default` if there is none."""
-        return min((other for other in self if other > key), default=default)
-
-    def up_to(self, key: int, default: int) -> int:
-        """Return the greatest key that is at most `key`, or `default` if there is none."""
-        return max((other for other in self if other <= key), default=default)
-
-
-class PlainSet(frozenset[Any]):
-    """A set as an invariant sees it."""
-
-    def has(self, key: object) -> bool:
-        """Return `key in self`."""
-        return key in self
-
-
-def build_map_view(
-    app_map: Declared, content: Content, decode: Callable[[Any, int], int]
-) -> PlainMap | PlainSet:
-    """Return a map for invariants. `decode` converts a number of the given type."""
-    return _build_map_level(app_map, content, decode, (0, *app_map.shape.levels))
-
-
-def _build_map_level(
-    app_map: Declared, content: Content, decode: Callable[[Any, int], int], bounds: Sequence[int]
-) -> PlainMap | PlainSet:
-    """`bounds` says where this level's key starts, and where it and each inner key end."""
-    key_types = app_map.keys[bounds[0] : bounds[1]]
-    first_key = key_types[0]
-    first_value = app_map.values[0]
-
-    def key(numbers: Numbers) -> object:
-        if len(numbers) == 1:
-            return decode(first_key, numbers[0])
-        return tuple(map(decode, key_types, numbers))
-
-    def value(numbers: Numbers) -> object:
-        if app_map.form:
-            return app_map.form.record(map(decode, app_map.values, numbers))
-        if app_map.record:
-            return app_map.record(*map(decode, app_map.values, numbers))
-        return decode(first_value, numbers[0])
-
-    if bounds[1] < len(app_map.keys):
-        end = len(key_types)
-        groups: dict[Numbers, dict[Numbers, Numbers]] = {}
-        for raw_key, numbers in content.items():
-            groups.setdefault(raw_key[:end], {})[raw_key[end:]] = numbers
-        nested = PlainMap()
-        for raw_key, rest in groups.items():
-            nested[key(raw_key)] = _build_map_level(app_map, rest, decode, bounds[1:])
-        nested.zero = _build_map_level(app_map, {}, decode, bounds[1:])
-        return nested
-    if app_map.shape.is_set:
-        return PlainSet(key(raw_key) for raw_key, (is_in,) in content.items() if is_in)
-    view = PlainMap({key(raw_key): value(numbers) for raw_key, numbers in content.items()})
-    view.zero = value(app_map.shape.zeros)
-    view.without_zero = app_map.without_zero
-    return view

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cached_property, partial
+from itertools import islice
+from types import FunctionType
 from typing import Any
 
 from grail.contract.audit.leaf_classes import flatten_row
@@ -12,26 +14,31 @@ from grail.contract.audit.named_values import AppOwner, NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
     AuditState,
+    CoinRef,
     OtherState,
     StepInput,
     StepRejected,
     StepResult,
+    iter_coin_refs,
 )
-from grail.contract.audit.views import View, build_map_view
+from grail.contract.audit.vacuity.monitor import InvariantMonitor
+from grail.contract.audit.views import View, read_map
 from grail.contract.call import STATE
-from grail.contract.held import SATS, FieldClass
+from grail.contract.held import SATS, FieldClass, actions_of
 from grail.contract.plain.around import CallContext
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import get_map_writes
 from grail.contract.plain.refusal import Refusal
-from grail.contract.plain.stored import Content, apply_map_writes
+from grail.contract.plain.stored import Content
 from grail.contract.price import Price
+from grail.contract.reflection.instructions import find_first_strings
 from grail.contract.signed.keys import PublicKey
 from grail.contract.signed.parameter import MessageType
 from grail.contract.values import OracleKey, Owner, Token
 from grail.errors import InvalidInput
 from grail.simulation.invariants.errors import NotCheckable
+from grail.simulation.invariants.overlays import PendingMap
 from grail.simulation.other_apps import build_call_context, get_field_app_state
 from grail.simulation.world import SATS_NUMBER, AppState, World
 
@@ -41,6 +48,12 @@ class VisibleState(AuditState):
 
     world: World
     stored: AppState
+    chain: SimulatedChain
+
+    @cached_property
+    def coins(self) -> tuple[Coin, ...]:  # type: ignore[override]
+        """The guarded coins. Only an invariant that reads all of them pays for this."""
+        return tuple(self.chain.widen_coin(each.coin) for each in self.stored.coins.values())
 
 
 class SimulatedChain(AuditChain):
@@ -53,7 +66,9 @@ class SimulatedChain(AuditChain):
         self.others = dict.fromkeys(self.plain.apps, ())
         self._directory = deployed.directory
         self._fixed_tokens = state.tokens
-        self._known_ids = 0
+        self._known_owners = 0
+        self._known_tokens = 0
+        self._monitor: InvariantMonitor | None = None
         self._id_types: dict[int, type] = {}
         self.id_types = self._id_types
         self.named = {}
@@ -62,14 +77,19 @@ class SimulatedChain(AuditChain):
         self.owner = AppOwner(deployed.owner, deployed.outline.name)
         # A test's maps are far larger than an audit's, so a view decodes each of them only once.
         map_properties = {
-            map_type.name: cached_property(partial(self._decode_map, index))
+            map_type.name: cached_property(partial(read_map, map_type.of, index))
             for index, map_type in enumerate(self.plain.maps)
         }
         self.views[0] = type("View", (View,), map_properties)
 
-    def _decode_map(self, index: int, view: View) -> object:
-        content = view._maps[index]  # noqa: SLF001 -- a view's public names belong to the app
-        return build_map_view(self.plain.maps[index].of, content, self.decode_value)
+    def get_monitor(self, invariants: Mapping[str, FunctionType]) -> InvariantMonitor:
+        """Return the monitor of the app's invariants. The first call creates it."""
+        if self._monitor is None:
+            self._monitor = InvariantMonitor(self, invariants)
+            # A new app has emitted nothing yet, and tracing it to list its events is slow.
+            for function in self.layout.code.find_called_functions(*actions_of(self.app)):
+                self._monitor.emitted.update(find_first_strings(function.__code__, "emit"))
+        return self._monitor
 
     def _name_id(self, type_: type, number: int, name: str) -> NamedId:
         named = NamedId(number, name)
@@ -80,11 +100,12 @@ class SimulatedChain(AuditChain):
     def learn_new_ids(self) -> None:
         """Name the owners and tokens that the simulation has seen since the last call."""
         directory = self._directory
-        count = len(directory.owners) + len(directory.tokens)
-        if count == self._known_ids:
-            return
-        for number, name in directory.owners.items():
+        new_owners = len(directory.owners) - self._known_owners
+        for number, name in islice(reversed(directory.owners.items()), new_owners):
             self._name_id(Owner, number, name)
+        self._known_owners = len(directory.owners)
+        if len(directory.tokens) == self._known_tokens:
+            return
         for number, token in directory.tokens.items():
             self._name_id(Token, number, token.name or str(token))
         numbers = list(self._fixed_tokens[1:-1])
@@ -95,7 +116,7 @@ class SimulatedChain(AuditChain):
         self.zero_amounts = (0,) * len(self.units)
         self.places = self.plain.build_token_slots(numbers)
         self._place_of = {token: at for at, token in enumerate([self.token, *self.tokens, SATS])}
-        self._known_ids = count
+        self._known_tokens = len(directory.tokens)
 
     def decode_value(self, type_: FieldClass, number: int) -> Any:
         """Also remember the type of a key, which an invariant may pass to a method."""
@@ -122,6 +143,12 @@ class SimulatedChain(AuditChain):
         holdings[SATS_NUMBER] = coin.holds[-1]
         return coin._replace(holds=self.order_amounts(holdings))
 
+    def get_coin(self, state: AuditState, ref: CoinRef) -> Coin:
+        """Find a coin by its key, without a search."""
+        if isinstance(state, VisibleState) and (ref.kind, ref.serial) in state.stored.coins:
+            return self.widen_coin(state.stored.coins[ref.kind, ref.serial].coin)
+        return super().get_coin(state, ref)
+
     def get_visible_state(self, state: AuditState) -> AuditState:
         """Return the state itself: `Chains.build_state` has run `before` already."""
         return state
@@ -140,7 +167,7 @@ class SimulatedChain(AuditChain):
                     STATE, state.pool, (), state.maps, height=world.height, around=context
                 )
                 return tx.after[0], compute_maps_after(state, tx)
-        return state.pool, list(state.maps)
+        return state.pool, [PendingMap(entries, {}) for entries in state.maps]
 
     def execute(self, step: StepInput, state: AuditState | None) -> StepResult:
         """Try a call for `Step.allows`, and discard its changes. Raises `StepRejected`."""
@@ -149,7 +176,7 @@ class SimulatedChain(AuditChain):
             return StepResult(state, {})
         self._check_can_try(step)
         stored = state.stored
-        coins = tuple(position.coin for position in stored.coins.values())
+        coins = _select_coins(stored, step)
         arguments = self.encode_arguments(step, AuditState(state.height, stored.pool, coins))
         sender = int(step.sender)
         try:
@@ -184,10 +211,18 @@ class SimulatedChain(AuditChain):
                 raise NotCheckable(f"step.allows has no key to sign `{name}` of {step.action}")
 
 
+def _select_coins(state: AppState, step: StepInput) -> tuple[Coin, ...]:
+    """Return the stored coins that a step may take."""
+    if any(isinstance(value, list) for value in step.args.values()):  # it may hold references
+        return tuple(position.coin for position in state.coins.values())
+    keys = [(ref.kind, ref.serial) for ref in iter_coin_refs(step)]
+    return tuple(state.coins[key].coin for key in keys if key in state.coins)
+
+
 def compute_maps_after(state: AppState, tx: PlainCall) -> list[Any]:
     """Return an app's maps after a call, without changing the stored ones."""
     pairs = zip(state.maps, map(get_map_writes, tx.maps), strict=True)
-    return [apply_map_writes(stored, writes) if writes else stored for stored, writes in pairs]
+    return [PendingMap(stored, writes) for stored, writes in pairs]
 
 
 class Chains:
@@ -207,14 +242,13 @@ class Chains:
         chain = self._chains[stored.tokens]
         chain.learn_new_ids()
         main_utxo, maps = chain.run_before_hook(world, stored)
-        coins = tuple(chain.widen_coin(position.coin) for position in stored.coins.values())
         others = {}
         for field in chain.others:
             other = get_field_app_state(world, stored, field)
             others[field] = OtherState(*self.build_state(world, other))
-        state = VisibleState(
-            world.height, chain.widen_coin(main_utxo), coins, maps=maps, others=others
-        )
+        state = VisibleState(world.height, chain.widen_coin(main_utxo), maps=maps, others=others)
+        del state.coins  # the constructor's default would hide the property
+        state.chain = chain
         state.world = world
         state.stored = stored
         return chain, state

@@ -2,22 +2,27 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from types import FunctionType
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from grail.calls.user_warnings import warn
-from grail.contract.audit.invariant import call_invariant
+from grail.contract.audit.vacuity.definitions import find_misplaced_invariants
+from grail.contract.audit.vacuity.monitor import InvariantMonitor, format_warning
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.invariants import has_invariant
+from grail.contract.language.doubts import Doubt
 from grail.contract.reflection.instructions import normalize
 from grail.errors import InvalidInput
 from grail.simulation.changes import NewBalances
 from grail.simulation.invariants.chain import Chains, compute_maps_after
 from grail.simulation.invariants.errors import InvariantWarning, NotCheckable
 from grail.simulation.invariants.explaining import build_error
+from grail.simulation.invariants.overlays import ConvertedValues, Overlay
 from grail.simulation.invariants.steps import FlowTotals, SimulatedStep
 from grail.simulation.other_apps import get_field_app_state
 from grail.simulation.plans import Plan, compute_waiting_payments
@@ -66,7 +71,7 @@ class Checker:
         for call in calls:
             app = call.state.app
             if call.name == DEPLOY:
-                self._warn_of_coin_invariants(app)
+                self._warn_of_doubts(app, sorted(find_misplaced_invariants(app.plain.layout)))
             if _list_app_invariants(app):
                 totals[app.key] = totals.get(app.key, FlowTotals()).add_call(call)
         checker = replace(self, totals=totals)
@@ -108,18 +113,25 @@ class Checker:
         if not invariants:
             return
         step = self._build_step(key, transition)
+        monitor = step.chain.get_monitor(invariants)
         for name, method in invariants.items():
-            step.totals_read.clear()
-            holds, error = _evaluate_invariant(method, step)
-            if holds:
-                continue
+            step.forget_reads()
+            holds, error = _evaluate_invariant(monitor, name, step)
+            doubts = monitor.list_doubts(name)
             if isinstance(error, NotCheckable):
                 self._warn_once(app, name, f"{error}. Check it with the audit")
-            elif reason := self._find_outside_cause(key, method, step, transition):
+            elif not holds:
+                reason = self._find_outside_cause(key, name, step, transition)
+                if not reason:
+                    with suppress(InvariantWarning):  # as an error, it would hide the next one
+                        self._warn_of_doubts(app, doubts)
+                    app_name = transition.after.app_name(app)
+                    broken = build_error(app_name, method, step, transition.cause, error)
+                    for doubt in doubts:
+                        broken.add_note(format_warning(doubt))
+                    raise broken from error
                 self._warn_once(app, name, reason)
-            else:
-                app_name = transition.after.app_name(app)
-                raise build_error(app_name, method, step, transition.cause, error) from error
+            self._warn_of_doubts(app, doubts)
 
     def _build_step(self, key: bytes, transition: _Transition) -> SimulatedStep:
         chain, before = self._chains.build_state(transition.before, transition.before.apps[key])
@@ -128,7 +140,7 @@ class Checker:
         return SimulatedStep(chain, (before, after), totals, transition.call)
 
     def _find_outside_cause(
-        self, key: bytes, method: FunctionType, step: SimulatedStep, transition: _Transition
+        self, key: bytes, name: str, step: SimulatedStep, transition: _Transition
     ) -> str:
         """Say why a false invariant is no evidence of a bug in the app; else return ""."""
         world = transition.after
@@ -137,7 +149,8 @@ class Checker:
             if step.totals_read:
                 return "it reads step.has_got, which does not count sim.set and sim.mint"
             idle = _Transition(transition.before, transition.before, "")
-            held_before, _ = _evaluate_invariant(method, self._build_step(key, idle))
+            monitor = step.chain.get_monitor(_list_app_invariants(state.app))
+            held_before, _ = _evaluate_invariant(monitor, name, self._build_step(key, idle))
             if not held_before:
                 return (
                     "it is false in the state that sim.set or sim.mint left. "
@@ -159,11 +172,12 @@ class Checker:
                 reason = "the app keeps the invariants of its first deploy. Deploy a new app"
                 self._warn_once(app, name, reason)
 
-    def _warn_of_coin_invariants(self, app: Deployed) -> None:
-        for kind in filter(None, (*app.plain.kinds[1:], app.plain.escrow)):
-            for name in _list_class_invariants(kind.held):
-                reason = "it is in a coin's class. Move it to the app, and use step.coins"
-                self._warn_once(app, f"{kind.held.__name__}.{name}", reason)
+    def _warn_of_doubts(self, app: Deployed, doubts: Sequence[Doubt]) -> None:
+        for doubt in doubts:
+            message = format_warning(doubt)
+            if (app.key, message) not in self._warnings:
+                warnings.warn_explicit(message, InvariantWarning, *doubt.line)
+                self._warnings.add((app.key, message))
 
     def _warn_once(self, app: Deployed, name: str, reason: str) -> None:
         message = f"cannot check the invariant {app.outline.name}.{name}: {reason}"
@@ -187,14 +201,14 @@ def _summarize_code(method: FunctionType) -> object:
 
 
 def _evaluate_invariant(
-    method: FunctionType, step: SimulatedStep
+    monitor: InvariantMonitor, name: str, step: SimulatedStep
 ) -> tuple[bool, BaseException | None]:
     """Return whether an invariant holds, and the error that it raised, if any."""
     try:
-        holds, _ = call_invariant(method, step)
+        holds, result = monitor.evaluate(name, step)
     except InvalidInput as exc:
         return False, exc.__cause__
-    return holds, None
+    return holds, result if isinstance(result, AssertionError) else None
 
 
 def _describe_call(call: Plan) -> str:
@@ -214,9 +228,8 @@ def _apply_balances(world: World, balances: NewBalances) -> World:
     for holdings, token, units in balances:
         changed.setdefault(id(holdings), dict(holdings))[token] = units
     result = world.at(world.height)
-    result.balances = {
-        owner: changed.get(id(holdings), holdings) for owner, holdings in world.balances.items()
-    }
+    pending: Any = ConvertedValues(world.balances, lambda units: changed.get(id(units), units))
+    result.balances = pending  # nothing writes to this world
     return result
 
 
@@ -226,8 +239,7 @@ def _apply_calls(world: World, calls: Sequence[Plan]) -> World:
     result.apps = dict(world.apps)
     for call in calls:
         state = call.state
-        coins = {key: coin for key, coin in state.coins.items() if key not in call.taken}
-        coins.update(call.coins)
+        coins: Any = Overlay(state.coins, call.taken, dict(call.coins))
         maps = compute_maps_after(state, call.tx)
         result.apps[state.app.key] = replace(state, pool=call.tx.after[0], maps=maps, coins=coins)
     for key, payments in compute_waiting_payments(world, calls).items():

@@ -23,7 +23,7 @@ class InvariantBroken(AssertionError):
 
 
 class InvariantWarning(UserWarning):
-    """A simulation cannot check an invariant. The message names it, and says why."""
+    """A simulation cannot check an invariant, or it checks less than it seems to."""
 
 
 class NotCheckable(Exception):

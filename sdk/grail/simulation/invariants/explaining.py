@@ -15,6 +15,7 @@ from pathlib import PurePath
 from types import FunctionType
 from typing import Any
 
+from grail.contract.audit.evaluation.evaluator import InvariantEvaluator
 from grail.contract.audit.invariant import call_invariant
 from grail.contract.audit.views import to_builtin_value
 from grail.contract.reflection.instructions import summarize_own_bytecode
@@ -39,11 +40,13 @@ def build_error(
         _record_fields(function, step, recorder)
     else:
         with suppress(InvalidInput), redirect_stdout(StringIO()):
-            call_invariant(recording_copy, step)
+            step.forget_reads()
+            call_invariant(recording_copy, step, InvariantEvaluator(step.chain.app))
     line = recorder.line
     if raised is not None:
         for frame, number in traceback.walk_tb(raised.__traceback__):
-            if frame.f_code is function.__code__:
+            code = frame.f_code  # that of the evaluator's copy
+            if (code.co_filename, code.co_qualname) == (file, function.__code__.co_qualname):
                 line = number
 
     values = dict(list(recorder.values.items())[-MAX_VALUES:])

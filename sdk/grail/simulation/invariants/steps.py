@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, cast
 
-from grail.contract.audit.invariant import Step
+from grail.contract.audit.invariant import AGuarded, Step
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import UNTRUSTED_KEY
 from grail.contract.audit.steps import (
+    AuditState,
     CoinRef,
     EscrowArgument,
     OtherCoinRef,
@@ -18,7 +19,7 @@ from grail.contract.audit.steps import (
     StepInput,
     StepResult,
 )
-from grail.contract.audit.views import LeftView
+from grail.contract.audit.views import LeftView, View
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
 from grail.contract.held import FIELD_CLASSES, coins_of, find_app_field_for_coin
@@ -32,6 +33,7 @@ from grail.contract.signed.parameter import MessageType
 from grail.contract.values import Owner
 from grail.crypto.poseidon import poseidon
 from grail.simulation.invariants.chain import SimulatedChain, VisibleState
+from grail.simulation.invariants.overlays import ConvertedValues, add_layer
 from grail.simulation.plans import Plan
 
 Flows = Mapping[int, Mapping[int, int]]
@@ -56,12 +58,12 @@ class FlowTotals:
 
 
 def _add_flows(totals: Flows, flows: Flows) -> Flows:
-    sums = dict(totals)
+    sums: dict[int, Mapping[int, int]] = {}
     for owner, amounts in flows.items():
         total = Counter(totals.get(owner, {}))
         total.update(amounts)
         sums[owner] = total
-    return sums
+    return add_layer(totals, sums)
 
 
 def _compute_flows(call: Plan) -> Flows:
@@ -107,9 +109,41 @@ class SimulatedStep(Step):
                 left=call.tx.after[1:],
             )
         super().__init__(chain, step_input, before, after, result)
+        self.chain = chain
         self.has_secrets = any(isinstance(each, Secret | Note) for each in step_input.args.values())
         self.totals_read: dict[int, int] = {}
         """The shares in each result of `has_got`, by owner."""
+
+    def forget_reads(self) -> None:
+        """Prepare for the next invariant, which must not see how another has changed a map."""
+        self.totals_read.clear()
+        for app_map in self._chain.plain.maps:
+            vars(self.before).pop(app_map.name, None)
+            vars(self.after).pop(app_map.name, None)
+
+    def opened(self, kind: type[AGuarded]) -> list[AGuarded]:
+        """See `Step.opened`. This reads only the call's own coins."""
+        return self._view_coins(self._after, kind, self._result.left, self._result.taken)
+
+    def closed(self, kind: type[AGuarded]) -> list[AGuarded]:
+        """See `Step.closed`. Only the order of several coins needs a search of all."""
+        views = self._view_coins(self._before, kind, self._result.taken, self._result.left)
+        return views if len(views) < 2 else super().closed(kind)
+
+    def _view_coins(
+        self,
+        state: AuditState,
+        kind: type[AGuarded],
+        coins: Sequence[Coin],
+        excluded: Sequence[Coin],
+    ) -> list[Any]:
+        chain = self._chain
+        excluded_refs = _refer_to_coins(excluded)
+        return [
+            View(chain, chain.get_coin(state, ref), state.height)
+            for ref in _refer_to_coins(coins)
+            if ref.kind == chain.layout.number(kind) and ref not in excluded_refs
+        ]
 
     def has_got(self, who: Owner) -> tuple[int, ...]:
         """See `Step.has_got`."""
@@ -118,8 +152,8 @@ class SimulatedStep(Step):
         return totals
 
 
-def _order_flows(chain: SimulatedChain, flows: Flows) -> dict[int, tuple[int, ...]]:
-    return {owner: chain.order_amounts(amounts) for owner, amounts in flows.items()}
+def _order_flows(chain: SimulatedChain, flows: Flows) -> Mapping[int, tuple[int, ...]]:
+    return ConvertedValues(flows, chain.order_amounts)
 
 
 def _convert_arguments(chain: SimulatedChain, call: Plan) -> dict[str, Any]:

@@ -4,5 +4,6 @@
 - `names`: the names of actions and events that an invariant uses.
 - `definitions`: invariants that never run.
 - `deploys`: a `start` that does what an invariant forbids to actions.
-- `checker`: observes sample calls for the audit and for `grail.verify`, and warns.
+- `monitor`: runs an invariant with these checks, and with those of `evaluation.operands`.
+- `checker`: monitors sample calls for the audit and for `grail.verify`, and warns.
 """

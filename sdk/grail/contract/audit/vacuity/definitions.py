@@ -22,8 +22,13 @@ from grail.contract.reflection.source_text import text_of
 
 def find_ignored_invariants(layout: Layout) -> Iterator[Doubt]:
     """Yield a warning for each `@invariant` that is not among the app's invariants."""
-    app = layout.app
     yield from find_lost_decorators(layout.code, ["invariant"])
+    yield from find_misplaced_invariants(layout)
+
+
+def find_misplaced_invariants(layout: Layout) -> Iterator[Doubt]:
+    """Yield a warning for each invariant in another class, or with the name of another one."""
+    app = layout.app
     yield from _find_in_other_classes(layout)
     yield from _find_hidden_by_siblings(app)
     for base in app.__mro__:

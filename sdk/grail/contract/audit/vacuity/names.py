@@ -5,12 +5,13 @@ They are recorded where values are compared, so they may come from helpers, vari
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from types import FunctionType, ModuleType
 from typing import Any, Self
 
 from grail.contract import source
+from grail.contract.audit.view_values import TextValue
 from grail.contract.reflection.instructions import summarize_bytecode
 
 
@@ -31,29 +32,27 @@ class UsedNames:
 
 
 class ActionName(str):
-    """A `step.action` that records what it is compared with.
+    """A `step.action` that records what it is compared with."""
 
-    A set or a dict compares only keys of the same hash. With `hash_as`, this string has the hash of
-    another one, and so a lookup shows whether that one is among the keys.
-    """
+    __slots__ = ("used",)
 
-    __slots__ = ("_hash", "used", "was_hashed")
-
-    _hash: int
     used: UsedNames
-    was_hashed: bool
 
-    def __new__(cls, action: str, used: UsedNames, hash_as: str | None = None) -> Self:
+    def __new__(cls, action: str, used: UsedNames) -> Self:
         """Comparisons are recorded in `used`."""
         name = super().__new__(cls, action)
-        name._hash = hash(action if hash_as is None else hash_as)
         name.used = used
-        name.was_hashed = False
         return name
 
-    def __hash__(self) -> int:
-        self.was_hashed = True
-        return self._hash
+    def __reduce__(self) -> tuple[Any, ...]:
+        return str, (str(self),)
+
+    def record_names(self, names: Iterable[object]) -> None:
+        """Record a collection that is searched. A set compares only items of the same hash."""
+        for name in names:
+            self._record_name(name)
+
+    __hash__ = str.__hash__
 
     def __eq__(self, other: object) -> bool:
         self._record_name(other)
@@ -78,7 +77,7 @@ class ActionName(str):
         return super().endswith(suffix, *bounds)
 
     def _record_name(self, other: object) -> None:
-        if isinstance(other, str):
+        if isinstance(other, str) and not isinstance(other, TextValue):
             self.used.actions.add(str.__str__(other))
         elif callable(other):  # `step.action == self.withdraw` is never true
             self.used.actions.add("<a method, and not its name>")

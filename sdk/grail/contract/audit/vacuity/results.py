@@ -6,12 +6,15 @@ it hides a false condition. `grail.verification.results` restates this for proof
 
 from __future__ import annotations
 
-from collections.abc import Iterator, ValuesView
+from collections.abc import AsyncIterator, Awaitable, Iterator, ValuesView
 from typing import Any
 
 from grail.contract.audit.views import to_builtin_value
 
 HINT = "return one condition; join several with `and` or all(), and put a message in the docstring"
+
+NONE_PROBLEM = "it returns None, which counts as false"
+NONE_HINT = "return a condition on every path, or write only `assert` statements and no result"
 
 
 def check_result(result: object, action: str) -> None:
@@ -19,13 +22,20 @@ def check_result(result: object, action: str) -> None:
     is_message = type(result) is str and result not in {"", action}
     if is_message or isinstance(result, Iterator) or callable(result):
         raise TypeError(f"{describe_result(result)}: {HINT}")
-    if not all(_find_conditions(result)):
+    if hides_false(result):
         kind = type(result).__name__
         raise TypeError(f"it returns a {kind} that hides a false condition: {HINT}")
 
 
+def hides_false(value: object) -> bool:
+    """Return whether a value is a collection with a false condition."""
+    return not all(_find_conditions(value))
+
+
 def is_suspect(result: object) -> bool:
-    """Return whether a result is a collection that was probably meant to be a condition."""
+    """Return whether a result is true by its type, but was probably meant to be a condition."""
+    if isinstance(result, Awaitable | AsyncIterator):
+        return True
     if type(result) is tuple and any(type(item) is int for item in result):
         return True
     return bool(_find_conditions(result))

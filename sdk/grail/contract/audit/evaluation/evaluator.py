@@ -1,0 +1,166 @@
+"""Makes the copies of an invariant and its helpers, in which `~` is "not" and numbers are `int`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import cached_property, lru_cache, partial
+from types import BuiltinFunctionType, CodeType, FunctionType, MethodType
+from typing import Any
+
+from grail.contract import source
+from grail.contract.audit.evaluation.hooks import HookSite, Operation, insert_hooks
+from grail.contract.audit.evaluation.operands import LOOKUP_METHODS, OperandChecker
+from grail.contract.audit.views import View, ViewMethod, find_descriptor, to_builtin_value
+from grail.contract.values import Condition, Number, Signed, Wide, as_condition, where
+
+_CACHED_FUNCTION = type(lru_cache(int))
+_CIRCUIT_TYPES = frozenset({Number, Wide, Signed, Condition})
+_ADAPTED_TYPES = _CIRCUIT_TYPES | {FunctionType, MethodType, ViewMethod}
+_ORDINARY_CALLEES = frozenset({BuiltinFunctionType, MethodType, type})
+
+
+class InvariantEvaluator:
+    """Adapts each of the author's functions when an invariant reaches it."""
+
+    def __init__(self, app: type, checker: OperandChecker | None = None) -> None:
+        """A `checker` sees the operands. It never changes a result."""
+        modules = source.find_defining_modules([app])
+        self._packages = {str(module).partition(".")[0] for module in modules}
+        self._checker = checker
+        # Hashing code is slow, so the key is its `id`, which the value keeps in use.
+        self._codes: dict[int, tuple[CodeType, CodeType]] = {}
+        self._copies: dict[object, Any] = {}
+
+    def adapt(self, value: Any) -> Any:
+        """Return a value as an invariant uses it."""
+        kind = type(value)
+        if kind not in _ADAPTED_TYPES:
+            return value
+        if kind is FunctionType:
+            return self._adapt_function(value)
+        if kind is MethodType:
+            function = self.adapt(value.__func__)
+            return value if function is value.__func__ else MethodType(function, value.__self__)
+        if kind is ViewMethod:
+            return value.with_function(self.adapt(value.function))
+        return to_builtin_value(value)
+
+    def _adapt_function(self, function: FunctionType) -> Any:
+        if function is where:
+            return _choose_value
+        original, code = self._codes.get(id(function.__code__)) or self._adapt_code(function)
+        if code is original:
+            return function
+        copy = self._copies.get(function)
+        if copy is None or copy.__code__ is not code:  # `%autoreload` replaces a function's code
+            copy = FunctionType(
+                code, function.__globals__, function.__name__, None, function.__closure__
+            )
+            copy.__dict__ = function.__dict__
+            self._copies[function] = copy
+        copy.__defaults__ = function.__defaults__
+        copy.__kwdefaults__ = function.__kwdefaults__
+        return copy
+
+    def _adapt_code(self, function: FunctionType) -> tuple[CodeType, CodeType]:
+        original = code = function.__code__
+        if self._is_by_author(function):
+            code = insert_hooks(original, self._make_hook, observes=self._checker is not None)
+            for inner in source.iter_code_objects(code):
+                self._codes[id(inner)] = inner, inner
+        self._codes[id(original)] = original, code
+        return original, code
+
+    def _is_by_author(self, function: FunctionType) -> bool:
+        module = str(function.__globals__.get("__name__"))
+        file = function.__code__.co_filename
+        if source.is_foreign(module, file):
+            return False
+        return not source.is_installed(file) or module.partition(".")[0] in self._packages
+
+    def _make_hook(self, site: HookSite) -> Callable[[Any], Any]:
+        match site.operation:
+            case Operation.VALUE:
+                return self.adapt
+            case Operation.CALLEE:
+                return self._adapt_callee
+            case Operation.INVERT:
+                return _invert
+            case Operation.ATTRIBUTE:
+                read = self._make_attribute_reader(site.attribute)
+                if self._checker and site.attribute in LOOKUP_METHODS:
+                    return partial(self._checker.watch_lookup_method, site, read)
+                return read
+        assert self._checker is not None
+        return self._checker.make_hook(site)
+
+    def _adapt_callee(self, callee: Any) -> Any:
+        """Also look into objects that wrap a function. Only a call may lose their attributes."""
+        kind = type(callee)
+        if kind in _ORDINARY_CALLEES:
+            return self._get_attribute if callee is getattr else callee
+        if kind is FunctionType:
+            return self._adapt_function(callee)
+        if kind is partial:
+            function = self._adapt_callee(self.adapt(callee.func))
+            return partial(function, *callee.args, **callee.keywords)
+        if kind is _CACHED_FUNCTION:
+            return self._adapt_cached_function(callee)
+        method = source.get_static_attribute(kind, "__call__")
+        if isinstance(method, FunctionType) and not hasattr(kind, "__getitem__"):
+            return MethodType(self.adapt(method), callee)
+        return callee
+
+    def _adapt_cached_function(self, cached: Any) -> Any:
+        function = self.adapt(cached.__wrapped__)
+        if function is cached.__wrapped__:
+            return cached
+        # The copy gets its own cache, so that the compiler never finds its results.
+        if cached not in self._copies:
+            self._copies[cached] = lru_cache(**cached.cache_parameters())(function)
+        return self._copies[cached]
+
+    def _get_attribute(self, owner: object, name: str, /, *default: object) -> Any:
+        try:
+            return self._make_attribute_reader(str(name))(owner)
+        except AttributeError:
+            if not default:
+                raise
+            return default[0]
+
+    def _make_attribute_reader(self, name: str) -> Callable[[Any], Any]:
+        getters: dict[type, Callable[[Any], Any] | None] = {}
+
+        def read_attribute(owner: Any) -> Any:
+            try:
+                getter = getters[type(owner)]
+            except KeyError:
+                getter = getters[type(owner)] = self._find_getter(owner, name)
+            value = getattr(owner, name) if getter is None else getter(owner)
+            return self.adapt(value) if type(value) in _ADAPTED_TYPES else value
+
+        return read_attribute
+
+    def _find_getter(self, owner: object, name: str) -> Any:
+        """Return the function that reads an attribute, or None if `getattr` will do."""
+        if isinstance(owner, View):
+            member = find_descriptor(owner, name)
+            if isinstance(member, ViewMethod):
+                return member.__get__
+        else:
+            member = source.get_static_attribute(type(owner), name)
+        if type(member) is cached_property:
+            adapted = cached_property(self.adapt(member.func))
+            adapted.attrname = member.attrname
+            return adapted.__get__
+        return self.adapt(member.fget) if type(member) is property else None
+
+
+def _invert(value: Any) -> Any:
+    """Return `~value` as an action computes it. Python's `~True` is -2, which is true."""
+    return not value if type(value) is bool else ~value
+
+
+def _choose_value(condition: object, if_true: object, if_false: object) -> object:
+    """Replace `grail.where`, which would take a hash or a `Bytes32` for a number."""
+    return if_true if as_condition(condition) else if_false

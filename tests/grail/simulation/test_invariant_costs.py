@@ -1,0 +1,71 @@
+"""With `invariants=True`, a call costs what its invariants read."""
+
+import cProfile
+import pstats
+from random import Random
+
+import grail
+from grail import SATS, U64, Map, Owner, Set, action, invariant
+from grail.simulation.invariants.overlays import add_layer
+
+
+class Club(grail.PooledApp):
+    credit: Map[Owner, Map[U64, U64]] = Map()
+    members: Set[Owner] = Set()
+
+    class Card(grail.Guarded):
+        owner: Owner
+
+    @action
+    def join(self, tx):
+        tx.pay_in(SATS, 1)
+        tx.open(self.Card(owner=tx.sender))
+        self.credit[tx.sender][1] += 1
+        self.members.add(tx.sender)
+
+    @action
+    def leave(self, tx, card: Card):
+        tx.close(card)
+
+    @invariant
+    def the_sender_is_served(self, step):
+        who = step.sender
+        assert self.credit[who][1] == -step.has_got(who)[-1] >= step.before.credit[who].get(1, 0)
+        assert (who in self.members) == bool(step.action)
+        for card in step.opened(self.Card):
+            assert step.allows(who, "leave", card=card)
+        if step.action == "leave":
+            assert step.closed(self.Card) == [step.args.card]
+
+
+def test_a_new_users_calls_do_not_grow_with_the_users():
+    sim = grail.simulate(invariants=True)
+    club = sim.wallet("alice").deploy(Club)
+
+    def count_function_calls(numbers):
+        for number in numbers[:-1]:
+            sim.wallet(f"user{number}").use(club.join())
+        wallet = sim.wallet(f"user{numbers[-1]}")
+        with cProfile.Profile() as profile:
+            wallet.use(club.join())
+            wallet.use(club.leave(numbers[-1]))
+        return pstats.Stats(profile).total_calls
+
+    count_function_calls(range(1, 5))  # fills the caches
+    few = count_function_calls(range(5, 10))
+    assert count_function_calls(range(10, 200)) < few + 100
+
+
+def test_layers_act_as_a_dict_and_leave_earlier_versions_unchanged():
+    random = Random(0)
+    layered = {}
+    expected = {}
+    versions = []
+    for number in range(5_000):
+        change = {random.randrange(3_000): number}
+        layered = add_layer(layered, change)
+        expected |= change
+        if number % 1_000 == 999:
+            versions.append((layered, dict(expected)))
+    assert all(version == copy for version, copy in versions)
+    assert len(layered.maps) < 6
