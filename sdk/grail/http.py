@@ -12,10 +12,11 @@ import ssl
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Any, Final
 
 import anyio
 import httpx
+from anyio.abc import AsyncResource
 
 from grail.errors import DecodeError, TooLarge, Unavailable, one_line
 
@@ -119,6 +120,7 @@ class HttpClient:
             )
         idle = self._idle[request.url.scheme, request.url.netloc, tls]
         transport = idle.pop() if idle else _create_transport(tls or self._tls)
+        tcp_streams = _track_tcp_streams(request)
         is_reusable = False
         try:
             response = await _send_and_read_response(transport, request, server_name, max_bytes)
@@ -128,8 +130,26 @@ class HttpClient:
                 idle.append(transport)
             else:
                 with anyio.CancelScope(shield=True):
+                    for stream in tcp_streams:
+                        await stream.aclose()
                     await transport.aclose()
         return response
+
+
+def _track_tcp_streams(request: httpx.Request) -> list[AsyncResource]:
+    """Return a list that will receive each TCP stream that is opened for this request.
+
+    A transport owns a stream only after the TLS handshake, and httpcore does not close the stream
+    of a cancelled handshake. Closing a stream twice is harmless.
+    """
+    streams: list[AsyncResource] = []
+
+    async def record_stream(event: str, details: dict[str, Any]) -> None:
+        if event == "connection.connect_tcp.complete":
+            streams.append(details["return_value"])
+
+    request.extensions["trace"] = record_stream
+    return streams
 
 
 def _create_transport(tls: ssl.SSLContext) -> httpx.AsyncHTTPTransport:

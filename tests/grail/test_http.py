@@ -11,6 +11,7 @@ import ssl
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
+import anyio
 import httpx
 import pytest
 from cryptography import x509
@@ -335,6 +336,32 @@ def test_a_request_that_is_cancelled_at_any_step_leaves_no_connection_open() -> 
         assert not still_open
 
     talk(server, main)
+
+
+@pytest.mark.parametrize("by_scope", [False, True], ids=["task", "cancel scope"])
+def test_a_cancelled_tls_handshake_closes_its_socket(by_scope: bool) -> None:
+    async def main() -> None:
+        accepted = asyncio.Queue()
+        scope = anyio.CancelScope()  # as that of a timeout
+
+        async def ask(url: str) -> None:
+            async with HttpTransport([Host(url, is_unchecked=True)]) as transport:
+                with scope:
+                    await transport.post(0, "status", b"")
+
+        server = await asyncio.start_server(lambda *ends: accepted.put_nowait(ends), "127.0.0.1")
+        async with server, asyncio.timeout(30):
+            port = server.sockets[0].getsockname()[1]
+            request = asyncio.create_task(ask(f"https://127.0.0.1:{port}"))
+            reader, writer = await accepted.get()
+            with contextlib.closing(writer):
+                assert await reader.read(1) == b"\x16"  # a handshake record
+                (scope if by_scope else request).cancel()
+                await asyncio.wait([request])
+                await reader.read()
+                assert reader.at_eof()
+
+    asyncio.run(main())
 
 
 @settings(max_examples=sample_size(60), deadline=None)
