@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from grail.keeper.handlers import RETRY_POSITION, Delivery, Handler, Subscription
+from grail.keeper.handlers import Delivery, Handler, Subscription
 
 
 class EventQueue:
     """Reads one event ahead, so that a keeper can merge the queues of an app's handlers.
 
     - `head`: the next event after `read_ahead`, or None if there is none.
-    - `is_postponed`: whether the handler has met an outage or a full chain in this round.
+    - `is_postponed`: whether the handler has met a full chain in this round.
     """
 
     def __init__(self, handler: Handler, events: Subscription) -> None:
@@ -30,12 +30,12 @@ class EventQueue:
         if self.head is not None:
             return
         for delivery in self._remaining:
-            if not self.is_postponed or delivery.position != RETRY_POSITION:
+            if not (self.is_postponed and delivery.is_retry):
                 self.head = delivery
                 return
 
     @property
-    def position(self) -> tuple[float, int]:
+    def position(self) -> tuple[int, int]:
         """The position of `head` in the chain."""
         assert self.head is not None
         return self.head.position

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from hashlib import sha256
@@ -27,9 +26,6 @@ MAX_DELIVERED = 200
 
 QUICK_TRIES = 6
 """A failed event is tried again after each block this often. Then the pauses double."""
-
-RETRY_POSITION = (-math.inf, 0)
-"""The position of an event whose call the handler has already read past."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -56,11 +52,13 @@ class Delivery(NamedTuple):
 
     `position` sorts the events of one `Subscription.stream` in the chain's order. It has the call,
     as a negative index into the app's confirmed calls, and then the event's index in that call.
+    `is_retry` means that the handler has already read past the event's call.
     """
 
     id: str
     event: KeeperEvent
-    position: tuple[float, int]
+    position: tuple[int, int]
+    is_retry: bool
 
 
 @dataclass(eq=False)
@@ -153,6 +151,11 @@ def check_handler_signature(function: Any, *arguments: str) -> None:
         raise WrongArguments(f"{get_function_name(function)}: {exc}", hint=hint) from None
 
 
+def _split_event_id(event_id: str) -> tuple[str, int]:
+    call, _, index = event_id.rpartition("/")
+    return call, int(index)
+
+
 @dataclass(eq=False)
 class Subscription:
     """Decides which events a handler gets. An event's id is `CALL/INDEX`.
@@ -221,11 +224,8 @@ class Subscription:
         cursor = self.cursor
         feed = self.feed
         self._reconcile_payments()
-        # Blocks may arrive during a round, but all positions must count from the same last call.
-        max_height = tip + 1 - self.confirmations
-        unread = feed.list_calls_after(cursor.call, cursor.height, self.confirmations)
-        calls = [(call, height) for call, height in unread if height <= max_height]
-        yield from self._iter_deliveries([*cursor.due], -len(calls) - 1)
+        calls = self._list_confirmed_calls(cursor.call, cursor.height, tip)
+        yield from self._iter_deliveries(self._locate_repeats(tip))
         for index, (call, height) in enumerate(calls, -len(calls)):
             action = feed.load_action(call)
             if not feed.get_confirmations(call):  # a reorganisation during this round
@@ -247,31 +247,56 @@ class Subscription:
             cursor.due += new_ids
             cursor.call = call
             cursor.height = height
-            yield from self._iter_deliveries(new_ids, index, action)
+            yield from self._iter_deliveries([(index, event_id) for event_id in new_ids], action)
 
-    def _iter_deliveries(
-        self, ids: list[str], cursor_index: int, known_action: AppEvent | None = None
-    ) -> Iterator[Delivery]:
-        for event_id in ids:
+    def _locate_repeats(self, tip: int) -> list[tuple[int, str]]:
+        """Return the call's index and the id of each event to repeat now, in the chain's order."""
+        depths = {}
+        for event_id in [*self.cursor.due]:
             if self._failed.get(event_id, (0, 0))[1] > self.backend.height:
                 continue
-            call, _, event_index = event_id.rpartition("/")
-            if (depth := self.feed.get_confirmations(call)) is None:
+            depth = self.feed.get_confirmations(_split_event_id(event_id)[0])
+            if depth is None:
                 self.done(event_id)
-            elif depth >= self.confirmations and (
-                action := known_action or self.feed.load_action(call)
-            ):
-                emitted = action.events[int(event_index)]
-                position = (
-                    (cursor_index, int(event_index)) if call == self.cursor.call else RETRY_POSITION
-                )
+            else:
+                depths[event_id] = depth
+        if not depths:
+            return []
+        recent_calls = self._list_confirmed_calls("", tip - max(depths.values()), tip)
+        indices = {call: index for index, (call, _) in enumerate(recent_calls, -len(recent_calls))}
+        repeats = []
+        for event_id in depths:
+            call, event_index = _split_event_id(event_id)
+            if call in indices:  # or else a reorganisation has taken some of its confirmations
+                repeats.append((indices[call], event_index, event_id))
+        return [(call_index, event_id) for call_index, _, event_id in sorted(repeats)]
+
+    def _list_confirmed_calls(self, call: str, height: int, tip: int) -> list[tuple[str, int]]:
+        """Like `Feed.list_calls_after`, with the confirmations that calls had at `tip`."""
+        # Blocks may arrive during a round, but all positions must count from the same last call.
+        max_height = tip + 1 - self.confirmations
+        calls = self.feed.list_calls_after(call, height, self.confirmations)
+        return [(later_call, block) for later_call, block in calls if block <= max_height]
+
+    def _iter_deliveries(
+        self, events: Sequence[tuple[int, str]], known_action: AppEvent | None = None
+    ) -> Iterator[Delivery]:
+        for call_index, event_id in events:
+            call, event_index = _split_event_id(event_id)
+            if not self.is_confirmed(event_id):
+                continue
+            if action := known_action or self.feed.load_action(call):
+                emitted = action.events[event_index]
                 yield Delivery(
-                    event_id, KeeperEvent(emitted.name, emitted.values, action), position
+                    event_id,
+                    KeeperEvent(emitted.name, emitted.values, action),
+                    position=(call_index, event_index),
+                    is_retry=call != self.cursor.call,
                 )
 
     def is_confirmed(self, event_id: str) -> bool:
         """Whether an event still has its confirmations."""
-        call = event_id.rpartition("/")[0]
+        call, _ = _split_event_id(event_id)
         return (self.feed.get_confirmations(call) or 0) >= self.confirmations
 
     def _reconcile_payments(self) -> None:

@@ -16,7 +16,7 @@ from grail.calls import block_hooks
 from grail.calls.sync_calls import StaysHere
 from grail.display import Cell, Html, Listed, Renderable, inside, notebook
 from grail.display.user_input import as_given, limit, whole
-from grail.errors import ChainFull, GrailError, InvalidInput, escaped
+from grail.errors import ChainFull, GrailError, InsufficientFunds, InvalidInput, escaped
 from grail.keeper.backend import Backend, LineCallback, make_wallet_in_use_error
 from grail.keeper.event_queue import EventQueue
 from grail.keeper.failures import Failure, compute_next_pause, is_outage, locate_error
@@ -30,6 +30,8 @@ from grail.keeper.handlers import (
 from grail.payments.operation import require_idempotency_keys
 
 F = TypeVar("F", bound=Callable[..., object])
+
+HandlerOutcome = Literal["done", "failed", "outage", "chain full"]
 
 POLL_SECONDS = 0.25
 """Seconds between two looks at the node's newest block."""
@@ -55,6 +57,8 @@ class Keeper(StaysHere, Renderable):
         self._logged_warnings: set[str] = set()
         self._rounds = 0
         self._outage = ""
+        self._interruption: Exception | None = None  # this round's last outage or `ChainFull`
+        self._held_streams: set[tuple[str, int]] = set()  # their events wait for an outage's end
         self._is_stopped = False
         self._log: LineCallback | None = None  # set while `run` makes the rounds
         self._in_round = threading.Lock()
@@ -153,7 +157,7 @@ class Keeper(StaysHere, Renderable):
         try:
             yield
         except Exception as exc:
-            if not self._in_round.locked() or is_outage(exc) or isinstance(exc, ChainFull):
+            if not self._in_round.locked() or self._find_interruption(exc) is not None:
                 raise
             self._record_failure(self._current, exc)
 
@@ -264,6 +268,7 @@ class Keeper(StaysHere, Renderable):
         try:
             previous_outage = self._outage
             self._outage = ""
+            self._interruption = None
             with block_hooks.pause_hooks():
                 outcome = self._run_catching_errors(self._itself, self._run_handlers)
             if self._outage and (self._log or not previous_outage):
@@ -287,6 +292,8 @@ class Keeper(StaysHere, Renderable):
         for txid in backend.list_pending():
             if not self._outage:
                 self._call_handler(self._itself, partial(backend.finish_pending, txid))
+        if not self._outage:
+            self._held_streams.clear()
         handlers = self._handlers
         queues = {
             handler: EventQueue(handler, handler.events) for handler in handlers if handler.events
@@ -317,7 +324,8 @@ class Keeper(StaysHere, Renderable):
 
         The group's later events wait for their handlers' turns, so block handlers keep their place.
         """
-        while not self._is_stopped and not own_queue.is_postponed:
+        stream = own_queue.events.stream
+        while not (self._is_stopped or own_queue.is_postponed or stream in self._held_streams):
             own_queue.read_ahead()
             if own_queue.head is None:
                 return
@@ -329,7 +337,7 @@ class Keeper(StaysHere, Renderable):
     def _deliver_next(self, queue: EventQueue) -> None:
         handler = queue.handler
         events = queue.events
-        event_id, event, _ = queue.pop()
+        event_id, event, *_ = queue.pop()
         if not events.is_confirmed(event_id):  # a reorganisation since the event was queued
             return
         self._log_line(f"{handler.name}: got {event!r}")
@@ -337,12 +345,15 @@ class Keeper(StaysHere, Renderable):
         if not events.keyed:
             events.done(event_id)
             self._backend.progress.save()
-            self._call_handler(handler, call, is_last_try=True)
+            if self._call_handler(handler, call, is_last_try=True) == "outage":
+                self._held_streams.add(events.stream)
             return
         errors_before = handler.errors
         call = partial(call, once=events.key(event_id))
         outcome = self._call_handler(handler, call, partial(events.record_payment, event_id))
-        if outcome == "later":
+        if outcome == "outage":
+            self._held_streams.add(events.stream)
+        elif outcome == "chain full":
             queue.is_postponed = True
         elif handler.errors > errors_before:  # raised, or caught by `reporting`
             events.mark_failed(event_id)
@@ -356,7 +367,7 @@ class Keeper(StaysHere, Renderable):
         on_key: LineCallback | None = None,
         *,
         is_last_try: bool = False,
-    ) -> str:
+    ) -> HandlerOutcome:
         def on_sent(summary: str) -> None:
             handler.sent += 1
             self._log_line(f"{handler.name}: sent {summary}")
@@ -371,19 +382,31 @@ class Keeper(StaysHere, Renderable):
 
     def _run_catching_errors(
         self, handler: Handler, function: Callable[[], object], *, is_last_try: bool = False
-    ) -> Literal["done", "later", "failed"]:
+    ) -> HandlerOutcome:
         try:
             function()
         except Exception as exc:  # noqa: BLE001 -- an error of one handler stops no other
-            if is_last_try or not (is_outage(exc) or isinstance(exc, ChainFull)):
+            interruption = self._find_interruption(exc)
+            if interruption is None or is_last_try:
                 self._record_failure(handler, exc)
+            if interruption is None:
                 return "failed"
-            if isinstance(exc, ChainFull):
-                self._log_line(f"{handler.name}: waiting for a block: {exc}")
-            else:
-                self._outage = str(exc)
-            return "later"
+            self._interruption = interruption
+            if isinstance(interruption, ChainFull):
+                self._log_line(f"{handler.name}: waiting for a block: {interruption}")
+                return "chain full"
+            self._outage = str(interruption)
+            return "outage"
         return "done"
+
+    def _find_interruption(self, error: Exception) -> Exception | None:
+        """Return the outage or `ChainFull` that explains a handler's error, if there is one."""
+        if is_outage(error) or isinstance(error, ChainFull):
+            return error
+        # An interrupted transaction reserves its coins, and they may be all that the wallet has.
+        if isinstance(error, InsufficientFunds) and self._backend.list_pending():
+            return self._interruption
+        return None
 
     def _record_failure(self, handler: Handler, error: Exception) -> None:
         if isinstance(error, self._backend.fatal_errors):

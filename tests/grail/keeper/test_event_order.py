@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from keeper_world import Scene
+from keeper_world import Bell, Scene, rung
 
 import grail
 from grail.errors import ChainFull
@@ -100,3 +100,82 @@ def test_progress_that_was_stored_handler_by_handler_loses_and_repeats_nothing(s
     listen(sim, events.append)
     sim.net.mine(2)
     assert [event.name for event in events] == ["Pealed", "Pealed", "Rang"]
+
+
+def mine_in_outage(net, blocks):
+    net.network.kill("operator-01/host")
+    net.mine(blocks)
+    net.network.restart("operator-01/host")
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_events_keep_their_order_across_an_outage(chain, restarts):
+    mirror = chain.fred.deploy(Bell, name="MIRROR")
+    chain.net.mine()
+
+    def hear(event, once):
+        chain.erin.use(mirror.ring(event.values.get("n", 0)), once=once)
+
+    keeper = listen(chain, hear)
+    peal_twice(chain)
+    mine_in_outage(chain.net, 2)
+    assert not keeper.errors
+    if restarts:
+        keeper.stop()
+        keeper = listen(chain, hear)
+    chain.net.mine()
+    assert (rung(mirror.history()), keeper.errors) == ([1, 0, 1, 2, 0, 2], [])
+
+
+def test_a_coin_that_an_outage_reserves_is_no_error_of_other_handlers(chain):
+    other = chain.fred.deploy(Bell, name="OTHER")
+    chain.net.mine()
+    keeper = chain.erin.keep()
+    heard = []
+
+    @keeper.on_event(other, "Pealed", confirmations=1)
+    def echo(_event, once):
+        chain.erin.use(other.ring(0), once=once)
+
+    @keeper.on_block
+    def tip():
+        heard.append("block")
+        with keeper.reporting():
+            chain.erin.pay(5_000, chain.zoe, once="tip")
+
+    chain.rewarding(keeper)
+    chain.fred.use(other.peal(1))
+    chain.ring(1_000)
+    mine_in_outage(chain.net, 2)
+    assert (heard, chain.paid) == (["block"] * 2, 0)
+    chain.net.mine()
+    assert (chain.paid, keeper.errors) == (6_000, [])
+
+
+def test_an_outage_holds_the_later_events_of_a_handler_without_a_key(chain):
+    mirror = chain.fred.deploy(Bell, name="MIRROR")
+    chain.net.mine()
+    keeper = listen(chain, lambda event: chain.erin.use(mirror.ring(event.n)))
+    for n in (1, 2, 3):
+        chain.ring(n)
+    mine_in_outage(chain.net, 2)
+    chain.net.mine()
+    assert rung(mirror.history()) == [1, 2, 3]
+    assert [failure.times for failure in keeper.errors] == [1]
+
+
+@pytest.mark.parametrize("error", [ValueError, ChainFull])
+def test_the_retries_of_two_handlers_come_in_the_chains_order(scene, error):
+    names = []
+    recovery_height = scene.net.height + 4
+
+    def hear(event, once):
+        if scene.net.height < recovery_height:
+            raise error(once)
+        names.append(event.name)
+
+    listen(scene, hear)
+    peal_twice(scene)
+    peal_twice(scene)
+    scene.net.mine(4)
+    assert names == TWO_PEALS * 2
