@@ -1,4 +1,4 @@
-"""Warns of stored owners whom other users cannot pay.
+"""Warns of stored or emitted owners whom other users cannot pay.
 
 An app stores only the hash of an address. Wallets find the address in an output that pays it.
 """
@@ -11,9 +11,16 @@ from typing import NamedTuple
 
 from grail.bitcoin.addresses import to_address
 from grail.calls.user_warnings import warn
-from grail.client.leaf_values import collect_numbers, flatten_inputs, iter_row_leaves
+from grail.client.leaf_values import (
+    collect_numbers,
+    flatten_inputs,
+    iter_field_leaves,
+    iter_row_leaves,
+)
 from grail.client.name_clashes import AppWarning
+from grail.contract.abi.scalars import OWNER
 from grail.contract.bytes32.halves import join_field_pieces
+from grail.contract.maps.journal import EventShape, MapShape, Numbers, Shape
 from grail.contract.stored_payees import (
     Dependency,
     OwnerSlot,
@@ -43,18 +50,47 @@ class UnusedAddressCheck:
         self._dependencies: dict[Contract, dict[OwnerSlot, list[Dependency]]] = {}
 
     def check_call(self, planned: Planned, what: str) -> None:
-        """Warn if a call stores an unused address that others must pay, or deposits behind one."""
+        """Warn if a call names an unused address that others must pay, or deposits behind one."""
         calls: list[Planned | Called] = [planned, *planned.called]
         for call in calls:
             if list_paying_paths(call.app.description):
                 for slot in list_owner_slots(call.app.description):
                     self._check_slot(planned, call, slot, what)
+        self._check_events(planned, calls, what)
+
+    def _check_events(self, planned: Planned, calls: Sequence[Planned | Called], what: str) -> None:
+        """Warn if the sender gives something, and only an event records the address that they name.
+
+        Such an event probably asks a keeper to pay. A stored owner can come and claim instead.
+        """
+        asked = planned.asked
+        sender = script_fe(planned.sender)
+        arguments = {*flatten_inputs(asked.method.types, asked.private).values()} - {0, sender}
+        emitted = [
+            (place, owner)
+            for call in calls
+            for place, owner in _iter_emitted_owners(call)
+            if owner in arguments
+        ]
+        if not emitted:
+            return
+        written = {owner for call in calls for owner in _iter_written_owners(call)}
+        # A withdrawal request pays with a balance in a map, or with one of the app's coins.
+        if not (_is_deposit(planned) or sender in written or asked.coins):
+            return
+        stored = {owner for call in calls for owner in _iter_coin_owners(call)}
+        paid_now = {script_fe(output.script) for output in planned.built.tx.outputs}
+        owners = {owner for _, owner in emitted} - written - stored - paid_now
+        if unused := self._session.ledger.find_unused(owners):
+            place = next(place for place, owner in emitted if owner == min(unused))
+            danger = "The event has only its hash, so a keeper on another machine cannot pay it"
+            warn(self._build_warning(f"{what}: {place}", sorted(unused), danger))
 
     def _check_slot(
         self, planned: Planned, call: Planned | Called, slot: OwnerSlot, what: str
     ) -> None:
         sender = script_fe(planned.sender)
-        is_deposit = min([planned.sats, *planned.flows.values()]) < 0
+        is_deposit = _is_deposit(planned)
         stored = _read_map(call, slot, sender) if slot.is_map else _read_coins(call, slot)
         relevant = [each for each in stored if each.is_new or is_deposit]
         paid_now = {script_fe(output.script) for output in planned.built.tx.outputs}
@@ -70,11 +106,14 @@ class UnusedAddressCheck:
             unused &= {each.owner for each in relevant if each.is_selected}
         if dependencies and unused:
             place = f"{what}: {app.description.name}.{slot.name}"
-            warn(self._build_warning(place, sorted(unused), dependencies))
+            actions = " or ".join(dict.fromkeys(each.action for each in dependencies))
+            danger = (
+                "The app stores only its hash, so users who do not know it cannot pay it in "
+                f"{actions}, which may lock their funds"
+            )
+            warn(self._build_warning(place, sorted(unused), danger))
 
-    def _build_warning(
-        self, place: str, owners: Sequence[int], dependencies: Sequence[Dependency]
-    ) -> AppWarning:
+    def _build_warning(self, place: str, owners: Sequence[int], danger: str) -> AppWarning:
         ledger = self._session.ledger
         script = ledger.owner_script(owners[0])
         address = f"hash {owners[0]:064x}"
@@ -86,12 +125,45 @@ class UnusedAddressCheck:
         remedy = "Any payment to the address publishes it: wallet.pay(1_000, address)"
         if ledger.selective:  # wallets skip other users' plain payments
             remedy = "A transfer of any token publishes it: wallet.transfer(token, 1, address)"
-        actions = " or ".join(dict.fromkeys(each.action for each in dependencies))
         return AppWarning(
-            f"{place} is an address that {state} ({address}{more}). The app stores only its hash, "
-            f"so users who do not know it cannot pay it in {actions}, which may lock their funds. "
-            f"{remedy}"
+            f"{place} is an address that {state} ({address}{more}). {danger}. {remedy}"
         )
+
+
+def _is_deposit(planned: Planned) -> bool:
+    return min([planned.sats, *planned.flows.values()]) < 0
+
+
+def _read_journal(call: Planned | Called) -> list[tuple[Shape, Numbers]]:
+    """Return a call's events and its writes to maps."""
+    journal = call.app.description.journal
+    if journal is None:
+        return []
+    return journal.read([call.outcome.value(terms) for terms in call.outcome.way.coins[0].fields])
+
+
+def _iter_emitted_owners(call: Planned | Called) -> Iterator[tuple[str, int]]:
+    """Yield each owner in a call's events, after its place, such as `Requested.to`."""
+    for shape, row in _read_journal(call):
+        if isinstance(shape, EventShape):
+            for leaf in iter_row_leaves(shape.columns, row):
+                if leaf.type is OWNER and leaf.number is not None:
+                    yield f"{shape.name}.{leaf.path}", leaf.number
+
+
+def _iter_written_owners(call: Planned | Called) -> Iterator[int]:
+    """Yield the owners in the keys and values that a call writes to maps."""
+    for shape, row in _read_journal(call):
+        if isinstance(shape, MapShape):
+            yield from collect_numbers(iter_row_leaves(shape.columns, row), OWNER)
+
+
+def _iter_coin_owners(call: Planned | Called) -> Iterator[int]:
+    """Yield the owners in all fields of the coins that a call creates."""
+    for coin in call.outcome.way.coins:
+        coin_class = call.app.description.coins[coin.kind]
+        fields = join_field_pieces(coin_class.means, map(call.outcome.value, coin.fields))
+        yield from collect_numbers(iter_field_leaves(coin_class, fields), OWNER)
 
 
 def _read_coins(call: Planned | Called, slot: OwnerSlot) -> Iterator[_StoredOwner]:

@@ -151,3 +151,44 @@ def test_a_first_entry_that_every_withdrawal_pays_warns_every_depositor(users):
         app = alice.deploy(Referrals, treasuries={0: UNUSED})
     with warns_of("treasuries"):
         bob.use(app.deposit(50_000))
+
+
+class Desk(PooledApp):
+    credit: Map[Owner, U64] = Map(capacity=7)
+    leader: Owner = grail.NOBODY
+
+    @action
+    def request(self, tx, to: Owner):
+        tx.pay_in(SATS, 5_000)
+        tx.emit("Requested", to=to)
+
+    @action
+    def redeem(self, tx, roles: Roles):
+        self.credit[tx.sender] = 0
+        tx.emit("Redeemed", roles=roles)
+
+    @action
+    def fund(self, tx, to: Owner, leader: Owner):
+        tx.pay_in(SATS, 5_000)
+        self.credit[to] += 5_000
+        self.leader = leader
+        tx.emit("Funded", to=to, leader=leader)
+
+    @action
+    def greet(self, tx, to: Owner):
+        tx.emit("Greeted", to=to)
+
+
+def test_a_sender_who_pays_for_an_event_with_an_unused_address_is_warned(users):
+    alice, bob = users
+    desk = alice.deploy(Desk)
+    bob.use(desk.request(alice))
+    bob.use(desk.greet(UNUSED))
+    bob.use(desk.fund(alice, UNUSED))
+    bob.use(desk.fund(UNUSED, alice))
+    with warns_of("Requested.to"):
+        bob.use(desk.request(UNUSED))
+    with warns_of("Redeemed.roles.payee"):
+        bob.use(desk.redeem(Roles(UNUSED, 1, bob)))
+    bob.pay(1_000, UNUSED)
+    bob.use(desk.request(UNUSED))
