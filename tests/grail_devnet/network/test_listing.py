@@ -1,0 +1,46 @@
+"""`grail devnet list` shows each devnet, whatever its state is."""
+
+import os
+
+import pytest
+import shell
+
+from grail.storage.network_file import ELSEWHERE, ENDED, FILE, NetworkFile, folder_of, start_time
+from grail.storage.private_files import private_folder
+from grail_devnet.network.state import Claim, StateFolder
+
+
+@pytest.fixture(autouse=True)
+def _empty_state_folder(monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+
+
+def write_devnet(name, manager=ENDED):
+    path = private_folder(folder_of(name))
+    NetworkFile(name, path, "regtest", "", path / "c", path / "c", (), manager, "SECRET").save()
+    return StateFolder(path)
+
+
+def test_no_devnet_is_no_error():
+    assert shell.told("devnet", "list")["devnets"] == []
+    assert "grail devnet up" in shell.grail("devnet", "list").stdout
+
+
+def test_each_devnet_is_listed_with_its_state(request):
+    for name in ("running", "starting"):
+        request.addfinalizer(Claim.take(folder_of(name)).release)
+    write_devnet("running", (os.getpid(), start_time(os.getpid())))
+    write_devnet("dead")
+    write_devnet("remote", ELSEWHERE)
+    write_devnet("stopped").stopped.touch()
+    (write_devnet("unreadable").path / FILE).write_text("{")
+    folder_of("stray-file").touch()
+
+    devnets = shell.told("devnet", "list")["devnets"]
+    states = ["dead", "remote", "running", "starting", "stopped", "unreadable"]
+    assert [devnet["name"] for devnet in devnets] == states
+    assert [devnet["state"] for devnet in devnets] == states
+    assert "SECRET" not in str(devnets)
+    printed = shell.grail("devnet", "list")
+    assert printed.stdout.count(str(os.getpid())) == 2
+    assert FILE in printed.stderr
