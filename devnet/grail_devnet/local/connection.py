@@ -47,7 +47,7 @@ class LocalConnection(Connection):
 
     def __init__(self, network: LocalNetwork, history: HistoryKind, funds: int) -> None:
         session = network.session(history)
-        portal = network.portal.shared()
+        portal = network.portal.shared(owner=network)
         super().__init__(session, portal, shown=False, funds=funds)
         self._network = network
         self._saved: dict[str, Snapshot] = {}
@@ -224,6 +224,7 @@ def local(
 
     With `automine`, a new block confirms each transaction at once. A deposit still needs five more.
 
+    The network ends with `close()`, or when Python has garbage collected all its objects.
     Running a notebook cell again first ends the network that the cell started before. Raises
     `InvalidInput` for an impossible quorum or an unknown `history`.
     """

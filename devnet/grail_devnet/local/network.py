@@ -31,6 +31,7 @@ from grail.protocol.charms.rules import RULES
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.frames import Frame
 from grail.protocol.rounds.messages import Family
+from grail.quorum.transport import Host
 from grail.storage.network_file import NetworkFile
 from grail.storage.network_file import Operator as Listed
 from grail.storage.store import FAUCET, WALLETS, MemoryStore
@@ -46,6 +47,7 @@ from grail_devnet.local.node.transport import MemoryNodeTransport, NodeHere
 from grail_devnet.local.operators import (
     EnclaveHere,
     EnclavesHere,
+    HostsHere,
     Operator,
     Operators,
 )
@@ -98,8 +100,23 @@ class Moment:
     corrupt_names: frozenset[str] = field(default=frozenset(), repr=False)
 
 
+@dataclass
+class _NodeClock:
+    """The node's clock. `travel()` moves it some seconds `ahead` of the real time."""
+
+    ahead: float = 0.0
+
+    def read(self) -> float:
+        return time.time() + self.ahead
+
+
 class LocalNetwork:
-    """The node, the operators and the wallets' files, all as objects of this process."""
+    """The node, the operators and the wallets' files, all as objects of this process.
+
+    The network ends when it is garbage collected. Its sessions and their portals refer to it, and
+    through them every wallet, app, keeper and page. The node and the operators must not refer to
+    it, because the hosts' running tasks keep those reachable.
+    """
 
     def __init__(
         self, operators: int, quorum: int, *, attested: bool = False, simulated: bool = False
@@ -121,7 +138,7 @@ class LocalNetwork:
         self._shown = ShownHeaders()
         self._audited = AuditedParts()
         self._undone: dict[str, bytes] = {}
-        self._ahead = 0.0
+        self._clock = _NodeClock()
         self._enclave_starts = 0
         self._corrupt_names: frozenset[str] = frozenset()
         try:
@@ -129,9 +146,10 @@ class LocalNetwork:
         except BaseException:
             self.portal.close()
             raise
+        self._cancel_finalizer = self.portal.close_with(self, self.operators.aclose)
 
     async def _bootstrap_network(self, operator_count: int, quorum: int, attested: bool) -> None:
-        self.line = MemoryNodeTransport(Bitcoin(self._read_node_clock))
+        self.line = MemoryNodeTransport(Bitcoin(self._clock.read))
         self.node: Node = NodeHere(self.line)
         faucet = Faucet(self.node, Account.create_in(self.store, FAUCET, REGTEST))
         await faucet.mine(MATURITY + COINS)
@@ -206,12 +224,16 @@ class LocalNetwork:
             self.node,
             self.apps,
             history=history,
-            connect=self.operators.connect,
+            connect=self._connect_to_hosts,
             store=self.store,
         )
         await session.refresh()
         session.check_roster()
         return session
+
+    def _connect_to_hosts(self, hosts: Sequence[Host]) -> HostsHere:
+        """Return a session's transport. This bound method lets a session keep the network alive."""
+        return self.operators.connect(hosts)
 
     def _build_network_file(self) -> NetworkFile:
         """Return the same data that a devnet has in its network file. Nothing is on disk."""
@@ -251,7 +273,7 @@ class LocalNetwork:
             self.configuration,
             self.line.save(),
             self.line.up,
-            self._ahead,
+            self._clock.ahead,
             {
                 operator.name: operator.going_on.is_set()
                 for operator in self.operators
@@ -288,7 +310,7 @@ class LocalNetwork:
         # Switching the node off empties its mempool. No loss: the saved one is empty then, too.
         if self.line.up != snapshot.node_up:
             self.line.up = snapshot.node_up
-        self._ahead = snapshot.ahead
+        self._clock.ahead = snapshot.ahead
         self._shown.clear()
         self._audited.clear()
         self._undone |= self.keys()
@@ -323,10 +345,6 @@ class LocalNetwork:
 
     # ---- blocks
 
-    def _read_node_clock(self) -> float:
-        """Return the time of the node's clock, which `travel()` moves forward."""
-        return time.time() + self._ahead
-
     def travel(self, blocks: int, script: bytes) -> None:
         """Mine blocks, and move the node's clock ten minutes forward for each block.
 
@@ -345,13 +363,13 @@ class LocalNetwork:
     def _mine_and_advance_clock(self, script: bytes, blocks: int, bitcoin: Bitcoin) -> None:
         block_interval = BLOCK_SECONDS if self.configuration.attesting is None else 0
         while blocks and bitcoin.mempool.entries:
-            self._ahead += block_interval
+            self._clock.ahead += block_interval
             bitcoin.mine(script)
             blocks -= 1
         now = bitcoin.now
         time_step = 0 if bitcoin.stopped_at else block_interval
         bitcoin.chain.extend_empty(script, [now + time_step * n for n in range(1, blocks + 1)])
-        self._ahead += block_interval * blocks
+        self._clock.ahead += block_interval * blocks
         bitcoin.mempool.mined((), bitcoin.now)
 
     # ---- rules
@@ -509,6 +527,7 @@ class LocalNetwork:
 
     def close(self) -> None:
         """End the network. Nothing is kept."""
+        self._cancel_finalizer()
         if self.portal.alive:
             self.portal.call(self.operators.aclose)
         self.portal.close()
