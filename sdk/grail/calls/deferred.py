@@ -37,7 +37,10 @@ def runs_deferred_callbacks(call: Callable[P, T]) -> Callable[P, T]:
             result = call(*args, **kwargs)
         finally:
             _deferred_callbacks.reset(reset_token)
-        for callback in callbacks:
+            # Timers keep copies of the context, which must not keep a dropped network alive.
+            due_callbacks = callbacks.copy()
+            callbacks.clear()
+        for callback in due_callbacks:
             callback()
         return result
 
