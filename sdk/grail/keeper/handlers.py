@@ -27,6 +27,8 @@ MAX_DELIVERED = 200
 QUICK_TRIES = 6
 """A failed event is tried again after each block this often. Then the pauses double."""
 
+_CALL_ATTRIBUTES = ("sender", "height", "action", "txid")
+
 
 @dataclass(frozen=True, repr=False)
 class KeeperEvent(Event):
@@ -42,9 +44,12 @@ class KeeperEvent(Event):
             raise AttributeError(name)
         if name in self.values:
             return self.values[name]
-        if name in ("sender", "height", "action", "txid"):
+        if name in _CALL_ATTRIBUTES:
             return getattr(self._action, name)
         raise AttributeError(f"{self.name} has no {name!r}: it has {', '.join(self.values)}")
+
+    def __dir__(self) -> list[str]:
+        return sorted({*super().__dir__(), *self.values, *_CALL_ATTRIBUTES})
 
 
 class Delivery(NamedTuple):
