@@ -10,7 +10,7 @@ from typing import Any
 
 from grail.calls.shared_help import inherit_help_from
 from grail.connection.connection import Connection, check_history
-from grail.connection.durations import read_travel_blocks
+from grail.connection.durations import check_travel_limit, read_travel_blocks
 from grail.connection.network_kinds import SavedState
 from grail.display import notebook
 from grail.display.user_input import whole
@@ -173,11 +173,7 @@ class LocalConnection(Connection):
         Timestamps are ten minutes apart. With `attested` operators, blocks have the present time.
         """
         blocks = read_travel_blocks(blocks, days)
-        if not 0 <= blocks <= FURTHEST:
-            raise InvalidInput(
-                f"blocks: got {blocks:,}, expected 0 to {FURTHEST:,}",
-                hint="to go back in time: net.revert(snapshot), or `with net.undo():`",
-            )
+        check_travel_limit(blocks, FURTHEST)
         self.network.travel(blocks, self.session.faucet().script)
         if blocks:
             self.portal.hooks.after_block()

@@ -78,10 +78,10 @@ def test_what_is_of_another_kind_is_refused_by_its_name(net) -> None:
         for given in (None, alice.pay(1_000, "alice")):
             with pytest.raises(refused, match=f"got {type(given).__name__}, expected a"):
                 call(given)
-    for blocks in (-5, 10**9):
+    for blocks, advice in ((-5, "net.revert"), (10**9, "grail.simulate")):
         with pytest.raises(refused, match="expected 0 to 210,000") as caught:
             net.travel(blocks)
-        assert "net.revert" in caught.value.hint
+        assert advice in caught.value.hint
     with pytest.raises(refused, match="expected anchored or full"):
         net.connect(history="none")
     with pytest.raises(refused, match="wallet name: got None"):
