@@ -3,7 +3,10 @@
 A winning share pays one sat. Buyers pay what their shares add to the cost
 depth * ln(e^(yes / depth) + e^(no / depth)), so the maker loses at most depth * ln 2. Shares cannot
 be sold back. The judge is also the maker, and buyers must trust the judge to decide truthfully.
-If the judge misses the deadline, buyers get their money back, and the maker's deposit is forfeited.
+
+Bets end at the deadline. If the judge has not decided by then, any buyer can void the market:
+buyers get their money back, and the judge the deposit. So buyers also trust the judge not to avoid
+a loss by silence. A penalty would not stop a dishonest judge, who gains more by deciding falsely.
 """
 
 import math
@@ -40,6 +43,7 @@ class Market(grail.PooledApp):
     outcome: bool = False
     deadline: U64 = 0
     is_void: bool = False
+    refundable: U64 = 0  # what buyers have paid, less their refunds
 
     class Ticket(grail.Guarded):
         """Shares of one answer."""
@@ -64,11 +68,13 @@ class Market(grail.PooledApp):
     def buy(self, tx: Call, answer: bool, count: U64) -> U64:
         """Buy shares of an answer, and return their price. Each step rounds for the market."""
         tx.require(not (self.is_decided | self.is_void), "the market is closed")
+        tx.require(tx.height < self.deadline, "the deadline has passed")
         before = cost(self.yes, self.no, self.depth, round_up=False)
         self.yes += where(answer, count, 0)
         self.no += where(answer, 0, count)
         price = ceil_div(cost(self.yes, self.no, self.depth, round_up=True) - before, ONE)
         tx.pay_in(SATS, price)
+        self.refundable += price
         tx.open(self.Ticket(owner=tx.sender, answer=answer, count=count, price=price))
         return price
 
@@ -97,15 +103,23 @@ class Market(grail.PooledApp):
         tx.require(not self.is_decided, "the question is decided")
         tx.require(tx.height >= self.deadline, "the judge still has time")
         self.is_void = True
+        self.refundable -= ticket.price
         tx.pay_out(SATS, ticket.price, allow_zero=True)
         tx.close(ticket)
+
+    @action
+    def reclaim(self, tx: Call) -> None:
+        """Take the deposit of a void market back. The buyers' refunds stay."""
+        tx.require(tx.sender == self.judge, "only the judge reclaims the deposit")
+        tx.require(self.is_void, "the market is not void")
+        tx.pay_out(SATS, self.holds(SATS) - self.refundable)
 
     @invariant
     def winners_can_be_paid(self, step: Step) -> bool:
         """The market can pay for either answer. Once decided, it holds just the winners' sats."""
         tickets = step.coins(self.Ticket)
         if self.is_void:
-            return self.holds(SATS) >= sum(ticket.price for ticket in tickets)
+            return self.holds(SATS) >= self.refundable == sum(ticket.price for ticket in tickets)
         no, yes = (sum(t.count for t in tickets if t.answer == each) for each in (False, True))
         if self.is_decided:
             return self.holds(SATS) == (yes if self.outcome else no)
@@ -134,6 +148,19 @@ class Market(grail.PooledApp):
             and len(step.closed(self.Ticket)) == 1
             and step.before.holds(SATS) - self.holds(SATS) == ticket.price
         )
+
+    @invariant
+    def bets_end_at_the_deadline(self, step: Step) -> bool:
+        """Nobody buys a ticket that could be refunded at once."""
+        return step.action != "buy" or step.height < self.deadline
+
+    @invariant
+    def the_judge_reclaims_the_deposit(self, step: Step) -> bool:
+        """Only the judge reclaims, from a void market, and leaves exactly the open refunds."""
+        if step.action != "reclaim":
+            return True
+        refunds = sum(ticket.price for ticket in step.coins(self.Ticket))
+        return step.sender == self.judge and self.is_void and self.holds(SATS) == refunds
 
     @invariant
     def the_deadline_is_near(self, step: Step) -> bool:
