@@ -4,8 +4,9 @@ Every rounding favours the vault. Unlike ERC-4626, `deposit` takes only what its
 and `withdraw` pays all that its whole shares are worth. So a first depositor gains nothing if he
 inflates the price of a share by a gift.
 
-As in Yearn's vaults, a yield is released over time. So a newcomer cannot deposit just before a
-harvest, and leave with a part of it right away.
+As in Yearn's vaults, a yield is released evenly over a day. So a newcomer cannot deposit just
+before a harvest, and leave with a part of it right away. Yields that overlap share one end, which
+is the average of their ends, weighted by their unreleased amounts.
 """
 
 import grail
@@ -19,11 +20,14 @@ class Vault(grail.PooledApp):
 
     asset: Token
     unreleased: U64 = 0  # the yield that does not count for the shares yet
+    blocks_left: U64 = 0  # until all of it counts
 
     def before(self, tx: Call) -> None:
-        """Release 1/144 of the remaining yield for each block since the last action."""
-        blocks = tx.blocks_since_last
-        self.unreleased = self.unreleased * (DAY - where(blocks < DAY, blocks, DAY)) // DAY
+        """Release an equal part of the yield for each block, rounded up to a whole unit."""
+        passed = tx.blocks_since_last
+        left = self.blocks_left - where(passed < self.blocks_left, passed, self.blocks_left)
+        self.unreleased = self.unreleased * left // where(left == 0, 1, self.blocks_left)
+        self.blocks_left = left
 
     def worth(self) -> U64:
         """The assets that belong to the shareholders now."""
@@ -66,7 +70,10 @@ class Vault(grail.PooledApp):
     def harvest(self, tx: Call, assets: U64) -> None:
         """Pay a yield to all shareholders. An app receives tokens only through an action."""
         tx.pay_in(self.asset, assets)
+        # If each harvest began a new day, anybody could hold a yield back by harvesting dust.
+        weighted_blocks = self.unreleased * self.blocks_left + assets * DAY
         self.unreleased += assets
+        self.blocks_left = weighted_blocks // where(self.unreleased == 0, 1, self.unreleased)
 
     def _rate(self) -> tuple[U64, U64]:
         """All assets and all shares. In a vault without shares, a share costs one unit."""
@@ -105,6 +112,20 @@ class Vault(grail.PooledApp):
         if step.action == "harvest":
             return bool(self.worth() == step.before.worth())
         return step.blocks < DAY or self.worth() == self.holds(self.asset)
+
+    @invariant
+    def a_release_ends_within_a_day(self, _: Step) -> bool:
+        """An unreleased yield has from one block to a day left."""
+        return self.blocks_left <= DAY and (self.blocks_left > 0 or self.unreleased == 0)
+
+    @invariant
+    def only_a_yield_delays_the_release(self, step: Step) -> bool:
+        """Each block brings the end nearer. A harvest delays it by at most its share of a day."""
+        was = step.before
+        if step.action == "harvest":
+            delay = self.blocks_left - was.blocks_left
+            return bool(delay * self.unreleased <= step.args.assets * DAY)
+        return bool(self.blocks_left == max(0, was.blocks_left - step.blocks))
 
 
 def main(net: grail.Connection) -> Vault:

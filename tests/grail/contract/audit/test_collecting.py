@@ -43,16 +43,22 @@ class Releasing(PooledApp):
     """The cure of docs/explanation/app-vulnerabilities.md."""
 
     unreleased: U64 = 0
+    blocks_left: U64 = 0
 
     def before(self, tx: Call) -> None:
-        self.unreleased = self.unreleased * (WEEK - min(tx.blocks_since_last, WEEK)) // WEEK
+        left = self.blocks_left - min(tx.blocks_since_last, self.blocks_left)
+        self.unreleased = self.unreleased * left // max(self.blocks_left, 1)
+        self.blocks_left = left
 
     def worth(self) -> U64:  # the `of=` of `tx.buy_shares` and `tx.burn_share`
         return self.holds(SATS) - self.unreleased
 
     @action
     def collect(self, tx: Call) -> None:
-        self.unreleased += tx.collect(SATS)
+        income = tx.collect(SATS)
+        weighted_blocks = self.unreleased * self.blocks_left + income * WEEK
+        self.unreleased += income
+        self.blocks_left = weighted_blocks // max(self.unreleased, 1)  # dust delays nothing
 
     @action
     def join(self, tx: Call, sats: U64) -> None:
