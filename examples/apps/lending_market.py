@@ -4,13 +4,18 @@ An account stores scaled amounts. Interest raises two indexes of each reserve, a
 account. Reserve 0 is the unit of all prices, and an oracle signs the prices of the other two.
 
 As at Aave, nobody writes off a debt that has lost its collateral, and one oracle is trusted.
-`grail.apps.lending.bank` handles both, for one pair of tokens. If the oracle stops signing, nobody
-can withdraw, not even from an account without debts.
+`grail.apps.lending.bank` handles both, for one pair of tokens. If the oracle stops signing,
+users can still `repay`, and leave with `withdraw_without_debt`.
+
+A price that is far from the last one is suspect: it may be a crash, or a wrong unit. It stops new
+loans, but only those withdrawals and liquidations that depend on it. Any successful `withdraw` at
+such a price starts a week, after which it is accepted, unless a normal price is used in between.
 """
 
 # ruff: noqa: PLR0917 -- each price is a parameter
 
 import math
+from typing import NamedTuple
 
 import grail
 from grail import U64, U128, Call, OracleKey, Owner, Price, Step, Token, action, mul_div, where
@@ -30,6 +35,22 @@ BONUS = 105
 FAR, HOUR = 4, 6
 """A price is within a factor `FAR` of the last one. Each `HOUR` of blocks adds 1 to that factor."""
 
+WEEK = 1_008
+"""The blocks for which a token's prices can stay suspect."""
+
+TOO_FAR = "the price is too far from the last one"
+
+
+class Prices(NamedTuple):
+    """Bounds on the price of 10^8 units of each reserve. They differ only for a suspect price."""
+
+    low: list[U64]
+    high: list[U64]
+
+    def are_accepted(self) -> bool:
+        """Whether no price is suspect."""
+        return (self.low[1] == self.high[1]) & (self.low[2] == self.high[2])
+
 
 class Market(grail.PooledApp):
     """Supply tokens for interest, and borrow others against them."""
@@ -42,6 +63,7 @@ class Market(grail.PooledApp):
     borrow_index: list[U128] = [RAY] * 3
     last_price: list[U64] = [0] * 2  # of reserves 1 and 2
     priced_at: list[U64] = [0] * 2  # the heights of these prices
+    suspect_until: list[U64] = [0] * 2  # 0 unless a suspect price has followed them
 
     class Account(grail.Guarded):
         """One user's part of the pool's `supplied` and `borrowed`."""
@@ -90,7 +112,14 @@ class Market(grail.PooledApp):
     ) -> None:
         """Take supplied tokens back, as far as no debt needs them."""
         self._take(tx, account, token, amount)
-        self._require_cover(tx, account, self._accept_prices(tx, price1, price2))
+        self._require_cover(tx, account, self._read_prices(tx, price1, price2))
+
+    @action
+    def withdraw_without_debt(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
+        """Take supplied tokens back from an account that owes nothing. This needs no price."""
+        tx.require(tx.sender == account.owner, "this is somebody else's account")
+        tx.require(sum(account.borrowed) == 0, "this account has debts: repay, or use withdraw")
+        self._take(tx, account, token, amount)
 
     @action
     def borrow(
@@ -102,7 +131,9 @@ class Market(grail.PooledApp):
         account.borrowed[i] += scaled
         self.borrowed[i] += scaled
         tx.pay_out(token, amount)
-        self._require_cover(tx, account, self._accept_prices(tx, price1, price2))
+        prices = self._read_prices(tx, price1, price2)
+        tx.require(prices.are_accepted(), TOO_FAR)
+        self._require_cover(tx, account, prices)
 
     @action
     def repay(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
@@ -126,16 +157,16 @@ class Market(grail.PooledApp):
         price2: Price,
     ) -> None:
         """Repay up to half of a debt of an unhealthy account, for collateral and a bonus of 5 %."""
-        prices = self._accept_prices(tx, price1, price2)
-        limit, debt = self._worth(account, prices, LIQUIDATE)
+        prices = self._read_prices(tx, price1, price2)
+        paid = self._select_price(prices.low, token)
+        got = self._select_price(prices.low, collateral)
+        tx.require((paid > 0) & (got > 0), TOO_FAR)
+        limit = self._compute_limit(account, prices.high, LIQUIDATE)
+        debt = self._compute_debt(account, prices.low)
         tx.require(debt > limit, "this account is healthy")
         i, cash = self.reserves.index(token), self.holds(token)
         half = account.borrowed[i] * self.borrow_index[i] // (2 * RAY)
         self.repay(tx, account, token, where(amount < half, amount, half))
-        paid, got = (
-            sum(where(each == t, price, 0) for t, price in zip(self.reserves, prices, strict=True))
-            for each in (token, collateral)
-        )
         self._take(
             tx, account, collateral, (self.holds(token) - cash) * paid * BONUS // (got * 100)
         )
@@ -148,31 +179,55 @@ class Market(grail.PooledApp):
         self.supplied[i] -= scaled
         tx.pay_out(token, amount)
 
-    def _accept_prices(self, tx: Call, price1: Price, price2: Price) -> list[U64]:
-        """Return the price of 10^8 units of each reserve. Refuse an old or implausible price."""
+    def _read_prices(self, tx: Call, price1: Price, price2: Price) -> Prices:
+        """Refuse an old price. A suspect one may stand for anything from 0 to far above it."""
+        low = [10**8]
+        high = [10**8]
         for i, price in enumerate((price1, price2)):
             price.require_signed(self.oracle, within=1, of=self.reserves[i + 1])
             tx.require(price.at >= self.priced_at[i], "a newer price was used")
-            last = self.last_price[i]
-            factor = (FAR * HOUR + price.at - self.priced_at[i]) // HOUR
-            is_near = (price.value <= last * factor) & (last <= price.value * factor)
-            tx.require(is_near | (last == 0), "the price is too far from the last one")
-            self.last_price[i] = price.value
-            self.priced_at[i] = price.at
-        return [10**8, price1.value, price2.value]
+            is_accepted = self._record_price(i, price)
+            higher = where(price.value > self.last_price[i], price.value, self.last_price[i])
+            low.append(where(is_accepted, price.value, 0))
+            high.append(where(is_accepted, price.value, higher * FAR))
+        return Prices(low, high)
 
-    def _worth(self, of: Account, prices: list[U64], percent: tuple[int, ...]) -> tuple[U128, U128]:
-        """The limit that an account's collateral gives, and its debts. Both have the same unit."""
-        limit = debt = 0
-        for i, price in enumerate(prices):
-            limit += of.supplied[i] * self.supply_index[i] // RAY * price * percent[i]
-            debt += mul_div(of.borrowed[i], self.borrow_index[i], RAY, round_up=True) * price * 100
-        return limit, debt
+    def _record_price(self, i: int, price: Price) -> bool:
+        """Store a price unless it is suspect, and return whether it was stored."""
+        last = self.last_price[i]
+        factor = (FAR * HOUR + price.at - self.priced_at[i]) // HOUR
+        is_near = (price.value <= last * factor) & (last <= price.value * factor)
+        # The week counts from the first suspect price, so that a quiet market keeps its guard.
+        until = where(self.suspect_until[i] == 0, price.at + WEEK, self.suspect_until[i])
+        is_accepted = is_near | (last == 0) | (price.at >= until)
+        self.last_price[i] = where(is_accepted, price.value, last)
+        self.priced_at[i] = where(is_accepted, price.at, self.priced_at[i])
+        self.suspect_until[i] = where(is_accepted, 0, until)
+        return is_accepted
 
-    def _require_cover(self, tx: Call, account: Account, prices: list[U64]) -> None:
+    def _select_price(self, prices: list[U64], token: Token) -> U64:
+        index = self.reserves.index(token)
+        return sum(where(index == i, price, 0) for i, price in enumerate(prices))
+
+    def _compute_limit(self, of: Account, prices: list[U64], percent: tuple[int, ...]) -> U128:
+        """The debt that an account's collateral allows, in the unit of `_compute_debt`."""
+        return sum(
+            of.supplied[i] * self.supply_index[i] // RAY * price * percent[i]
+            for i, price in enumerate(prices)
+        )
+
+    def _compute_debt(self, of: Account, prices: list[U64]) -> U128:
+        return sum(
+            mul_div(of.borrowed[i], self.borrow_index[i], RAY, round_up=True) * price * 100
+            for i, price in enumerate(prices)
+        )
+
+    def _require_cover(self, tx: Call, account: Account, prices: Prices) -> None:
         tx.require(tx.sender == account.owner, "this is somebody else's account")
-        limit, debt = self._worth(account, prices, BORROW)
-        tx.require(debt <= limit, "too little collateral")
+        limit = self._compute_limit(account, prices.low, BORROW)
+        is_covered = self._compute_debt(account, prices.high) <= limit
+        tx.require(is_covered | prices.are_accepted(), TOO_FAR)  # only to name the cause
+        tx.require(is_covered, "too little collateral")
 
     @grail.invariant
     def reserves_are_solvent(self, step: Step) -> bool:
@@ -205,7 +260,7 @@ class Market(grail.PooledApp):
         if step.action == "liquidate":
             i = self.reserves.index(step.args.collateral)
             return bool(self.supplied[i] < step.before.supplied[i])
-        if step.action in {"withdraw", "borrow"}:
+        if step.action in {"withdraw", "withdraw_without_debt", "borrow"}:
             return bool(step.gets(step.sender, step.args.token) == step.args.amount)
         return step.action != "join" or len(step.opened(self.Account)) == 1
 
@@ -226,6 +281,8 @@ class Market(grail.PooledApp):
     @grail.invariant
     def owners_keep_their_coins(self, step: Step) -> bool:
         """Only the owner takes from a covered account; others liquidate only an unhealthy one."""
+        if step.action == "withdraw_without_debt":
+            return step.sender == step.args.account.owner and sum(step.args.account.borrowed) == 0
         if step.action not in {"withdraw", "borrow", "liquidate"}:
             return True
         args, was = step.args, step.args.account
@@ -245,17 +302,35 @@ class Market(grail.PooledApp):
 
     @grail.invariant
     def prices_move_in_steps(self, step: Step) -> bool:
-        """Each price is stored, is no older than the one before it, and is near that one."""
+        """A price is stored if it is near the last one, or a week after the first that was not."""
         if step.action not in {"withdraw", "borrow", "liquidate"}:
             return True
+        was = step.before
         for i, price in enumerate((step.args.price1, step.args.price2)):
             signed_at = max(0, self.height - price.age)
-            blocks = signed_at - step.before.priced_at[i]
-            low, high = sorted((step.before.last_price[i] or price.value, price.value))
-            is_stored = self.last_price[i] == price.value and self.priced_at[i] == signed_at
-            if not is_stored or blocks < 0 or high > low * (FAR + blocks // HOUR):
+            blocks = signed_at - was.priced_at[i]
+            low, high = sorted((was.last_price[i] or price.value, price.value))
+            until = was.suspect_until[i] or signed_at + WEEK
+            if high <= low * (FAR + blocks // HOUR) or signed_at >= until:
+                expected = price.value, signed_at, 0
+            else:
+                expected = was.last_price[i], was.priced_at[i], until
+            stored = self.last_price[i], self.priced_at[i], self.suspect_until[i]
+            if blocks < 0 or stored != expected:
                 return False
         return True
+
+    @grail.invariant
+    def suspect_prices_stop_loans(self, step: Step) -> bool:
+        """Nobody borrows while a price is suspect."""
+        return step.action != "borrow" or sum(self.suspect_until) == 0
+
+    @grail.invariant
+    def prices_are_fresh(self, step: Step) -> bool:
+        """A price is at most one block older than its call."""
+        if step.action not in {"withdraw", "borrow", "liquidate"}:
+            return True
+        return bool(step.args.price1.age <= 1 and step.args.price2.age <= 1)
 
 
 def _room(market: Market, of: Market.Account, prices: list[int], percent: tuple[int, ...]) -> int:
