@@ -61,7 +61,9 @@ class WeightedPool(grail.PooledApp):
     def remove(self, tx: Call, shares: U64) -> None:
         """Give shares back for their part of both reserves."""
         for token in (self.token0, self.token1):
-            tx.pay_out(token, shares * self.holds(token) // (self.shares + self.locked_shares))
+            part = shares * self.holds(token) // (self.shares + self.locked_shares)
+            # A crash may drain one reserve, and the limit of `sell` keeps trades from refilling it.
+            tx.pay_out(token, part, allow_zero=True)
         tx.burn(shares)
 
     @invariant
