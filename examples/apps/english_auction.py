@@ -93,6 +93,14 @@ class EnglishAuction(grail.PooledApp):
         is_paid = step.gets(self.seller, SATS) == step.before.holds(SATS)
         return step.height >= self.ends_at and is_paid and step.gets(winner, self.lot) == 1
 
+    @invariant
+    def an_ended_auction_can_be_settled(self, step: Step) -> bool:
+        """At any time after the end, the seller and the leader can each settle alone."""
+        if self.holds(self.lot) == 0 or step.height < self.ends_at:
+            return True
+        winner = self.seller if self.leader == NOBODY else self.leader
+        return step.allows(self.seller, "settle") and step.allows(winner, "settle")
+
 
 def main(net: grail.Connection) -> EnglishAuction:
     """Alice sells a picture, and carol outbids bob."""

@@ -86,6 +86,13 @@ class Htlc(grail.PooledApp):
         return published == [step.args.lock.digest]
 
     @invariant
+    def a_lock_lasts_its_blocks(self, step: Step) -> bool:
+        """The receiver has the stated number of blocks, counted from the call."""
+        if step.action != "lock":
+            return True
+        return all(lock.until - step.height == step.args.blocks for lock in step.opened(self.Lock))
+
+    @invariant
     def the_deadline_is_near(self, step: Step) -> bool:
         """A new lock can be refunded within a year."""
         return all(lock.until <= step.height + YEAR for lock in step.opened(self.Lock))

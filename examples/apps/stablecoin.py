@@ -143,6 +143,11 @@ class Stable(grail.PooledApp):
         )
 
     @invariant
+    def prices_are_fresh(self, step: Step) -> bool:
+        """A price is at most one block older than its call."""
+        return step.action not in {"adjust", "liquidate"} or step.args.price.age <= 1
+
+    @invariant
     def prices_never_go_back(self, step: Step) -> bool:
         """No price is older than one that was used before."""
         if step.action not in {"adjust", "liquidate"}:

@@ -2,6 +2,9 @@
 
 Traders pay 0.3 % to the liquidity providers. If the keeper switches the protocol fee on, he gets a
 sixth of that, as new shares. There is no flash swap, because `wallet.together()` does its job.
+
+As in the original, `remove` must pay some of each token. If a crash has drained one reserve, sell
+a little of that token to the pair first.
 """
 
 import math
@@ -155,6 +158,14 @@ class Pair(grail.PooledApp):
         root, fee = math.isqrt(self.holds(self.token0) * self.holds(self.token1)), self.fee_shares()
         sixth = self.fee_on * (root - self.last_root) / root / 6
         return math.isclose(fee, sixth * (self.shares + self.locked_shares + fee), abs_tol=1)
+
+    @invariant
+    def the_fee_goes_to_the_keeper(self, step: Step) -> bool:
+        """When somebody else adds or removes liquidity, the keeper gets the shares that are due."""
+        if step.action not in {"add", "remove"} or step.sender == self.keeper:
+            return True
+        shares = step.flows(self.keeper)[0]
+        return bool(shares == step.before.fee_shares())
 
     @invariant
     def only_the_keeper_sets_the_fee(self, step: Step) -> bool:
