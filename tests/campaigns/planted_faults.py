@@ -49,9 +49,9 @@ def audited(app, source, **seed):
         spec = importlib.util.spec_from_file_location(path.stem, path)
         module = sys.modules[path.stem] = importlib.util.module_from_spec(spec)
         spec.loader.exec_module(module)
-        said = str(getattr(module, app).audit(progress=False, **seed)).splitlines()
-    idle = {line.split(maxsplit=1)[1] for line in said if "no promise breaks" in line}
-    return "keeps its promises" not in said[0], idle, said[0]
+        audit = getattr(module, app).audit(progress=False, **seed)
+    idle = {finding.rule.text for finding in audit.unnoticed}
+    return bool(audit.broken), idle, str(audit).splitlines()[0]
 
 
 @cache

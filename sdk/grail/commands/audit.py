@@ -12,6 +12,7 @@ from grail.commands.class_file import load_app_class, redirect_prints_to_stderr
 from grail.commands.shared_options import format_epilog, print_result
 from grail.commands.terminal import LOCAL_EXITS, Json
 from grail.display.progress import is_interactive
+from grail.errors import InvalidInput
 
 Seed = Annotated[int, typer.Option("--seed", min=0, help="Another seed tries other transactions.")]
 
@@ -20,19 +21,57 @@ Effort = Annotated[
     typer.Option("--effort", min=1, help="Search this many times as long."),
 ]
 
+Quick = Annotated[bool, typer.Option("--quick", help="Skip the slow test of each rule.")]
 
-@app.command(epilog=format_epilog("app audit jar.py:Jar", LOCAL_EXITS))
-def audit(source: ClassSpec, *, seed: Seed = 1, effort: Effort = 1, as_json: Json = False) -> None:
-    """Search for broken invariants of an app.
+Strict = Annotated[bool, typer.Option("--strict", help="Also fail if the app may lose money.")]
 
-    The audit searches for transactions that break an invariant: first with all rules, then with one
-    rule removed at a time. It checks each method with @grail.invariant, and a few built-in
-    invariants. No network is needed. Exit code 1: an invariant is broken, or a rule can be removed
-    without breaking one.
+Deploy = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--deploy",
+        metavar="NAME=VALUE",
+        help="Deploy with this field or argument of start, instead of a random one. Repeatable.",
+    ),
+]
+
+
+@app.command(epilog=format_epilog("app audit jar.py --strict", LOCAL_EXITS))
+def audit(
+    source: ClassSpec,
+    *,
+    seed: Seed = 1,
+    effort: Effort = 1,
+    quick: Quick = False,
+    strict: Strict = False,
+    deploy: Deploy = None,
+    as_json: Json = False,
+) -> None:
+    """Fuzz an app for losses and broken invariants.
+
+    The audit checks each method with @grail.invariant, and built-in invariants: first with all
+    rules, then with one rule removed at a time. No network is needed. Exit code 1: an invariant is
+    broken, an action never works, no invariant covers a rule, or --strict found a possible loss.
     """
+    arguments = dict(map(_split_assignment, deploy or ()))
     progress = is_interactive() or not as_json  # a program that reads JSON gets nothing beside it
     with redirect_prints_to_stderr():
-        report = load_app_class(source).audit(seed=seed, effort=effort, progress=progress)
+        report = load_app_class(source).audit(
+            seed=seed,
+            effort=effort,
+            progress=progress,
+            quick=quick,
+            strict=strict,
+            deploy=arguments,
+        )
     print_result(report, as_json=as_json)
     if not report.passed:
         raise typer.Exit(1)
+
+
+def _split_assignment(text: str) -> tuple[str, str]:
+    name, equals, value = text.partition("=")
+    if not equals:
+        raise InvalidInput(
+            f"--deploy: got {text[:60]!r}, expected NAME=VALUE", hint="write --deploy fee=30"
+        )
+    return name, value

@@ -25,9 +25,11 @@ def redirect_prints_to_stderr() -> AbstractContextManager[TextIO]:
 
 
 def load_app_class(spec: str) -> type[PooledApp]:
-    """The class that FILE:CLASS or MODULE:CLASS names. Raises `InvalidInput`."""
+    """The class of FILE:CLASS or MODULE:CLASS, or the only app of FILE. Raises `InvalidInput`."""
     from grail.contract.guarded import PooledApp
 
+    if spec.lower().endswith(".py"):
+        return _load_only_app(spec)
     location, colon, name = spec.rpartition(":")
     if not colon or not location:
         raise InvalidInput(
@@ -45,6 +47,22 @@ def load_app_class(spec: str) -> type[PooledApp]:
             f"{location} has no app {name[:60]!r}", hint=f"it has: {', '.join(app_names) or 'none'}"
         )
     return app_class
+
+
+def _load_only_app(path: str) -> type[PooledApp]:
+    from grail.contract.guarded import PooledApp
+
+    module = import_user_module(path)
+    classes = (value for value in vars(module).values() if isinstance(value, type))
+    own_classes = dict.fromkeys(each for each in classes if each.__module__ == module.__name__)
+    apps = [each for each in own_classes if issubclass(each, PooledApp)]
+    if len(apps) != 1:
+        specs = " or ".join(f"{path}:{app.__name__}" for app in apps)
+        raise InvalidInput(
+            f"got {path[:80]!r}, expected FILE:CLASS",
+            hint=f"write {specs}" if apps else "the file defines no subclass of grail.PooledApp",
+        )
+    return apps[0]
 
 
 def import_user_module(location: str) -> ModuleType:

@@ -67,6 +67,8 @@ def costs(
         app = load_app_class(source)
         report = measure(app, timed=not (save or check))
     folder = file.resolve().parent
+    if source.lower().endswith(".py"):  # a file's only app shares its entry with FILE:CLASS
+        source = f"{source}:{app.__name__}"
     class_spec = _make_relative_class_spec(source, folder)
     key = saved_costs.find_app_key(saved, report.app, class_spec, partial(_has_source_file, folder))
     if save:

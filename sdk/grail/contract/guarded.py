@@ -16,6 +16,7 @@ that holds a token, a key or a seal (the hash of a secret). They can assign an o
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from grail.contract.declarations.type_hints import resolve_type_hints
@@ -33,7 +34,7 @@ from grail.contract.interfaces.constructors import given_to
 from grail.contract.reflection import source_text
 
 if TYPE_CHECKING:
-    from grail.contract.audit.report import Audit
+    from grail.contract.audit.results import Audit
     from grail.contract.call import Call
 
     __all__ = ["CARRIER", "SATS", "Guarded", "PooledApp", "action", "given_to", "invariant"]
@@ -90,13 +91,33 @@ class PooledApp(Pooled):
         """Runs before every action, and before anybody reads the state."""
 
     @classmethod
-    def audit(cls, *, seed: int = 1, effort: int = 1, progress: bool = True) -> Audit:
-        """Search for transactions that break a promise, with all rules and with one rule left out.
+    def audit(
+        cls,
+        *,
+        seed: int = 1,
+        effort: int = 1,
+        progress: bool = True,
+        quick: bool = False,
+        strict: bool = False,
+        deploy: Mapping[str, object] | None = None,
+    ) -> Audit:
+        """Fuzz the app for losses and broken invariants, and then without each of its rules.
 
-        Promises are the methods under `@invariant`, and a few promises that every app makes. The
-        audit sends nothing to any network. The same `seed` tries the same transactions. With
-        `effort=3`, the audit tries three times as many.
+        The audit checks the methods marked `@invariant`, and built-in invariants. It needs no
+        network. The same `seed` tries the same transactions, and `effort=3` three times as many.
+
+        With `strict=True`, a possible loss fails the audit. `quick=True` skips the test of each
+        rule. `deploy` has values for fields and parameters of `start`, such as `{"fee": 30}`; the
+        others are random.
         """
         from grail.contract.audit.report import audit
 
-        return audit(cls, seed=seed, effort=effort, progress=progress)
+        return audit(
+            cls,
+            seed=seed,
+            effort=effort,
+            progress=progress,
+            quick=quick,
+            strict=strict,
+            deploy=deploy,
+        )

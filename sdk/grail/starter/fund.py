@@ -4,7 +4,7 @@ Beware: the receiver can add to the fund himself, from another wallet. So a met 
 that many people gave.
 
 Change this file, then run `pytest`: the tests use the app on a network in their own process.
-`grail app audit fund.py:Fund` lists each rule that you could delete without breaking an invariant.
+`grail app audit fund.py:Fund --strict` finds losses, and rules that no invariant covers.
 """
 
 from __future__ import annotations

@@ -144,7 +144,7 @@ def test_the_shell_limits_how_much_worse_an_action_may_come_out(
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (("deploy", "jar.py", "-w", "alice"), "expected FILE:CLASS"),
+        (("deploy", "jar", "-w", "alice"), "expected FILE:CLASS"),
         (("deploy", "none.py:Jar", "-w", "alice"), "none.py: no such file"),
         (("deploy", "jar.py:Pot", "-w", "alice"), "has no app 'Pot'"),
         (("deploy", "jar.py:Jar", "5", "-w", "alice"), "expected NAME=VALUE"),

@@ -44,7 +44,7 @@ def test_a_changed_copy_without_its_rule_fails_with_a_story() -> None:
     done = shell.grail("app", "audit", "open.py:Safe")
     assert done.returncode == 1
     assert (
-        "Safe breaks a promise: Only the pool's owners take more out of the pool than they paid in"
-        in done.stdout
+        "Safe breaks an invariant: "
+        "Only the pool's owners take more out of the pool than they paid in" in done.stdout
     )
     assert "calls take(amount=" in done.stdout

@@ -59,7 +59,7 @@ def check_reports(app):
     if not verdicts.invariants:
         verdicts = grail.verify(type(app.__name__, (Probe, app), {}), depth=1, progress=False)
     for result in (audit, verdicts):
-        assert str(result).startswith(app.__name__)
+        assert app.__name__ in str(result).splitlines()[0]
         assert app.__name__ in result._repr_html_()
         assert json.loads(json.dumps(result.as_dict()))["app"] == app.__name__
     return True

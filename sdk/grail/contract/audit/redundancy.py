@@ -52,6 +52,8 @@ class RedundancyFinder:
         # Redundant rules stay removed, so that two equal rules do not excuse each other.
         self._removed: list[Mutation] = []
         self._base_searches: dict[tuple[type, int], Search] = {}
+        self.unreached_rules: set[Rule] = set()
+        """The explained rules that only seem redundant, since too few samples reached them."""
 
     def explain_rule(self, rule: Rule) -> str:
         """Say why a rule is redundant, or return an empty string."""
@@ -79,9 +81,28 @@ class RedundancyFinder:
             if not reason and not is_own:
                 reason = self._find_base(rule, codes)
             if reason:
+                if not self._is_reached(rule, mutation, accepted, extremes):
+                    self.unreached_rules.add(rule)
                 self._removed.append(mutation)
                 return reason
         return ""
+
+    def _is_reached(
+        self, rule: Rule, mutation: Mutation, accepted: Sequence[Sample], extremes: Sequence[Sample]
+    ) -> bool:
+        """Return whether the samples have tested a rule.
+
+        If an unrelated check rejects nearly all of them, it seems to imply every other rule.
+        """
+        callers = _list_callers(self._search, rule)
+        if not {step.action for step, _ in accepted}.issuperset(callers):
+            return False
+        real_states = {state for _, state in accepted}
+        possible = [(step, state) for step, state in extremes if state in real_states]
+        if self._has_valid_difference(self._create_mutant(*self._removed, mutation), possible):
+            return False
+        # A subclass may rule out a branch of its base, so that no call can run it.
+        return _is_inherited(self._search.app, rule) or self._is_executed(mutation, accepted)
 
     def join_implied_rules(self, rule: Rule) -> Rule | None:
         """Return a rule whose removal includes the redundant rules, if they stand in for it."""
@@ -128,12 +149,14 @@ class RedundancyFinder:
 
     def _explain_idle_comparison(self, mutation: Mutation, accepted: Sequence[Sample]) -> str:
         """Return `NEVER_FAILS` for a check of bounds that some successful calls have run."""
-        if not _is_bounds_check(mutation):
-            return ""
+        never_fails = _is_bounds_check(mutation) and self._is_executed(mutation, accepted)
+        return NEVER_FAILS if never_fails else ""
+
+    def _is_executed(self, mutation: Mutation, accepted: Sequence[Sample]) -> bool:
         failing: Any = ast.parse("[][0]").body[0]
         probe = failing if isinstance(mutation.old, ast.stmt) else failing.value
         mutant = self._create_mutant(mutation._replace(new=probe))
-        return NEVER_FAILS if _has_different_effects(self._chain, mutant, accepted) else ""
+        return _has_different_effects(self._chain, mutant, accepted)
 
     def _find_stricter_rule(self, rule: Rule, mutation: Mutation) -> str:
         """Name a rule without which this one has an effect."""
@@ -285,7 +308,7 @@ def _collect_samples(search: Search, rule: Rule, limit: int | None = None) -> li
         samples += [(call, node.state) for node, call in group if call.action in actions][:limit]
     if DEPLOY in actions:
         generator = StepGenerator(search.chain, Random(0))  # noqa: S311 -- reproducible
-        deploys = (generator.choose_deployment(any_owners=True) for _ in range(DEPLOYMENT_SAMPLES))
+        deploys = (search.sample_deployment(generator) for _ in range(DEPLOYMENT_SAMPLES))
         samples += [(deploy, None) for deploy in deploys]
     return samples
 

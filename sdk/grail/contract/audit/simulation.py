@@ -97,7 +97,7 @@ class AuditChain:
     shares: NamedId | None = None
     """For the app in a field, its own token."""
     generator: Any = None
-    """For the app in a field, its `Players`. They are slow to make."""
+    """For the app in a field, its `StepGenerator`, which is slow to make."""
 
     def __init__(
         self,
@@ -290,7 +290,7 @@ class AuditChain:
         decoded = self.decode_value(type_, number)
         if not issubclass(type_, Choice | Packed):
             return decoded
-        value = NamedValue(number, text_of(decoded) or repr(decoded))
+        value = NamedValue(number, _format_decoded(decoded))
         value.type = type_
         value.decoded = decoded
         return value
@@ -417,13 +417,13 @@ class AuditChain:
         }
         if used and (
             any(map(any, gets.values()))
-            or self._snapshot_storage(state) != self._snapshot_storage(after)
+            or self.snapshot_storage(state) != self.snapshot_storage(after)
         ):
             after.messages = (*state.messages, *used)
             after.seen = None
         return StepResult(after, gets, paid, tx.events, found_in_map, taken, outputs, used)
 
-    def _snapshot_storage(self, state: AuditState) -> object:
+    def snapshot_storage(self, state: AuditState) -> object:
         """Return what the app stores, without what each call changes."""
         now = self.get_visible_state(state)
         fields = zip(self.names[0], now.pool.fields, strict=True)
@@ -431,6 +431,11 @@ class AuditChain:
 
     def _add_flows(self, sums: dict[int, Numbers], owner: int, amounts: Sequence[int]) -> None:
         sums[owner] = tuple(map(add, sums.get(owner, self.zero_amounts), amounts))
+
+
+def _format_decoded(value: Any) -> str:
+    """Format an enum, a record, a tuple or an `X | None`, with the name of each id in it."""
+    return repr(value) if isinstance(value, NamedId) else text_of(value) or repr(value)
 
 
 def _apply_map_writes(maps: Sequence[Content], tx: PlainCall) -> Sequence[Content]:

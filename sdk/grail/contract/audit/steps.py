@@ -194,6 +194,11 @@ Sample = tuple[StepInput, AuditState | None]
 """A call and the state before it. A deploy has no state."""
 
 
+def is_gain(flows: Sequence[int]) -> bool:
+    """Return whether somebody has got something, and has paid nothing on balance."""
+    return any(flows) and min(flows) >= 0
+
+
 def iter_coin_refs(step: StepInput) -> Iterator[CoinRef]:
     """Yield the references to the coins that a step takes, in order."""
     for value in step.args.values():

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from grail.contract.audit.boundaries import get_number_argument, replace_argument
+from grail.contract.audit.exemptions import EXEMPTIONS, Exemption, FlaggedStep
 from grail.contract.audit.invariant import Invariant, Step, list_invariants
 from grail.contract.audit.leaves import flatten_arguments
 from grail.contract.audit.simulation import AuditChain
@@ -19,6 +20,7 @@ from grail.contract.audit.steps import (
     StepResult,
 )
 from grail.contract.call import DEPLOY
+from grail.contract.declarations.invariants import has_invariant
 
 
 @dataclass(frozen=True)
@@ -36,29 +38,54 @@ class InvariantChecker:
     def __init__(self, chain: AuditChain) -> None:
         self.chain = chain
         self.invariants = list_invariants(chain.app)
+        self._exemptions = [e for e in EXEMPTIONS if not has_invariant(chain.app, e.invariant)]
+        self.used_exemptions: set[Exemption] = set()
+        """The exemptions that the complete app has needed."""
 
     def find_failure(
-        self, chain: AuditChain, state: AuditState, step: StepInput, result: StepResult
+        self,
+        chain: AuditChain,
+        state: AuditState,
+        step: StepInput,
+        result: StepResult,
+        node: SearchNode | None = None,
     ) -> Invariant | None:
         """Return the invariant that a step on this chain breaks, or None.
 
         If the app saw an outdated height, the invariants are checked at that height and at the real
-        one. The step breaks an invariant only if both checks fail.
+        one. The step breaks an invariant only if both checks fail. Exemptions need a `node`.
         """
-        failure = self._check_invariants(chain, step, state, result.state, result)
+
+        def find_between(was: AuditState, now: AuditState) -> Invariant | None:
+            for failure in self._iter_failures(chain, step, was, now, result):
+                if not (node and self._is_exempt(failure, FlaggedStep(chain, node, step, result))):
+                    return failure
+            return None
+
+        failure = find_between(state, result.state)
         if failure is None or not step.late:
             return failure
         was, now = (snapshot.at(snapshot.height - step.late) for snapshot in (state, result.state))
-        return self._check_invariants(chain, step, was, now, result)
+        return find_between(was, now)
 
-    def _check_invariants(
+    def _is_exempt(self, failure: Invariant, flagged: FlaggedStep) -> bool:
+        for exemption in self._exemptions:
+            # If only a mutant needs an exemption, then the missing rule has made a difference.
+            is_available = flagged.chain is self.chain or exemption in self.used_exemptions
+            is_relevant = exemption.invariant == failure.name and not failure.raised
+            if is_available and is_relevant and exemption.applies(flagged):
+                self.used_exemptions.add(exemption)
+                return True
+        return False
+
+    def _iter_failures(
         self,
         chain: AuditChain,
         call: StepInput,
         was: AuditState,
         now: AuditState,
         result: StepResult,
-    ) -> Invariant | None:
+    ) -> Iterator[Invariant]:
         """Check the invariants with the app's complete code, then with that of `chain`.
 
         An invariant may measure an action by a view method, which needs the complete view method.
@@ -72,7 +99,7 @@ class InvariantChecker:
         for invariant in self.invariants:
             view_calls = original.view_calls
             if failure := invariant.find_failure(step):
-                return failure
+                yield failure
             if chain is not original and original.view_calls > view_calls:
                 view_invariants.append(invariant)
         for invariant in view_invariants:
@@ -82,8 +109,7 @@ class InvariantChecker:
                 )
             )
             if failure and not failure.raised:  # an error may come from the copy's other classes
-                return failure
-        return None
+                yield failure
 
     def run_and_check(
         self, chain: AuditChain, node: SearchNode, step: StepInput
@@ -96,7 +122,7 @@ class InvariantChecker:
         self, chain: AuditChain, node: SearchNode, step: StepInput, result: StepResult
     ) -> Violation | None:
         """Return the shrunk violation if an executed step breaks an invariant, else None."""
-        invariant = self.find_failure(chain, node.state, step, result)
+        invariant = self.find_failure(chain, node.state, step, result, node)
         if invariant is None:
             return None
         return self.shrink_violation(
@@ -114,17 +140,17 @@ class InvariantChecker:
         self, chain: AuditChain, steps: Sequence[StepInput]
     ) -> Violation | StepInput | None:
         """Execute these steps. Returns the first violation or rejected step, or None."""
-        state: AuditState | None = None
+        node: SearchNode | None = None
         results: list[StepResult] = []
         for i, step in enumerate(steps):
             try:
-                result = chain.execute(step, state)
+                result = chain.execute(step, node.state if node else None)
             except StepRejected:
                 return step
             results.append(result)
-            if state is not None and (invariant := self.find_failure(chain, state, step, result)):
+            if node and (invariant := self.find_failure(chain, node.state, step, result, node)):
                 return Violation(invariant, steps[: i + 1], results)
-            state = result.state
+            node = SearchNode(result.state, step, node)
         return None
 
     def shrink_violation(
@@ -138,7 +164,8 @@ class InvariantChecker:
         while count:  # try to leave out many at once first
             index = len(best.steps) - 1 - count
             while index > 0:
-                if shorter := self.find_violation(chain, self._drop_steps(best, index, count)):
+                fewer = drop_steps(chain, best.steps, best.results, index, count)
+                if shorter := self.find_violation(chain, fewer):
                     best = shorter
                 index = min(index, len(best.steps) - 1) - count
             count //= 2
@@ -153,21 +180,26 @@ class InvariantChecker:
     ) -> Violation:
         steps = list(violation.steps)
         step = steps[index]
-        for rounder in _list_rounder_numbers(get_number_argument(chain, step, path)):
+        for rounder in list_rounder_numbers(get_number_argument(chain, step, path)):
             steps[index] = replace_argument(chain, step, path, rounder)
             if simpler := self.find_violation(chain, steps):
                 return simpler
         return violation
 
-    def _drop_steps(self, violation: Violation, start: int, count: int) -> list[StepInput]:
-        """Leave out some steps. Coins that are opened later get smaller serial numbers."""
-        place = self.chain.names[0].index("opened")
-        ends = (start - 1, start + count - 1)
-        before, last = (violation.results[i].state.pool.fields[place] for i in ends)
-        later = (
-            _renumber_coins(step, last, last - before) for step in violation.steps[start + count :]
-        )
-        return [*violation.steps[:start], *later]
+
+def drop_steps(
+    chain: AuditChain,
+    steps: Sequence[StepInput],
+    results: Sequence[StepResult],
+    start: int,
+    count: int,
+) -> list[StepInput]:
+    """Leave out some steps. Coins that are opened later get smaller serial numbers."""
+    place = chain.names[0].index("opened")
+    ends = (start - 1, start + count - 1)
+    before, last = (results[i].state.pool.fields[place] for i in ends)
+    later = (_renumber_coins(step, last, last - before) for step in steps[start + count :])
+    return [*steps[:start], *later]
 
 
 def _renumber_coins(step: StepInput, last: int, offset: int) -> StepInput:
@@ -185,10 +217,10 @@ def _renumber_coins(step: StepInput, last: int, offset: int) -> StepInput:
     return replace(step, args={name: renumber(value) for name, value in step.args.items()})
 
 
-def _list_rounder_numbers(value: int) -> list[int]:
+def list_rounder_numbers(value: int) -> list[int]:
     """Return numbers that are easier to read than this number, beginning with the easiest."""
     if value < 0:
-        return [-number for number in _list_rounder_numbers(-value)]
+        return [-number for number in list_rounder_numbers(-value)]
     if value < 10:
         return []
     size = 10 ** (len(str(value)) - 1)

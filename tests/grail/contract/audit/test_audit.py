@@ -96,7 +96,7 @@ def test_a_rule_without_an_invariant_is_named_with_its_line() -> None:
     assert not audit.passed
     [limit] = audit.unnoticed
     assert "amount <= self.limit" in linecache.getline(__file__, limit.rule.line)
-    assert f"would keep them without line {limit.rule.line}" in str(audit)
+    assert f"no invariant covers line {limit.rule.line}" in str(audit)
 
 
 @pytest.mark.usefixtures("one_seed")
@@ -141,8 +141,8 @@ def test_the_rules_of_start_are_judged() -> None:
     audit = Joint.audit(progress=False)
     assert audit.passed, audit
     twice, stock, *_ = audit.findings
-    assert (twice.without, twice.breaks) == ("before anybody uses it", "It belongs to two")
-    assert stock.without == "take refuses what it should allow"
+    assert (twice.without, twice.breaks) == ("at deployment", "It belongs to two")
+    assert stock.without == "take rejects valid calls"
 
 
 def test_a_start_that_breaks_a_promise_is_found_at_once() -> None:
@@ -155,7 +155,7 @@ def test_a_start_that_breaks_a_promise_is_found_at_once() -> None:
     assert "@invariant" not in str(audit)
     assert [line.partition("(")[0] for line in audit.story] == [
         "alice calls deploy",
-        "before anybody uses it",
+        "at deployment",
     ]
 
 
@@ -544,7 +544,7 @@ def test_a_bet_on_what_is_known_already_is_found() -> None:
     text = '        tx.require(not self.settled, "the result is known")\n'
     audit = planted.load("bets", (text, "")).audit(progress=False)
     assert audit.broken == "The pot covers each bet that has won"
-    assert any("blocks ago" in line or "late" in line for line in audit.story)
+    assert any("with a height of" in line for line in audit.story)
 
 
 def test_numbers_of_the_source_are_tried() -> None:

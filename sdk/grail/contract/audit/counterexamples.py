@@ -1,0 +1,165 @@
+"""Formats the steps of a counterexample as lines of text."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from grail.contract.audit import collecting, losses
+from grail.contract.audit.messages import MessageArgument
+from grail.contract.audit.named_values import UNTRUSTED_KEY, ZOE, NamedId, get_owner_name
+from grail.contract.audit.other_apps import CallWithoutPayments
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import (
+    CoinRef,
+    EscrowArgument,
+    InitialEntries,
+    OtherCoinRef,
+    OtherDeployment,
+    PriceArgument,
+    StepInput,
+    StepResult,
+    Value,
+)
+from grail.contract.audit.theft_code import TheftPlan
+from grail.contract.audit.violations import Violation
+from grail.contract.maps.hashes import Note
+from grail.contract.parameters import format_keywords
+from grail.contract.secret import Secret
+from grail.display import amount
+
+
+def format_violation(chain: AuditChain, violation: Violation) -> Iterator[str]:
+    """Yield the steps that break an invariant."""
+    for step, result in zip(violation.steps, violation.results, strict=True):
+        yield format_step(chain, step, result)
+    if violation.invariant.detail:
+        yield violation.invariant.detail
+
+
+def format_theft(chain: AuditChain, plan: TheftPlan) -> Iterator[str]:
+    """Yield the steps of a price manipulation, its gain and its cause."""
+    theft = plan.theft
+    unit = chain.units[plan.money]
+    honest = (move for move in theft.setup if move.step.action or move.step.blocks > 1)
+    calls = [move for move in theft.moves if move.step.action]
+    for move in (*honest, *calls):
+        yield format_step(chain, move.step, move.result)
+    when = "one transaction" if len(calls) == 1 else f"{len(calls)} transactions of one block"
+    capital = f"a capital of {amount(plan.capital, unit)}" if plan.capital else "no capital"
+    needs = f"a pool and {capital}" if plan.reserves else capital
+    yield f"with {needs}, zoe gains {amount(plan.profit, unit)} in {when}"
+    yield theft.cause
+
+
+def format_skimming(chain: AuditChain, skim: collecting.Skimming) -> tuple[str, ...]:
+    """Return the steps that steal a waiting payment, their gain and its cause."""
+    lines = (format_step(chain, move.step, move.result) for move in skim.moves)
+    gains = f"zoe gains {amount(skim.gain, chain.units[skim.at])} in one block"
+    return *lines, gains, collecting.CAUSE
+
+
+def format_loss(chain: AuditChain, loss: losses.Loss) -> tuple[str, ...]:
+    """Return the steps of a loss, and then a line that sums it up."""
+    lines = (format_step(chain, move.step, move.result) for move in loss.moves)
+    last = loss.moves[-1]
+    if loss.name == losses.REPEAT:
+        return *lines, f"{last.step.sender} can repeat {last.step.action}, which pays each time"
+    gain = _format_flow(chain, last.result.state.net_flows[ZOE])
+    return *lines, f"zoe, a new user, {gain} for nothing"
+
+
+def format_step(chain: AuditChain, step: StepInput, result: StepResult) -> str:
+    """Describe a call and its payments, or the blocks that pass."""
+    if not step.action:
+        special = {0: "at deployment", 1: "1 block passes"}
+        summary = special.get(step.blocks, f"{step.blocks:,} blocks pass")
+        incoming = (
+            _format_amount(n, unit)
+            for n, unit in zip(step.incoming, chain.units, strict=False)
+            if n
+        )
+        return "; ".join([summary, *(f"another app pays the app {gift}" for gift in incoming)])
+    for field in step.action.split(".")[:-1]:
+        assert result.other is not None
+        chain = result.state.others[field].chain
+        result = result.other
+    arguments = _format_arguments(chain, step)
+    late = f", with a height of {_format_amount(step.late, 'blocks')} ago" if step.late else ""
+    if isinstance(step, CallWithoutPayments) and result.state.waiting:
+        late += ", and leaves the waiting payments out"
+    return "; ".join(
+        [
+            f"{step.sender} calls {step.action}({arguments}){late}",
+            *format_flows(chain, step, result),
+        ]
+    )
+
+
+def _format_arguments(chain: AuditChain, step: StepInput) -> str:
+    values = {name: _format_value(chain, value) for name, value in step.args.items()}
+    action = step.action.rpartition(".")[2]  # `chain` is that of the called app
+    return ", ".join(format_keywords(chain.get_parameter_groups(action), values))
+
+
+def format_flows(chain: AuditChain, step: StepInput, result: StepResult) -> list[str]:
+    """Describe what each person gets and pays in a step. The sender comes first."""
+    names: dict[Any, Any] = {**chain.named, step.sender: step.sender}
+    people = sorted(result.gets, key=lambda owner: owner != step.sender)
+    return [
+        f"{names.get(owner) or get_owner_name(owner)} {_format_flow(chain, result.gets[owner])}"
+        for owner in people
+        if any(result.gets[owner])
+    ]
+
+
+def _format_flow(chain: AuditChain, numbers: Sequence[int]) -> str:
+    units = list(zip(numbers, chain.units, strict=True))
+    gets = " and ".join(_format_amount(number, unit) for number, unit in units if number > 0)
+    pays = " and ".join(_format_amount(-number, unit) for number, unit in units if number < 0)
+    if not gets:
+        return f"pays {pays}"
+    return f"gets {gets} for {pays}" if pays else f"gets {gets}"
+
+
+def _format_amount(number: int, unit: str) -> str:
+    is_singular = number == 1 and unit in {"sats", "shares", "blocks"}
+    return amount(number, unit.removesuffix("s") if is_singular else unit)
+
+
+def _format_value(chain: AuditChain, value: Value) -> str:
+    match value:
+        case CoinRef(kind=kind, serial=serial):
+            return f"{chain.layout.classes[kind].__name__} {serial}"
+        case OtherCoinRef(field=field, ref=ref):
+            return f"{field}'s {_format_value(chain.others[field][0], ref)}"
+        case OtherDeployment(chain=other, step=step):
+            return f"{other.app.__name__}({_format_arguments(other, step)})"
+        case PriceArgument(value=price, age=age, key=key):
+            signed = "a stranger's " if key == UNTRUSTED_KEY else ""
+            return f"{signed}{price:,}" + (
+                f" of {_format_amount(age, 'blocks')} ago" if age else ""
+            )
+        case EscrowArgument(owner=owner, holds=holds, numbers=(_, *numbers)):
+            units = [f"{n:,} {unit}" for n, unit in zip(holds, chain.units, strict=True) if n]
+            who = f"{owner}, placed by {value.placed_by}" if value.placed_by else owner
+            return f"({who}: {', '.join([*units, *(f'{number:,}' for number in numbers)])})"
+        case MessageArgument(shape=shape, key=key):
+            fields = ", ".join(
+                f"{name}={_format_value(chain, n)}" for name, n in value.fields.items()
+            )
+            return (
+                f"{shape.name}({fields}) signed with "
+                f"{'a strange key' if key == UNTRUSTED_KEY else key}"
+            )
+        case Secret(number=number):
+            return f"the secret {number:,}"
+        case Note():
+            return repr(value)
+        case InitialEntries(text=text):
+            return text
+        case list():
+            return f"[{', '.join(_format_value(chain, item) for item in value)}]"
+        case tuple():
+            return f"({', '.join(_format_value(chain, item) for item in value)})"
+    return str(value) if isinstance(value, NamedId | bool) else f"{value:,}"

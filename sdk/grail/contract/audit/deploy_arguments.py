@@ -1,0 +1,132 @@
+"""The deploy arguments that an author gives to `audit(deploy=..)`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from random import Random
+from typing import Any
+
+from grail.contract.abi.types import prefix_errors
+from grail.contract.audit.leaves import flatten_arguments, replace_arguments
+from grail.contract.audit.named_values import OWNERS, NamedId
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import StepInput, Value
+from grail.contract.call import DEPLOY
+from grail.contract.declarations.list_parameters import ListType
+from grail.contract.held import FIELD_CLASSES, Pooled, fields_of, maps_of, several_of
+from grail.contract.signed.keys import PublicKey
+from grail.contract.values import NOBODY, OracleKey, Token
+from grail.errors import InvalidInput
+
+
+class DeployArguments:
+    """Values for some fields and parameters of `start`. The audit chooses the others."""
+
+    def __init__(self, chain: AuditChain, values: Mapping[str, object]) -> None:
+        """Raises `InvalidInput` for an unknown name, or a value that does not fit its type."""
+        self._chain = chain
+        self.values: dict[str, Value] = {}
+        if not isinstance(values, Mapping):
+            raise InvalidInput(
+                f"deploy: got a value of type {type(values).__name__}, expected a dict",
+                hint='name fields and parameters of start, as in deploy={"fee": 30}',
+            )
+        for name, value in values.items():
+            with prefix_errors(f"deploy: {name}"):
+                self.values |= _convert_argument(chain, name, value)
+        self.paths = list(flatten_arguments(chain, StepInput(None, DEPLOY, self.values)))
+        """The path of each leaf of the given values."""
+
+    def apply_all(self, step: StepInput) -> StepInput:
+        """Return a random deployment with the given values in it."""
+        return replace(step, args={**step.args, **self.values})
+
+    def apply_all_but_one(self, step: StepInput, random: Random) -> StepInput:
+        """As `apply_all`, but one leaf may stay random, so that `start` rejects some samples."""
+        if not self.paths:
+            return step
+        path = random.choice(("", *self.paths))
+        leaves = flatten_arguments(self._chain, step)
+        changes = {path: leaves[path]} if path in leaves else {}
+        return replace_arguments(self._chain, self.apply_all(step), changes)
+
+
+def _convert_argument(chain: AuditChain, name: str, value: object) -> dict[str, Value]:
+    types: dict[str, Any] = {**chain.types[0], **chain.types_of(DEPLOY)}
+    lists = several_of(chain.app)
+    maps = maps_of(chain.app)
+    hidden = {
+        *fields_of(Pooled),
+        *(item for list_field in lists.values() for item in list_field.names),
+        *(field for app_map in maps.values() for field in app_map.fields),
+    }.difference(chain.types_of(DEPLOY))
+    names = [*(each for each in types if each not in hidden), *lists, *maps]
+    if name not in names:
+        raise InvalidInput(
+            f"{chain.app.__name__} has no such field, and start has no such parameter",
+            hint=f"it has: {', '.join(names) or 'none'}",
+        )
+    if name not in lists:
+        return {name: _convert_value(chain, types.get(name), value)}
+    fields = lists[name].names
+    items = zip(fields, _read_items(value, [len(fields)]), strict=True)
+    return {field: _convert_value(chain, types[field], item) for field, item in items}
+
+
+def _convert_value(chain: AuditChain, type_: Any, value: object) -> Any:
+    if isinstance(type_, ListType):
+        items = _read_items(type_.from_json(value), type_.lengths)
+        width = len(type_.parts)
+        rows = [_read_items(item, [width]) if width > 1 else [item] for item in items]
+        return type_.build_list(rows, lambda part, cell: _convert_value(chain, part, cell))
+    class_: Any = FIELD_CLASSES.get(type_, type_)
+    if not hasattr(class_, "ABI") or issubclass(class_, Token | OracleKey | PublicKey):
+        raise _make_unsupported_error()
+    parsed = class_.ABI.from_text(value) if isinstance(value, str) else value
+    return chain.make_argument(class_, class_.ABI.from_python(parsed, _AuditResolver(chain)))
+
+
+def _read_items(value: object, lengths: Sequence[int]) -> Sequence[object]:
+    items = value.strip("[]").split(",") if isinstance(value, str) else value
+    if not isinstance(items, list | tuple) or len(items) not in lengths:
+        expected = " or ".join(map(str, lengths))
+        raise InvalidInput(f"got {value!r:.60}, expected a list of {expected} items")
+    return items
+
+
+def _make_unsupported_error() -> InvalidInput:
+    return InvalidInput(
+        "the audit chooses its own tokens, apps, keys, prices, secrets and map entries",
+        hint="leave this argument out",
+    )
+
+
+class _AuditResolver:
+    """Resolves the names of the audit's own users and tokens."""
+
+    def __init__(self, chain: AuditChain) -> None:
+        self._chain = chain
+
+    def owner(self, value: object, /) -> int:
+        return 0 if value is NOBODY else _find_named_id(OWNERS, value)
+
+    def token(self, value: object, /) -> int:
+        return _find_named_id(self._chain.tokens, value)
+
+    def app(self, _value: object, /) -> int:
+        raise _make_unsupported_error()
+
+    def seal(self, _number: int, _salt: int, /) -> int:
+        raise _make_unsupported_error()
+
+
+def _find_named_id(ids: Sequence[NamedId], value: object) -> int:
+    name = getattr(value, "name", value)
+    for each in ids:
+        if each.name == name:
+            return int(each)
+    raise InvalidInput(
+        f"got {name!r:.60}, expected one of {', '.join(repr(each.name) for each in ids)}",
+        hint="the audit simulates its own users and tokens",
+    )

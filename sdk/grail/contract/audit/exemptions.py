@@ -1,0 +1,237 @@
+"""Recognizes correct behavior that a built-in invariant flags, such as a reward or a protocol fee.
+
+A built-in invariant sees one step. An exemption is tried only after it has failed, and may look at
+the earlier steps or try further calls. Each is narrow: the search goes on, and a real bug shows in
+another call sequence.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+from grail.contract.audit.boundaries import find_rejection
+from grail.contract.audit.invariant import Step, has_worth_method, shares_keep_their_worth
+from grail.contract.audit.leaves import NUMBER_TYPES
+from grail.contract.audit.named_values import ZOE
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import (
+    AuditState,
+    SearchNode,
+    StepInput,
+    StepRejected,
+    StepResult,
+    Value,
+    is_gain,
+)
+from grail.contract.held import actions_of
+from grail.contract.values import Owner
+
+LARGE_MINT = 10**6
+
+
+@dataclass(frozen=True)
+class FlaggedStep:
+    """A step that breaks a built-in invariant. `node` has the state and the steps before it."""
+
+    chain: AuditChain
+    node: SearchNode
+    step: StepInput
+    result: StepResult
+
+    @property
+    def sender(self) -> int:
+        """The caller, or 0 if time passed."""
+        return self.step.sender or 0
+
+    @property
+    def gets(self) -> Sequence[int]:
+        """What the caller got in this step."""
+        return self.result.gets.get(self.sender, self.chain.zero_amounts)
+
+    @property
+    def owners(self) -> Sequence[int]:
+        """The owners that the main UTXO named before this step."""
+        return self.chain.list_owners(self.node.state.pool)
+
+    @property
+    def has_own_coin(self) -> bool:
+        """Whether the call took a coin of its caller."""
+        return any(self.sender in self.chain.list_owners(coin) for coin in self.result.taken)
+
+    def is_entitled(self) -> bool:
+        """Return whether the caller is an owner, pays, gets nothing, or uses up a stored claim."""
+        if self.sender in self.owners or not is_gain(self.gets):
+            return True
+        return (self.result.found_in_map or self.has_own_coin) and self.is_recorded()
+
+    def is_recorded(self) -> bool:
+        """Return whether the call changed a map or a guarded coin."""
+        before = self.node.state
+        after = self.result.state
+        return before.maps != after.maps or sorted(before.coins) != sorted(after.coins)
+
+    def iter_history(self) -> Iterator[tuple[AuditState, StepInput]]:
+        """Yield each step after the deployment with the state before it, the latest first."""
+        node = self.node
+        while node.before:
+            yield node.before.state, node.step
+            node = node.before
+
+
+# ---------------------------------------------------------------------- owners_keep_the_pool
+
+
+def _is_trade_at_owners_price(flagged: FlaggedStep) -> bool:
+    chain = flagged.chain
+    state = flagged.result.state
+    traded = state.traded.get(flagged.sender, chain.zero_amounts)
+    if is_gain(list(map(int.__sub__, state.net_flows[flagged.sender], traded))):
+        return False
+    if _has_emptied_reserve(flagged):
+        return True
+    return any(
+        step.sender in chain.list_owners(before.pool)
+        and find_rejection(chain, before, replace(step, sender=ZOE))
+        for before, step in flagged.iter_history()
+    )
+
+
+def _has_emptied_reserve(flagged: FlaggedStep) -> bool:
+    """Return whether a curve was deployed with one reserve, all of which any trade then buys."""
+    states = (*flagged.node.list_states(), flagged.result.state)
+    return all(sum(map(bool, state.pool.holds)) == 1 for state in states) and any(
+        had and not has
+        for state in states
+        for had, has in zip(states[0].pool.holds, state.pool.holds, strict=True)
+    )
+
+
+def _is_funded_reward(flagged: FlaggedStep) -> bool:
+    if not (flagged.has_own_coin and flagged.is_recorded()):
+        return False
+    chain = flagged.chain
+    state = flagged.result.state
+    # A reward takes time, so the caller has had a coin while blocks passed.
+    held = (coin for before, step in flagged.iter_history() if step.blocks for coin in before.coins)
+    if not any(flagged.sender in chain.list_owners(coin) for coin in held):
+        return False
+    gains = [0] * len(chain.units)
+    for user, flows in state.net_flows.items():
+        for token, number in enumerate(flows):
+            gains[token] += min(number, 0) if user in flagged.owners else max(number, 0)
+    return max(gains) <= 0
+
+
+# ---------------------------------------------------------------------- shares_keep_their_worth
+
+
+def _has_no_shareholder(flagged: FlaggedStep) -> bool:
+    return not _count_shares(flagged.chain, flagged.node.state) and flagged.is_entitled()
+
+
+def _is_rounding_of_large_mint(flagged: FlaggedStep) -> bool:
+    """An iterative formula may be off by a share. Rounding the wrong way shows in small mints."""
+    chain = flagged.chain
+    before, after = map(chain.get_visible_state, (flagged.node.state, flagged.result.state))
+    if _count_shares(chain, after) - _count_shares(chain, before) < LARGE_MINT:
+        return False
+    fields = list(after.pool.fields)
+    fields[chain.names[0].index("shares")] -= 1
+    rounded = replace(after, pool=after.pool._replace(fields=tuple(fields)))
+    step = Step(chain, flagged.step, before, rounded, flagged.result)
+    return shares_keep_their_worth(chain.app, step)
+
+
+def _is_reward_token(flagged: FlaggedStep) -> bool:
+    chain = flagged.chain
+    is_share = chain.layout.code.uses("burn", "burn_share", "mint_share", "buy_shares")
+    if is_share or has_worth_method(chain.app) or not flagged.is_entitled():
+        return False
+    # A pool that forgets to burn looks alike, but there users take out more than they paid in.
+    return all(
+        user in flagged.owners or max(flagged.result.state.net_flows[user][1:]) <= 0
+        for user in flagged.result.gets
+    )
+
+
+def _keeps_redemption_value(flagged: FlaggedStep) -> bool:
+    """Measure shares by what the app pays for them, which leaves out fees and escrowed funds.
+
+    All shares are redeemed at once, so that an app that cannot pay them all is not exempt.
+    """
+    chain = flagged.chain
+    if has_worth_method(chain.app) or not flagged.is_entitled():
+        return False
+    states = flagged.node.state, flagged.result.state
+    supplies = [_count_shares(chain, state) for state in states]
+    for call in _generate_redemptions(chain):
+        before, after = (_redeem_shares(chain, state, call, min(supplies)) for state in states)
+        if before and after and _redeem_shares(chain, states[1], call, supplies[1]):
+            return all(map(int.__le__, before, after))
+    return False
+
+
+def _count_shares(chain: AuditChain, state: AuditState) -> int:
+    return state.pool.fields[chain.names[0].index("shares")]
+
+
+def _generate_redemptions(chain: AuditChain) -> Iterator[tuple[StepInput, str]]:
+    """Yield each call that may redeem shares, with the parameter for their number."""
+    for action in actions_of(chain.app):
+        types = chain.types_of(action)
+        numbers = [name for name, type_ in types.items() if type_ in NUMBER_TYPES]
+        # The other parameters are usually minimum amounts and a receiver.
+        arguments: dict[str, Value] = dict.fromkeys(numbers, 0)
+        arguments |= {name: ZOE for name, type_ in types.items() if type_ is Owner}
+        if len(arguments) == len(types):
+            for name in numbers:
+                yield StepInput(ZOE, action, arguments), name
+
+
+def _redeem_shares(
+    chain: AuditChain, state: AuditState, call: tuple[StepInput, str], shares: int
+) -> Sequence[int]:
+    """Return the tokens and sats that a holder gets for these shares; () if the call fails."""
+    step, parameter = call
+    with_holder = replace(state, net_flows={ZOE: (shares, *chain.zero_amounts[1:])})
+    with suppress(StepRejected):
+        result = chain.execute(replace(step, args={**step.args, parameter: shares}), with_holder)
+        minted, *payout = result.gets[ZOE]
+        if shares and minted == -shares and is_gain(payout):
+            return payout
+    return ()
+
+
+class Exemption(NamedTuple):
+    """A built-in invariant's name, what it tolerates, and the function that recognizes this."""
+
+    invariant: str
+    description: str
+    applies: Callable[[FlaggedStep], bool]
+
+
+EXEMPTIONS = (
+    Exemption(
+        "owners_keep_the_pool",
+        "trading profits after an owner has changed the reserves or the price",
+        _is_trade_at_owners_price,
+    ),
+    Exemption("owners_keep_the_pool", "rewards that the owners have funded", _is_funded_reward),
+    Exemption("shares_keep_their_worth", "changes while nobody holds a share", _has_no_shareholder),
+    Exemption(
+        "shares_keep_their_worth",
+        f"rounding by one share in a mint of {LARGE_MINT:,} or more",
+        _is_rounding_of_large_mint,
+    ),
+    Exemption(
+        "shares_keep_their_worth", "the value of a token that is never redeemed", _is_reward_token
+    ),
+    Exemption(
+        "shares_keep_their_worth",
+        "fees and escrowed funds that do not lower what shares are redeemed for",
+        _keeps_redemption_value,
+    ),
+)

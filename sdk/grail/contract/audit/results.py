@@ -1,0 +1,347 @@
+"""The result of an audit, and how it is displayed.
+
+Released names say "promise" for an invariant, and "story" for a counterexample.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import asdict, dataclass
+from textwrap import fill, indent
+from typing import Any
+
+from grail.contract.audit.rules import Rule
+from grail.display import Cell, Html, Renderable, escaped, html_table, tag, text_table
+
+NOTHING = "no promise breaks: the rule is not needed, or an invariant is missing"
+"""The status in `Finding.without` of a rule that no check covers. Pickles and JSON have it."""
+
+WIDTH = 110
+"""The column at which prose is wrapped. Code and calls stay on one line."""
+
+INDENT = "    "
+
+Section = tuple[str, str]
+"""A heading and its preformatted text."""
+
+
+@dataclass(frozen=True)
+class BrokenPromise:
+    """A broken invariant's name, description and counterexample. See `Audit`."""
+
+    name: str
+    says: str
+    story: tuple[str, ...]
+    doubt: str = ""
+    theft: str = ""
+    raised: bool = False
+    hints: tuple[str, ...] = ()
+    """For a built-in invariant, how to state that the behavior is intended."""
+    declaration: str = ""
+    """For a built-in invariant, the code of a method that overrides it."""
+
+    @property
+    def counterexample(self) -> tuple[str, ...]:
+        """The steps that break the invariant, as lines of text."""
+        return self.story
+
+
+@dataclass(frozen=True)
+class Finding:
+    """A rule, what happens without it, and the steps that then break an invariant."""
+
+    rule: Rule
+    without: str
+    breaks: str = ""
+    story: tuple[str, ...] = ()
+
+    @property
+    def counterexample(self) -> tuple[str, ...]:
+        """The steps that break an invariant without the rule, as lines of text."""
+        return self.story
+
+    @property
+    def noticed(self) -> bool:
+        """Whether the audit found any effect of the missing rule."""
+        return self.without != NOTHING
+
+
+@dataclass(frozen=True)
+class RedundantRule:
+    """The place and the text of a rule that had no effect in the audit, and why."""
+
+    file: str
+    line: int
+    rule: str
+    reason: str
+
+
+@dataclass(frozen=True, repr=False)
+class Audit(Renderable):
+    """Whether an app keeps its invariants, and whether they need each of its rules.
+
+    As a condition, it is false if an invariant is broken, or if a strict audit found a possible
+    loss. `passed` demands more.
+    """
+
+    app: str
+    transactions: int
+    broken: str
+    story: tuple[str, ...]
+    unused: tuple[str, ...]
+    findings: tuple[Finding, ...]
+    promise: str = ""
+    """Name of the broken invariant if it is one that every app makes, else empty. The app can
+    replace such an invariant by an invariant of this name."""
+    actions: tuple[tuple[str, int, int], ...] = ()
+    """Each action, with the number of successful calls and the number of refused calls."""
+    raised: bool = False
+    """Whether the broken invariant raised an error. `broken` is then the error's message."""
+    theft: str = ""
+    """Python code that robs the app beside a pool, if the audit found such a theft."""
+    doubt: str = ""
+    """Why the app's circuits do not confirm the call sequence. It is empty if they do."""
+    all_broken: tuple[BrokenPromise, ...] = ()
+    """Each broken invariant. `broken` and `story` are those of the first."""
+    proposals: tuple[str, ...] = ()
+    """For a class without invariants, the code of some that fit it."""
+    left_out: tuple[str, ...] = ()
+    """The classes that the app deploys. Only their `start` has run."""
+    warnings: tuple[str, ...] = ()
+    """The warnings about invariants that check less than they seem to, or never run."""
+    redundant: tuple[RedundantRule, ...] = ()
+    """The rules that others imply, or that never fail. They are no `findings`."""
+    skipped: tuple[str, ...] = ()
+    """A line for each inherited invariant that is not checked, with the reason."""
+    losses: tuple[BrokenPromise, ...] = ()
+    """Call sequences that take money from the app. They may be intended, as in a faucet."""
+    not_reached: tuple[RedundantRule, ...] = ()
+    """The rules that other checks kept the search from testing. They are no `findings`."""
+    checked: tuple[str, ...] = ()
+    """What the audit has checked, as lines of text."""
+    not_checked: tuple[str, ...] = ()
+    """What it has not checked."""
+    quick: bool = False
+    """Whether the test of each rule was skipped."""
+    strict: bool = False
+    """Whether a possible loss fails the audit."""
+
+    def __bool__(self) -> bool:
+        return not (self.broken or (self.strict and self.losses))
+
+    @property
+    def verdict(self) -> str:
+        """The report's first words: "PASS", "FAIL" or "MAY LOSE MONEY"."""
+        if self.losses and not self.broken:
+            return "MAY LOSE MONEY"
+        return "PASS" if self.passed else "FAIL"
+
+    @property
+    def counterexample(self) -> tuple[str, ...]:
+        """The steps that break the first broken invariant, as lines of text."""
+        return self.story
+
+    @property
+    def passed(self) -> bool:
+        """Whether the audit is true, every action works, and no rule is `unnoticed`."""
+        return bool(self) and not (self.unused or self.unnoticed)
+
+    @property
+    def unnoticed(self) -> list[Finding]:
+        """The rules whose removal no check noticed. Usually an invariant is missing."""
+        return [finding for finding in self.findings if not finding.noticed]
+
+    @property
+    def _first_broken(self) -> BrokenPromise:
+        if self.all_broken:
+            return self.all_broken[0]
+        # The pickles of early releases lack `all_broken`.
+        return BrokenPromise(self.promise, self.broken, self.story, self.doubt, self.theft)
+
+    def _title(self) -> str:
+        summary, *reasons = self._summarize()
+        warnings = (f"warning: {each}" for each in self.warnings)
+        notes = (f"note: {each}" for each in self.skipped)
+        return "\n".join((f"{self.verdict}: {summary}", *reasons, *warnings, *notes))
+
+    def _summarize(self) -> Iterator[str]:
+        """Yield the reason for the verdict, and then what else keeps the audit from passing."""
+        if self.losses:
+            yield f"in {self.app}, {self.losses[0].story[-1]}"
+        if self.broken:
+            yield f"{self.app} breaks an invariant: {self.broken}"
+            return
+        outcome = f"in {self.transactions:,} transactions, no invariant is broken"
+        if self.losses:
+            if self.passed:
+                yield "This may be intended, so it fails only with strict=True or --strict"
+        elif self.passed:
+            yield f"{self.app} shows no loss; {outcome}"
+        else:
+            yield f"{self.app} is not fully tested; {outcome}"
+        for reason in self.unused:
+            yield f"not passed: {reason}"
+        if self.unnoticed:
+            lines = ", ".join(dict.fromkeys(str(each.rule.line) for each in self.unnoticed))
+            yield f"not passed: no invariant covers line {lines}"
+
+    def _describe_problems(self) -> Iterator[Section]:
+        for loss in self.losses:
+            yield f"Possible loss ({loss.name}):", _describe_alarm(loss)
+        if self.broken:
+            first = self._first_broken
+            yield f"Counterexample ({first.name or first.says}):", _describe_alarm(first)
+        for each in self.all_broken[1:]:
+            yield f"It also breaks {each.name}: {each.says}", _describe_alarm(each)
+        if self.unnoticed:
+            yield (
+                "Keep these rules, and write an @invariant that needs each:",
+                "\n".join(f"line {each.rule.line}: {each.rule.text}" for each in self.unnoticed),
+            )
+
+    def _list_programs(self) -> list[str]:
+        """Return the code of each theft. It is displayed without indentation, so that it runs."""
+        return [each.theft for each in (self._first_broken, *self.all_broken[1:]) if each.theft]
+
+    def _describe_scope(self) -> Iterator[Section]:
+        for heading, rules in (
+            (
+                "Not reached, so not tested. Pass valid arguments with deploy= or --deploy:",
+                self.not_reached,
+            ),
+            ("Redundant in the calls that were tried:", self.redundant),
+        ):
+            if rules:
+                yield heading, "\n".join(f"line {r.line}: {r.rule}: {r.reason}" for r in rules)
+        if self.checked:
+            yield "Checked, with random calls:", _wrap_lines(self.checked)
+            yield "Not checked:", _wrap_lines(self.not_checked)
+        if self.left_out:
+            calls = "\n".join(f"{name}.audit()" for name in self.left_out)
+            yield "The actions of the apps that it deploys are left out. Audit them too:", calls
+        if self.proposals:
+            title = f"{self.app} has no invariants. Paste those that it should keep into the class:"
+            yield title, "\n".join(self.proposals).rstrip()
+
+    def __str__(self) -> str:
+        parts = (
+            self._title(),
+            *map(_format_section, self._describe_problems()),
+            *self._list_programs(),
+            _format_findings([each for each in self.findings if each.noticed]),
+            *map(_format_section, self._describe_scope()),
+            text_table(("action", "done", "refused"), self.actions) if self.actions else "",
+        )
+        return "\n".join(map(escaped, "\n\n".join(filter(None, parts)).split("\n")))
+
+    def _render_parts(self) -> list[Html]:
+        rows = [
+            [str(each.rule.line), each.rule.text, each.without, each.breaks]
+            for each in self.findings
+            if each.noticed
+        ]
+        table = [html_table(("line", "rule", "without it", "which breaks"), rows)] if rows else []
+        return [
+            *super()._render_parts(),
+            *_render_sections(self._describe_problems()),
+            *(tag("pre", program) for program in self._list_programs()),
+            *table,
+            *_render_sections(self._describe_scope()),
+        ]
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        """No table follows the title: the problems come first."""
+        return ()
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return plain values that can be written as JSON."""
+        more = {
+            "hints": list(self._first_broken.hints),
+            "declaration": self._first_broken.declaration,
+            "also_broken": list(map(_convert_alarm, self.all_broken[1:])),
+            "not_reached": [asdict(each) for each in self.not_reached],
+            "checked": list(self.checked),
+            "not_checked": list(self.not_checked),
+            "proposals": list(self.proposals),
+            "left_out": list(self.left_out),
+            "warnings": list(self.warnings),
+            "redundant": [asdict(each) for each in self.redundant],
+            "skipped": list(self.skipped),
+        }
+        return {
+            "app": self.app,
+            "passed": self.passed,
+            "verdict": self.verdict,
+            "losses": list(map(_convert_alarm, self.losses)),
+            "transactions": self.transactions,
+            "broken": self.broken or None,
+            "story": list(self.story),
+            "theft": self.theft or None,
+            "doubt": self.doubt or None,
+            "unused": list(self.unused),
+            "actions": {name: {"done": n, "refused": no} for name, n, no in self.actions},
+            "rules": [
+                {
+                    "file": each.rule.file,
+                    "line": each.rule.line,
+                    "rule": each.rule.text,
+                    "noticed": each.noticed,
+                    "without": each.without,
+                    "breaks": each.breaks or None,
+                    "story": list(each.story),
+                }
+                for each in self.findings
+            ],
+            **{name: items for name, items in more.items() if items},
+        }
+
+
+def _describe_alarm(alarm: BrokenPromise) -> str:
+    doubt = [f"not confirmed: {alarm.doubt}"] if alarm.doubt else []
+    steps = "\n".join((*alarm.story, *doubt))
+    parts = steps, _wrap_lines(alarm.hints), alarm.declaration
+    return "\n\n".join(part.rstrip() for part in parts if part)
+
+
+def _convert_alarm(alarm: BrokenPromise) -> dict[str, Any]:
+    return asdict(alarm) | {"story": list(alarm.story), "hints": list(alarm.hints)}
+
+
+def _wrap_lines(lines: Iterable[str]) -> str:
+    return "\n".join(_wrap_text(line, "", "  ") for line in lines)
+
+
+def _wrap_text(text: str, first: str, later: str) -> str:
+    return fill(
+        text,
+        WIDTH,
+        initial_indent=first,
+        subsequent_indent=later,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
+
+
+def _format_section(section: Section) -> str:
+    heading, text = section
+    return f"{heading}\n{indent(text, INDENT)}"
+
+
+def _render_sections(sections: Iterable[Section]) -> Iterator[Html]:
+    for heading, text in sections:
+        yield tag("p", heading)
+        yield tag("pre", text)
+
+
+def _format_findings(findings: Sequence[Finding]) -> str:
+    """Return the table of rules. An invariant stands below its rule: a column is too wide."""
+    if not findings:
+        return ""
+    width = max(len(each.rule.text) for each in findings)
+    lines = [f"line  {'rule':{width}}  without it"]
+    for each in findings:
+        start = f"{each.rule.line:<4}  {each.rule.text:{width}}  "
+        lines.append(_wrap_text(each.without, start, " " * len(start)))
+        if each.breaks:
+            lines.append(_wrap_text(f"breaks: {each.breaks}", 2 * INDENT, 3 * INDENT))
+    return "\n".join(lines)

@@ -1,0 +1,72 @@
+"""Says what an audit has checked for one app, and what it has not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from grail.contract.audit import collecting, losses, thief
+from grail.contract.audit.exemptions import EXEMPTIONS
+from grail.contract.audit.invariant import NO_LOCK
+from grail.contract.audit.new_user import CALLS
+from grail.contract.audit.search import Search
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.declarations.invariants import has_invariant
+from grail.contract.description_checks.sales import find_declared_trades
+from grail.contract.signed.parameter import MessageType
+from grail.contract.values import Owner
+
+
+def describe_checks(chain: AuditChain) -> tuple[str, ...]:
+    """Return the lines that name the invariants which were checked."""
+    own = _list_own_invariants(chain)
+    built_in = [name for name in _list_applicable_checks(chain) if name not in own]
+    return (
+        f"your invariants: {', '.join(own) or 'none'}",
+        f"built in: {', '.join(built_in) or 'none'}",
+    )
+
+
+def describe_gaps(search: Search, *, has_tested_rules: bool) -> Iterator[str]:
+    """Yield a line for each kind of bug that this audit could not have found."""
+    own = _list_own_invariants(search.chain)
+    reason = "beyond what your invariants say" if own else "since the class has no invariants"
+    yield f"prices, fees, permissions and whether users can get their money back, {reason}"
+    yield f"gains that need several users, more than {CALLS} calls, or a deposit for several blocks"
+    if skipped := losses.list_skipped_actions(search.generator):
+        yield f"gains from actions that take secrets, messages or orders: {', '.join(skipped)}"
+    if overridden := [name for name in _list_applicable_checks(search.chain) if name in own]:
+        yield f"built-in invariants that the class overrides: {', '.join(overridden)}"
+    yield from (each.description for each in EXEMPTIONS if each in search.checker.used_exemptions)
+    if search.deploy.values:
+        yield f"calls after a deployment with other values for {', '.join(search.deploy.values)}"
+    if not has_tested_rules:
+        yield "whether an invariant covers each rule"
+
+
+def _list_own_invariants(chain: AuditChain) -> list[str]:
+    return [name for name in dir(chain.app) if has_invariant(chain.app, name)]
+
+
+def _list_applicable_checks(chain: AuditChain) -> list[str]:
+    """Leave out the built-in checks that hold trivially, such as those of owners if it has none."""
+    has_owner, *coins_have_owner = (Owner in types.values() for types in chain.leaf_types)
+    uses = chain.layout.code.uses
+    has_shares = uses("mint", "mint_share", "buy_shares")
+    parameters = [t for method in chain.plain.methods.values() for t in method.types.values()]
+    has_messages = any(isinstance(type_, MessageType) for type_ in parameters)
+    applies = {
+        losses.PROFIT: True,
+        losses.REPEAT: True,
+        losses.UNPAID: find_declared_trades(chain.app) is not None,
+        "owners_keep_their_coins": any(coins_have_owner),
+        "owners_keep_the_pool": has_owner and not has_shares,
+        "owners_keep_their_role": has_owner,
+        "shares_keep_their_worth": has_shares,
+        "prices_are_signed": bool(chain.keys),
+        "messages_are_signed": has_messages,
+        "messages_work_once": has_messages,
+        thief.INVARIANT_NAME: len(chain.tokens) > 1,
+        collecting.INVARIANT_NAME: uses("collect"),
+        NO_LOCK: True,
+    }
+    return [name for name, is_applicable in applies.items() if is_applicable]
