@@ -27,7 +27,8 @@ def render_nested_field(schema: Schema, parent: str) -> Html:
     if schema.kind == "list":
         return _render_list(schema, name)
     if schema.children:
-        fields = [render_nested_field(child, name) for child in schema.children]
+        children = (schema.when_set or schema).children
+        fields = [render_nested_field(child, name) for child in children]
         return _render_group(schema, name, fields)
     if schema.kind == "flags":
         return _render_flags(schema, name)

@@ -7,6 +7,7 @@ from typing import Annotated, Any
 
 from msgspec import UNSET, Meta, Struct, UnsetType
 
+from grail.client.apps.record_defaults import load_record_defaults
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.wallet import AsyncWallet
 from grail.contract.abi.composites import CoinReferenceType, ListOf, SignedMessageType
@@ -53,6 +54,7 @@ class Parameter(Struct):
 def describe_parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter]:
     """The parameters of a method, in order."""
     unit_names = infer_parameter_units(app, method)
+    record_defaults = load_record_defaults(app.session.store, app.description)
     descriptions = []
     for name, type_ in method.types.items():
         parameter = Parameter(
@@ -65,7 +67,7 @@ def describe_parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter
                 parameter.kind = types[0].kind if len(types) == 1 else "object"
                 parameter.type = ":".join(part.written for part in types)
                 parameter.list, parameter.length = True, type_.length_text
-                parameter.schema = describe_list(name, type_)
+                parameter.schema = describe_list(name, type_, record_defaults)
             case SignedMessageType(shape):
                 parameter.type = f"Signed[{shape.name}]"
             case CoinReferenceType():
@@ -74,7 +76,9 @@ def describe_parameters(app: AsyncDeployedApp, method: Method) -> list[Parameter
                 parameter.default = "" if type_ is OWNER else type_.to_json(method.defaults[name])
         if isinstance(type_, Defined):
             parameter.type, parameter.choices = f"{type_.written}: {type_.pasted}", type_.choices
-            parameter.schema = describe_value(name, type_, method.defaults.get(name))
+            parameter.schema = describe_value(
+                name, type_, method.defaults.get(name), record_defaults
+            )
         if type_ is TOKEN and is_limited_to_app_tokens(method, name):
             parameter.choices = tuple(list_app_token_names(app))
         descriptions.append(parameter)
@@ -92,6 +96,7 @@ def parse_json_arguments(
     Unknown names are kept, so that the app's own check reports them with the missing ones.
     """
     arguments = dict[str, object](raw_arguments)
+    record_defaults = load_record_defaults(app.session.store, app.description)
     for name, type_ in method.types.items():
         if name not in raw_arguments:
             continue
@@ -103,9 +108,12 @@ def parse_json_arguments(
             arguments[name] = wallet.note(app, parse_decimal(raw_arguments[name], name))
         else:
             value = raw_arguments[name]
-            if isinstance(type_, Defined) and name in method.defaults:
-                schema = describe_value(name, type_, method.defaults[name])
+            if isinstance(type_, Defined):
+                schema = describe_value(name, type_, method.defaults.get(name), record_defaults)
                 value = _resolve_empty_owners(schema, value)
+            elif isinstance(type_, ListOf) and isinstance(value, list):
+                [item_schema] = describe_list(name, type_, record_defaults).children
+                value = [_resolve_empty_owners(item_schema, item) for item in value]
             with prefix_errors(name):
                 arguments[name] = type_.from_json(value)
     return arguments
@@ -113,6 +121,7 @@ def parse_json_arguments(
 
 def _resolve_empty_owners(schema: Schema, value: object) -> object:
     """Return a JSON value with `NOBODY` for each empty owner whose default is nobody."""
+    schema = schema.when_set or schema
     if schema.kind == "owner" and not schema.optional and value == schema.default == "":
         return NOBODY
     if isinstance(value, list) and len(value) == len(schema.children):

@@ -30,12 +30,23 @@ def format_app_value(value: object) -> str:
     if isinstance(value, Digest | HexBytes):
         return Id(repr(value))
     if isinstance(value, Record):
-        return _shorten_hashes(ID.sub(lambda match: abbreviate_id(match[0]), repr(value)))
+        return _format_record(value)
     if isinstance(value, list | tuple):
         return "; ".join(map(format_inline, value)) or "empty"
     if isinstance(value, str):
         return Id(value) if HASH.fullmatch(value) else escaped(abbreviate_id(value)) or "empty"
     return text_of(value) if isinstance(value, int) else str(value)
+
+
+def _format_record(record: Record) -> str:
+    fields = []
+    for name, value in vars(record).items():
+        is_reformatted = isinstance(value, Record) or is_enum_member(value)
+        fields.append(f"{name}={format_app_value(value) if is_reformatted else repr(value)}")
+    # Without the app's class, the record of a map has no name of its own.
+    title = "" if record.__record_name__ == Record.__name__ else record.__record_name__
+    text = escaped(f"{title}({', '.join(fields)})")
+    return _shorten_hashes(ID.sub(lambda match: abbreviate_id(match[0]), text))
 
 
 def format_inline(value: object) -> str:
@@ -105,9 +116,12 @@ def format_receipt_changes(result: ActionResult) -> list[tuple[str, str]]:
 def _format_write_rows(published: Published) -> list[tuple[str, str]]:
     rows = []
     for name, value in published.wrote.items():
-        text = (
-            "is removed" if is_removed(published.wrote, name) else f"{ARROW} {format_inline(value)}"
-        )
+        if is_removed(published.wrote, name):
+            text = "is removed"
+        elif isinstance(value, Record):
+            text = f"{ARROW} {format_named_values(vars(value))}"
+        else:
+            text = f"{ARROW} {format_inline(value)}"
         rows.append((_shorten_hashes(escaped(get_entry_label(published, name))), text))
     return rows
 
