@@ -55,11 +55,16 @@ def _render_zone_buttons(view: OperatorsView) -> Html:
     groups = []
     for zone in filter(None, list_zones(view.clusters)):
         states = {replica.state for replica in replicas if replica.zone == zone}
-        buttons = []
+        commands = []
         if states != {ReplicaState.DOWN}:
-            buttons.append(_render_button(f"stop-{zone}", "zones", zone, "stop", f"Stop {zone}"))
+            commands.append("stop")
         if ReplicaState.DOWN in states:
-            buttons.append(_render_button(f"start-{zone}", "zones", zone, "start", f"Start {zone}"))
+            commands.append("start")
+        # The ids leave the command out, so that Stop turns into Start and keeps the focus.
+        buttons = [
+            _render_button(f"zone-{index}-{zone}", "zones", zone, verb, f"{verb.title()} {zone}")
+            for index, verb in enumerate(commands)
+        ]
         groups.append(tag("div", *buttons))
     return tag("div", *groups, id="zone-buttons")
 
@@ -78,10 +83,13 @@ def _render_operator_table(
             label = command.title()
             row.append(_render_button(f"switch-{name}", "operators", name, command, label))
         rows.append(row)
-    head = ("operator", "status", "") if has_buttons else ("operator", "status")
+    head = ("operator", "status", "action") if has_buttons else ("operator", "status")
     return html_table(head, rows)
 
 
 def _render_button(form_id: str, collection: str, name: str, command: str, label: str) -> Html:
     path = f"{collection}/{quote(name, safe='')}/{command}"
-    return render_form(form_id, path, label, answer="nothing", output=OUTPUT_ID)
+    accessible_name = f"{command.title()} {name}"
+    return render_form(
+        form_id, path, label, answer="nothing", output=OUTPUT_ID, accessible_name=accessible_name
+    )

@@ -65,6 +65,8 @@ class OperatorsView(Table):
             lines.append(self._describe_zone_loss())
         if any(cluster.is_failing_over for cluster in self.clusters):
             lines.append("A failover is under way.")
+        elif any(map(_may_be_taking_over, self.clusters)):
+            lines.append("A failover may still be under way: an active replica cannot sign yet.")
         return "\n".join(lines)
 
     def _describe_zone_loss(self) -> str:
@@ -116,6 +118,13 @@ class OperatorsView(Table):
         *parts, table = super()._render_parts()
         # The table repeats the picture, for screen readers and untrusted notebooks.
         return [*parts, tag("details", tag("summary", "as a table"), table)]
+
+
+def _may_be_taking_over(cluster: OperatorCluster) -> bool:
+    """A standby is active as soon as it has the lease, but signs only after it has caught up."""
+    states = {replica.state for replica in cluster.replicas}
+    is_waiting = not cluster.can_sign and not cluster.is_expelled
+    return is_waiting and {ReplicaState.ACTIVE, ReplicaState.DOWN} <= states
 
 
 def _map_states(cluster: OperatorCluster) -> dict[str, str]:

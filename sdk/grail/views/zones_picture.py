@@ -41,7 +41,7 @@ def draw_zones(clusters: Sequence[OperatorCluster], quorum: int) -> Html:
     centres = {zone: NAME_WIDTH + (index + 0.5) * ZONE_WIDTH for index, zone in enumerate(zones)}
     zones_right = NAME_WIDTH + len(zones) * ZONE_WIDTH
     zone_height = HEADER_HEIGHT + len(clusters) * ROW_HEIGHT + 6
-    parts = _draw_quorum_bar(clusters, quorum, zones_right)
+    parts = _draw_quorum_bar(clusters, quorum)
     for zone, x in centres.items():
         is_down = not any(zone in cluster.remaining_zones for cluster in clusters)
         parts += _draw_zone(zone, x, zone_height, is_down=is_down)
@@ -55,23 +55,22 @@ def draw_zones(clusters: Sequence[OperatorCluster], quorum: int) -> Html:
     return picture(width, ZONES_TOP + zone_height + 2, "; ".join(descriptions), *parts)
 
 
-def _draw_quorum_bar(clusters: Sequence[OperatorCluster], quorum: int, right: int) -> list[Html]:
+def _draw_quorum_bar(clusters: Sequence[OperatorCluster], quorum: int) -> list[Html]:
     """Draw a cell for each operator, filled if it can sign, and a mark at the quorum."""
     available = sum(cluster.can_sign for cluster in clusters)
     colour = GREEN
     if available <= quorum:
         colour = ORANGE if available == quorum else RED
-    left = NAME_WIDTH + 2
-    step = (right - 2 - left) / len(clusters)
+    # The bar ends before the zones begin: a cell above a zone would look like that zone's state.
+    step = (NAME_WIDTH - 8) / len(clusters)
     gap = min(4, step / 4)
-    parts = [text(0, 33, f"{available} can sign", font_weight=600)]
+    parts = [text(NAME_WIDTH + 4, 33, f"{available} can sign, quorum: {quorum}", font_weight=600)]
     for index in range(len(clusters)):
         style = {"fill": colour} if index < available else {"fill": "none", "stroke": GREY}
-        x = round(left + index * step + gap / 2, 1)
+        x = round(index * step + gap / 2, 1)
         parts.append(tag("rect", x=x, y=23, width=round(step - gap, 1), height=12, rx=2, **style))
-    mark_x = round(left + quorum * step, 1)
+    mark_x = round(quorum * step, 1)
     parts.append(path(f"M{mark_x},17 V41", "currentColor"))
-    parts.append(text(mark_x, 12, f"quorum: {quorum}", "middle"))
     return parts
 
 

@@ -8,7 +8,7 @@ let stream = null;
 const LOST = "The program behind this page does not answer. If it has ended, open the page again: grail page in a shell, or net.page() in Python.";
 
 // Attributes that the user or a form's script sets. An update leaves them alone.
-const OWN = new Set(["open", "aria-busy"]);
+const OWN = new Set(["open", "aria-busy", "tabindex"]);
 
 function identity(node) {
   return `${node.nodeName} ${node.getAttribute?.(node.nodeName === "OPTION" ? "value" : "id") ?? ""}`;
@@ -49,8 +49,21 @@ function patchChildren(parent, sent) {
   }
 }
 
+// If an update removes the focused control, the nearest element around it takes the focus.
+// Otherwise a keyboard's user would start again at the top of the page.
+function keepingFocus(update) {
+  const ancestors = [];
+  for (let node = document.activeElement; node; node = node.parentElement) ancestors.push(node);
+  update();
+  const nearest = ancestors.find((node) => node.isConnected);
+  if (!nearest || nearest === document.activeElement) return;
+  if (nearest.tabIndex < 0) nearest.tabIndex = -1;
+  nearest.focus({ preventScroll: true });
+}
+
 function take(event) {
-  patchChildren(main, new DOMParser().parseFromString(JSON.parse(event.data), "text/html").body);
+  const sent = new DOMParser().parseFromString(JSON.parse(event.data), "text/html").body;
+  keepingFocus(() => patchChildren(main, sent));
   news.textContent = "";
   document.dispatchEvent(new Event("updated"));
 }

@@ -126,9 +126,9 @@ def test_from_faucet_to_peg_out_by_clicks(new_tab):
         expect(send(tab, "peg-out", "Peg out", Amount="100000")).to_contain_text("Done")
         follow(tab, "Operators")
         for name in ("operator-01", "operator-02"):
-            press(tab.get_by_role("row", name=name), "Stop")
+            press(tab.get_by_role("row", name=name), f"Stop {name}")
         expect(tab.locator(".alarm")).to_contain_text("2 of 4")
-        press(tab.get_by_role("row", name="operator-02"), "Start")
+        press(tab.get_by_role("row", name="operator-02"), "Start operator-02")
         expect(tab.locator(".alarm")).to_have_count(0)
         assert served.units("carol", "TOK") == 39_486 - 700
         assert 180_000 < served.units("carol", "zkBTC") < 190_000

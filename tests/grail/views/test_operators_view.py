@@ -1,6 +1,7 @@
 """The quorum's margin, and the replicas in their zones."""
 
 import pickle
+import re
 from dataclasses import replace
 
 import pytest
@@ -48,6 +49,20 @@ def test_an_operator_that_answers_but_cannot_vote_does_not_count(problem):
     first, *others = parse_view("As. .As s.A As.").clusters
     view = OperatorsView((replace(first, **{problem: True}), *others), 3)
     assert view.margin == 0
+
+
+def test_a_failover_is_reported_until_the_new_active_replica_can_sign():
+    first, *others = parse_view("xA. .As x.A xx.").clusters
+    assert "under way" not in OperatorsView((first, *others), 3).summary
+    assert "under way" in OperatorsView((replace(first, answers=False), *others), 3).summary
+
+
+def test_no_cell_of_the_quorum_bar_is_above_a_zone():
+    html = parse_view("x.. .A. ..A A..")._repr_html_()
+    cells = re.findall(r'<rect x="([\d.]+)" y="\d+" width="([\d.]+)" height="12"', html)
+    zones = re.findall(r'<rect x="([\d.]+)"[^>]* rx="8"', html)
+    assert (len(cells), len(zones)) == (4, 3)
+    assert max(float(x) + float(width) for x, width in cells) < min(map(float, zones))
 
 
 def test_the_replicas_of_a_remote_cluster_are_unknown():
