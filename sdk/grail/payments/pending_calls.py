@@ -123,6 +123,8 @@ def _inspect_attempt(session: Session, job: Outgoing, locked: set[OutPoint]) -> 
     conflict = None if status.by is None else outbox.get(status.by)
     # `status.cancelled` misses a cancellation that spends a coin of an ancestor.
     is_cancelled = status.cancelled or (conflict is not None and conflict.what == CANCELLATION)
+    if not any(psbt_input.final_script_witness for psbt_input in job.psbt.inputs):
+        is_cancelled = False  # as in a peg-in: no input is the user's, so anybody may have spent it
     if status.dead:
         state = CallState.CANCELLED if is_cancelled else CallState.FAILED
     elif status.displaced:

@@ -272,7 +272,7 @@ async function pendingNotices(wallet, attempt) {
     }
     const risk = each.may_still_pay ? "may still pay" : "has paid";
     const advice = each.retry ? " If you only want that one, finish it under Pending calls instead." : "";
-    return element("p", { class: "bad" }, `This is a new call, in addition to ${each.summary}, which ${risk}.${advice}`);
+    return element("p", { class: "bad", "data-pending-notice": "" }, `This is a new call, in addition to ${each.summary}, which ${risk}.${advice}`);
   });
 }
 
@@ -280,6 +280,7 @@ async function pendingNotices(wallet, attempt) {
 // second payment and needs a new key. A cancelled call keeps its key, because it may still pay.
 function closeAttempt(key, isPaid) {
   for (const form of document.forms) {
+    if (form.querySelector("[data-pending-notice]")) withdraw(form); // its preview is out of date
     if (attempts.get(form)?.key !== key) continue;
     show(outputOf(form), "", []);
     if (!isPaid) continue;
@@ -320,11 +321,13 @@ async function submit(form, button) {
       return;
     }
     sent = attempt;
+    // Below a new pending call, the result of an earlier Retry would look like that call's.
+    if (form.dataset.answer === "receipt") document.getElementById("pending-result")?.replaceChildren();
     if (output.contains(button)) form.querySelector(":scope > button").focus();
     if (form.dataset.answer !== "nothing") show(output, "offer", ["Working…"]);
     const said = await call(form.dataset.post, attempt.shown ?? fields, attempt.key);
     attempts.delete(form);
-    if (pendingKey) closeAttempt(pendingKey, form.dataset.answer === "retry");
+    if (pendingKey !== undefined) closeAttempt(pendingKey, form.dataset.answer === "retry");
     if (form.dataset.answer === "receipt") empty(form);
     show(output, form.dataset.answer === "theft" ? "failed" : "done", ANSWERS[form.dataset.answer](said));
     document.dispatchEvent(new Event("acted"));

@@ -89,6 +89,8 @@ def test_a_retry_pays_once_and_an_equal_swap_after_it_is_a_second_one(served):
     assert (served.units("bob", "TOK"), list_pending(served)) == (9_000, {})
 
     swap(served, "second")
+    served.net.mine(7)  # the outbox forgets a final transaction, but a stale page does not
+    assert press(served, "retry", call)["earlier"]
     assert served.units("bob", "TOK") == 8_000
 
 
@@ -201,3 +203,15 @@ def test_only_its_own_wallet_finishes_a_call_from_python(served):
     assert "POST retry" in error["hint"]
     press(served, "retry", call)
     assert fund.state.raised == 700
+
+
+def test_a_peg_in_can_be_retried_but_not_cancelled(served):
+    deposit = served.post("deposit", wallet="bob", sats="100000")
+    served.net.mine(6)
+    with outage(served):
+        served.post("peg-in", 503, "peg", wallet="bob", deposit=f"{deposit['txid']}:0")
+    call = list_pending(served)["peg"]
+    assert call["cancel"] is None
+    served.post("cancel", 409, wallet="bob", txid=call["txid"])
+    receipt = press(served, "retry", call)
+    assert served.units("bob", "zkBTC") == int(receipt["gets"]["zkBTC"])

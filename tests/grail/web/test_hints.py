@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import grail
-from grail.payments.hints import WAIT_FOR_BLOCK_HINT
+from grail.payments.hints import OUTDATED_HINT, WAIT_FOR_BLOCK_HINT
 from grail.web.hints import rewrite_hint_for_api
 
 
@@ -33,6 +33,15 @@ def test_a_hint_keeps_the_advice_that_a_client_can_follow(hint, said):
     assert rewrite_hint_for_api(hint) == said
 
 
+def test_a_network_in_one_process_gets_no_shell_command():
+    hint = rewrite_hint_for_api("use wallet.merge(), or `grail merge`", is_in_process=True)
+    assert hint == "use wallet.merge() in Python"
+
+
+def test_the_advice_to_repeat_a_call_names_its_key():
+    assert "Idempotency-Key" in rewrite_hint_for_api(OUTDATED_HINT)
+
+
 def test_no_hint_of_a_payment_reaches_a_client_with_a_python_call():
     files = (Path(grail.__file__).parent / "payments").glob("*.py")
     nodes = (node for file in files for node in ast.walk(ast.parse(file.read_text())))
@@ -40,4 +49,5 @@ def test_no_hint_of_a_payment_reaches_a_client_with_a_python_call():
     call = re.compile(r"\b(wallet|net|app)\.\w+\(")
     hints = [text for text in texts if call.search(text) and "Python" not in text]
     assert len(hints) > 5
+    assert not re.search("grail (retry|give-up)", " ".join(map(rewrite_hint_for_api, hints)))
     assert [hint for hint in hints if call.search(rewrite_hint_for_api(hint))] == []

@@ -1,0 +1,97 @@
+"""In Chromium, a user finishes or cancels the swaps that an outage has interrupted."""
+
+import pytest
+from page_world import Served
+from tabs import expect
+
+import grail
+
+pytestmark = pytest.mark.ext
+
+
+@pytest.fixture
+def served():
+    with grail.local(4, 3, proofs=False, automine=True) as net, Served(net) as server:
+        alice = net.wallet("alice")
+        alice.issue(1_000_000, "GOLD")
+        alice.issue(1_010_000, "TOK")
+        alice.create_pool("TOK", 1_000_000, "GOLD", 1_000_000, name="POOL")
+        yield server
+
+
+def switch_zone(tab, served, command, zone):
+    tab.goto(served.url + "operators")
+    tab.get_by_role("button", name=f"{command} {zone}").click()
+    opposite = "Start" if command == "Stop" else "Stop"
+    expect(tab.get_by_role("button", name=f"{opposite} {zone}")).to_be_focused()
+
+
+def quote_swap(tab):
+    form = tab.locator("form#swap")
+    form.get_by_role("combobox").select_option(label="TOK for GOLD")
+    form.get_by_label("Amount").fill("1,000")
+    form.get_by_role("button", name="Get a quote").click()
+    expect(form).to_contain_text("Nothing is sent yet")
+    return form
+
+
+def send_swap(tab, outcome):
+    form = quote_swap(tab)
+    form.get_by_role("button", name="Send as alice").click()
+    expect(form).to_contain_text(outcome)
+
+
+def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, tab, new_tab):
+    pending = tab.locator("#pending")
+    switch_zone(tab, served, "Stop", "zone-a")
+    switch_zone(tab, served, "Stop", "zone-b")
+    tab.goto(served.url + "apps/POOL")
+    send_swap(tab, "use Retry under Pending calls")
+    expect(pending).to_contain_text("may still pay")
+    assert served.units("alice", "TOK") == 10_000
+
+    stale_tab = new_tab(width=390)
+    stale_tab.route("**/page.js", lambda route: route.abort())  # it gets no live updates
+    stale_tab.goto(served.url + "operators")
+    for width in (1000, 390):
+        stale_tab.set_viewport_size({"width": width, "height": 800})
+        for part in ("#pending", "#zones", "#requests"):
+            assert stale_tab.locator(part).evaluate("part => part.scrollWidth <= part.clientWidth")
+    expect(stale_tab.get_by_role("button", name="Start operator-01")).to_be_visible()
+
+    switch_zone(tab, served, "Start", "zone-a")
+    tab.goto(served.url + "apps/POOL")
+    expect(quote_swap(tab)).to_contain_text("This is a new call")
+    pending.get_by_role("button", name="Retry: alice's").dblclick()
+    expect(pending).to_contain_text("Done: alice paid 1,000 TOK")
+    expect(pending.locator("li")).to_have_count(0)
+    expect(tab.locator("form#swap output")).to_be_empty()
+    expect(pending).to_be_focused()
+    stale_tab.get_by_role("button", name="Retry: alice's").click()
+    expect(stale_tab.locator("#pending")).to_contain_text("not paid again")
+    stale_tab.get_by_role("button", name="Cancel: alice's").click()
+    expect(stale_tab.locator("#pending")).to_contain_text("Too late to cancel")
+    assert served.units("alice", "TOK") == 9_000
+
+    # Without leaving the view, the form still has the key of the interrupted call.
+    served.post("zones/zone-a/stop")
+    send_swap(tab, "Not signed")
+    expect(pending).not_to_contain_text("Done")
+    expect(quote_swap(tab)).to_contain_text("This repeats")
+    served.post("zones/zone-a/start")
+    pending.get_by_role("button", name="Retry: alice's").click()
+    expect(pending).to_contain_text("Done: alice paid 1,000 TOK")
+    send_swap(tab, "Done: alice paid 1,000 TOK")
+    assert served.units("alice", "TOK") == 7_000
+
+    served.post("zones/zone-a/stop")
+    send_swap(tab, "Not signed")
+    quote_swap(tab).get_by_role("button", name="Make it a second call").click()
+    expect(tab.locator("form#swap")).to_contain_text("This is a new call")
+    pending.get_by_role("button", name="Cancel: alice's").click()
+    expect(pending).to_contain_text("Cancelled, but may still pay")
+    served.net.mine(5)
+    expect(pending).to_contain_text("never will")
+    pending.get_by_role("button", name="Dismiss").click()
+    expect(pending.locator("li")).to_have_count(0)
+    assert served.units("alice", "TOK") == 7_000
