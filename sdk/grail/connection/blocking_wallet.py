@@ -33,6 +33,10 @@ HIDDEN = frozenset({"inner", "keep_key", "network_id", "portal"})
 class Wallet(Renderable, SyncWrapper[AsyncWallet]):
     """A user's wallet, with blocking methods. `AsyncWallet` has the same methods as coroutines."""
 
+    def __hash__(self) -> int:
+        """A wallet equals its name in a state, so `dict(app.state.balances)` must find it."""
+        return hash(self.name)
+
     @property
     def name(self) -> str:
         """The wallet's name on this machine."""

@@ -172,8 +172,7 @@ class SimulatedWallet(PoolCalls, ZkbtcCalls, Wallet):
             return NotImplemented
         return (self.simulation, self.name) == (other.simulation, other.name)
 
-    def __hash__(self) -> int:
-        return hash(self.number)
+    __hash__ = Wallet.__hash__
 
     def __reduce__(self) -> Any:
         return SimulatedWallet, (self.simulation, self.name)

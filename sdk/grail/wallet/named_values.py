@@ -60,11 +60,17 @@ class OwnerName(_Name):
             return self.number == other.number
         if isinstance(other, str):
             return True if self.address and other == self.address else None
-        if other is NOBODY:
-            return not self.number
-        app = getattr(other, "inner", other)
-        script = getattr(other, "script", None) or getattr(app, "guarded_script", None)
-        return script_fe(script) == self.number if isinstance(script, bytes) else None
+        number = extract_owner_number(other)
+        return None if number is None else number == self.number
+
+
+def extract_owner_number(value: object) -> int | None:
+    """Return the number that apps store for a wallet, an app or `grail.NOBODY`; else None."""
+    if value is NOBODY:
+        return 0
+    app = getattr(value, "inner", value)
+    script = getattr(value, "script", None) or getattr(app, "guarded_script", None)
+    return script_fe(script) if isinstance(script, bytes) else None
 
 
 class TokenName(_Name):
@@ -82,11 +88,12 @@ class TokenName(_Name):
         return TokenName, (str(self), self.token)
 
     def _names(self, other: object) -> bool | None:
-        token = _extract_token(other)
+        token = extract_token(other)
         return None if token is None else token == self.token
 
 
-def _extract_token(value: object) -> App | None:
+def extract_token(value: object) -> App | None:
+    """Return the token that a value is or has; else None."""
     token = value if isinstance(value, App) else getattr(value, "token", None)
     return token if isinstance(token, App) else None
 
@@ -159,7 +166,7 @@ class Gets(_ByName[int]):
         if isinstance(raw_key, Sats):
             return "sats"
         labels = self._labels
-        token = _extract_token(raw_key)
+        token = extract_token(raw_key)
         if token is None and labels is not None and isinstance(raw_key, str):
             token = labels.known(raw_key)
         id_ = str(raw_key if token is None else token)
