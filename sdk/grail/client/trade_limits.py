@@ -71,6 +71,7 @@ class Written:
     its map and its path. `key` has the key's leaves. `serial` is that of the first coin that the
     action opens, if any. `counters` has the app's numbers that the action raises by one.
     `is_update_assumed` says that only the entry's existence is known, as in a simulation.
+    `equal_fields` has the app's fields with this number, as after `entry_price = self.price`.
     """
 
     value: Any
@@ -82,6 +83,7 @@ class Written:
     serial: int | None = field(default=None, compare=False)
     counters: Mapping[str, int] = field(default_factory=dict, compare=False)
     is_update_assumed: bool = field(default=False, compare=False)
+    equal_fields: frozenset[str] = field(default=frozenset(), compare=False)
 
     def is_renumbered(self, current: Written, old_number: object, new_number: object) -> bool:
         """Whether two numbers end with the serials of two writes, and are otherwise the same."""
@@ -243,9 +245,10 @@ class Quoted:
 
         A number under the sender's key in a map counts as a balance: the result is worse if the
         action adds less to that number, and also leaves it lower. None counts as no balance.
+        `rising_numbers.py` watches the other direction.
         """
         _check_amounts(self.own, now.own, f"{cause}, and {action}", slippage)
-        current_writes = self._align_writes(now, follow_counters=True)
+        current_writes = self.align_writes(now, follow_counters=True)
         for name, expected in self.written.items():
             if not expected.is_own or expected.change is None:
                 continue
@@ -288,7 +291,7 @@ class Quoted:
             if not self._is_within_tolerance(expected, value, slippage, now.height - self.height):
                 change = f"{name} of {coin} was {told(expected)}, is {told(value)}"
                 raise stale(f"{action} is not what you were shown: {change}", value, expected)
-        current_writes = self._align_writes(now)
+        current_writes = self.align_writes(now)
         for name in {**self.written, **current_writes}:
             expected_write = self.written.get(name)
             entry = current_writes.get(name)
@@ -322,9 +325,7 @@ class Quoted:
                     {key: units - savings}, {key: current.taken.get(key, 0)}, action, slippage
                 )
 
-    def _align_writes(
-        self, current: Quoted, *, follow_counters: bool = False
-    ) -> dict[str, Written]:
+    def align_writes(self, current: Quoted, *, follow_counters: bool = False) -> dict[str, Written]:
         """Return the writes of `current`. A key with a new coin's serial gets its quoted name.
 
         That serial changes whenever somebody else opens a coin first. `follow_counters` does the
@@ -439,7 +440,10 @@ def quote_app_changes(
     serial = new_serials[0] if new_serials else None
     counters = _find_counters(changes, written)
     written = {
-        name: replace(write, serial=serial, counters=counters) for name, write in written.items()
+        name: replace(
+            write, serial=serial, counters=counters, equal_fields=_find_equal_fields(changes, write)
+        )
+        for name, write in written.items()
     }
     quote = Quoted(height, own, others, fields, written)
     if passed_on is not None:
@@ -484,6 +488,13 @@ def _find_counters(changes: CoinChanges, written: Mapping[str, Written]) -> dict
         if _is_quantity(old) and changes.after[0].fields[name] == old + 1:
             counters[name] = old + 1
     return counters
+
+
+def _find_equal_fields(changes: CoinChanges, write: Written) -> frozenset[str]:
+    if not changes.before or not write.is_own or write.change is None:
+        return frozenset()
+    fields = changes.before[0].fields
+    return frozenset(name for name, value in fields.items() if value == write.value)
 
 
 def _has_owner_field(coin: CoinView, owner: int) -> bool:
