@@ -8,8 +8,16 @@ from dataclasses import dataclass
 from numbers import Integral
 from typing import Any
 
+from grail.client.lists.column_tables import ColumnTable
 from grail.client.lists.json_tables import find_json_table
-from grail.client.lists.sources import SAMPLE_ROWS, InputRow, RowLayout, RowSpec, read_rows
+from grail.client.lists.sources import (
+    SAMPLE_ROWS,
+    InputRow,
+    RowLayout,
+    RowSpec,
+    read_rows,
+    unpack_series,
+)
 from grail.comparison import cells
 from grail.display.user_input import as_given, nearest
 from grail.errors import InvalidInput
@@ -162,9 +170,11 @@ def _column_to_list(column: Any) -> list[Any]:
 
 
 def _load_row_table(data: Any) -> PriceTable:
-    if isinstance(data, dict) and (inner := find_json_table(data, "prices")):
+    if isinstance(data, dict) and (inner := find_json_table(unpack_series(data), "prices")):
         data = inner[1]
-    source = read_rows(data, RowSpec("prices", 1, 1, _is_data_row))
+    source = read_rows(
+        data, RowSpec("prices", 1, 1, _is_data_row, read_dict_table=_read_single_price_rows)
+    )
     rows = source.rows
     labels: list[Label] = [(name,) for name in source.header.cells] if source.header else []
     if source.layout is RowLayout.ITEMS:
@@ -185,7 +195,20 @@ def _load_row_table(data: Any) -> PriceTable:
     columns = [
         [row[index] if index < len(row) else "" for _, row in rows] for index in range(len(labels))
     ]
-    return PriceTable(labels, columns, [row.location for row in rows].__getitem__)
+    return PriceTable(
+        labels, columns, [row.location for row in rows].__getitem__, source.index_count
+    )
+
+
+def _read_single_price_rows(data: dict[Any, Any]) -> ColumnTable | None:
+    """Read `{time: {"close": price}}`, which pandas writes for one column and `orient="index"`."""
+    if len(data) < 2 or not all(isinstance(row, dict) and len(row) == 1 for row in data.values()):
+        return None
+    names = {str(name) for row in data.values() for name in row}
+    rows = [[label, *row.values()] for label, row in data.items()]
+    if len(names) > 1 or any(isinstance(cell, list | dict) for _, cell in rows):
+        return None
+    return ColumnTable(["", *names], rows, index_count=1)
 
 
 def _is_data_row(row: Sequence[str]) -> bool:

@@ -12,11 +12,12 @@ from pathlib import Path
 from typing import Any
 
 from grail.calls.user_warnings import warn
-from grail.client.lists.sources import get_file_name
+from grail.client.lists.sources import format_misread_header_warning, get_file_name
 from grail.comparison import cells
 from grail.comparison.price_order import is_ordering_column, is_row_numbering, sort_rows_by_time
 from grail.comparison.price_table import (
     QUANTITIES,
+    TIME_NAME,
     PriceTable,
     find_price_keyword,
     load_price_table,
@@ -106,6 +107,9 @@ def _extract_price_series(
     rows, times, order_guess = sort_rows_by_time(table, index, prices, order)
     _check_price_count(len(rows))
     messages = [message for message in (guess, order_guess, gap_warning) if message]
+    if _has_price_in_header(table, index, prices[min(prices)]):
+        names = [" ".join(label) for label in table.labels]
+        messages.append(format_misread_header_warning("the table", names))
     jumps = [b for a, b in pairwise(rows) if not 0.2 < prices[b] / prices[a] < 5]
     if jumps and len(table.columns) > 1:  # a cut or shifted row; a plain list means its jumps
         messages.append(f"the price jumps over fivefold at {table.locate_row(jumps[0])}")
@@ -127,6 +131,21 @@ def _extract_price_series(
         else escaped(". ".join([", ".join(summary), *map(_capitalize_first, messages)]))
     )
     return PriceSeries([prices[row] for row in rows], times, about), messages
+
+
+def _has_price_in_header(table: PriceTable, index: int, first_price: float) -> bool:
+    """Whether `read_csv` has taken a file's first row for its header."""
+    name = " ".join(table.labels[index])
+    if any(TIME_NAME.search(table.name(other)) for other in range(len(table.labels))):
+        return False
+    if re.search(r"[^\W\d_]{2}", name):
+        return False  # `MID 2024` would pass as an amount with its currency
+    if name.isdecimal() and int(name[:20]) < max(len(table.labels), 10):
+        return False  # pandas numbers unnamed columns
+    # pandas appends `.1` to a repeated name, as when the open equals the close.
+    [number] = cells.parse_numbers([re.sub(r"(\.\d+)\.\d$", r"\1", name)])
+    # A ticker can be a number too, but is seldom near its own price.
+    return number is not None and first_price / 2 <= number <= first_price * 2
 
 
 def _capitalize_first(text: str) -> str:

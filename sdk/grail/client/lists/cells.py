@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
@@ -128,15 +128,12 @@ class CellReader:
         return "|".join(find_member_name(enum, word) or word for word in words)
 
     def _convert_record(self, field: EntryField, record: RecordType, cell: Any) -> Any:
-        reader = self
         if isinstance(cell, str):
             with suppress(InvalidInput):
                 value = record.from_text(cell)
                 self.encode(field, value)
                 return value
-            literal = _parse_literal(cell)
-            reader = CellReader(self.read, is_text=literal is None)
-            cell = [word.strip() for word in cell.split(":")] if literal is None else literal
+        reader, cell = self._parse_record_text(cell)
         child_cells = split_record(field.children, cell)
         if child_cells is None:
             return cell  # `encode` says what a record looks like
@@ -145,6 +142,24 @@ class CellReader:
             with prefix_errors(name):
                 parts[name] = reader.convert(child, child_cell)
         return parts
+
+    def _parse_record_text(self, cell: Any) -> tuple[CellReader, Any]:
+        """Return the reader for a record's parts, and the record, parsed if it is a string."""
+        if not isinstance(cell, str):
+            return self, cell
+        literal = _parse_literal(cell)
+        parts = [word.strip() for word in cell.split(":")] if literal is None else literal
+        return CellReader(self.read, is_text=literal is None), parts
+
+    def iter_omitted_paths(self, field: EntryField, cell: Any) -> Iterator[str]:
+        """Yield the paths of the leaves for which a valid cell gives no value."""
+        if cell is ABSENT or self.takes_default(field, cell):
+            yield from (leaf.path for leaf in field.abi.leaves(None, field.name))
+        elif field.children and not (field.is_optional and self._is_none(field, cell)):
+            reader, record = self._parse_record_text(cell)
+            child_cells = split_record(field.children, record) or ()
+            for child, child_cell in zip(field.children, child_cells, strict=False):
+                yield from reader.iter_omitted_paths(child, child_cell)
 
 
 def find_member_name(enum: EnumType, text: str) -> str | None:

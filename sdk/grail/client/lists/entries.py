@@ -15,7 +15,7 @@ from itertools import islice
 from typing import Any
 
 from grail.calls.user_warnings import warn
-from grail.client.lists import headers, items
+from grail.client.lists import dict_tables, headers, items
 from grail.client.lists.cells import CellReader, find_member_name, split_record
 from grail.client.lists.columns import EntryTable
 from grail.client.lists.schema import NO_DEFAULTS, Defaults, EntryField, RowSchema, build_schema
@@ -46,12 +46,16 @@ _TOTAL_LABEL = re.compile(r"(grand |sub)?(totals?|sum|summe|gesamt):?", re.IGNOR
 
 @dataclass(frozen=True)
 class ParsedEntry:
-    """A key and its value as numbers, the cells that gave them, and their place in the input."""
+    """A key and its value as numbers, the cells that gave them, and their place in the input.
+
+    `omitted` has the paths of the value's leaves that were not given, and so have their defaults.
+    """
 
     key: Numbers
     values: Numbers
     cells: Sequence[Any]
     location: str
+    omitted: Sequence[str] = ()
 
 
 @dataclass(frozen=True)
@@ -243,6 +247,9 @@ def _make_row_spec(shape: MapShape, schema: RowSchema, reader: CellReader) -> Ro
         has_entries,
         flatten_keys,
         ABSENT,
+        read_dict_table=partial(dict_tables.read_dict_table, schema, reader),
+        list_key_warnings=partial(dict_tables.list_row_number_warnings, schema, reader),
+        is_misread_header=lambda names: bool(headers.find_entry_fields(schema, names, reader)),
     )
 
 
@@ -343,9 +350,11 @@ def _parse_row(
             header = f"if this is {'a title or ' * is_text}a header, {header}"
             exc.hint = f"{header}. Else: {exc.hint}" if exc.hint else header
         raise
-    return ParsedEntry(
-        tuple(numbers[:key_count]), tuple(numbers[key_count:]) or (1,), cells, row.location
-    )
+    omitted: list[str] = []
+    for column, cell in zip(schema.values, row.cells[key_count:], strict=True):
+        omitted += reader.iter_omitted_paths(column, cell)
+    values = tuple(numbers[key_count:]) or (1,)
+    return ParsedEntry(tuple(numbers[:key_count]), values, cells, row.location, tuple(omitted))
 
 
 def _check_key_present(key_cells: Sequence[Any]) -> None:

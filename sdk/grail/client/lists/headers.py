@@ -26,10 +26,12 @@ from grail.client.lists.columns import (
     check_split_numbers,
     extract_rows_below_header,
 )
-from grail.client.lists.schema import RowSchema
+from grail.client.lists.schema import EntryField, RowSchema
 from grail.client.lists.sources import (
+    NO_HEADER_HINT,
     SAMPLE_ROWS,
     InputRow,
+    format_misread_header_warning,
 )
 from grail.contract.abi.defined import EnumType
 from grail.contract.abi.scalars import BOOL, OWNER, TextType
@@ -283,6 +285,30 @@ def _describe_missing_header(
     return [message], []
 
 
+def find_entry_fields(
+    schema: RowSchema, names: Sequence[str], reader: CellReader
+) -> list[EntryField]:
+    """Return the fields of which a header has values, in any order; none if it has real names."""
+    header_words = OWNER_WORDS | KEY_WORDS | VALUE_WORDS | schema.record_names
+    has_real_name = any(
+        normalize_name(name) in header_words or is_field_name(name, schema.name) for name in names
+    )
+    # A cell may have such a word too, as in `100,bc1q..,winner`.
+    has_address = any(re.fullmatch(r"(?=.*\d)[0-9A-Za-z]{26,90}", name) for name in names)
+    if has_real_name and not has_address:
+        return []
+    if all(re.fullmatch(r"\d{0,2}", name) for name in names):  # pandas numbers unnamed columns
+        return []
+    cells = [name for name in names if name and not _has_header_word(name, schema)]
+    text_reader = replace(reader, is_text=True)
+    return [
+        field
+        for field in schema.flattened.columns
+        if not isinstance(field.value_type, TextType)
+        and any(text_reader.can_read(field, cell) for cell in cells)
+    ]
+
+
 def extract_named_table(
     schema: RowSchema, head: InputRow, rows: list[InputRow], reader: CellReader
 ) -> EntryTable:
@@ -294,14 +320,22 @@ def extract_named_table(
         if not isinstance(c.value_type, TextType)
     ]
     # The names of a tuple's fields are never a file's first line.
+    entry_fields = [] if schema.prefers_order else find_entry_fields(schema, head.cells, reader)
+    # A column may be named after a year or a wallet. An owner beside other data leaves no doubt.
+    has_owner = any(field.value_type is OWNER for field in entry_fields)
+    is_entry = has_owner and any(map(_looks_like_data, head.cells))
     if (
-        any(valid)
+        (any(valid) or is_entry)
         and not schema.prefers_order
         and [*head.cells] != [*map(str, range(len(head.cells)))]
     ):
         raise InvalidInput(
             f"{head.location} has the columns {as_given(', '.join(head.cells), 100)}, which look "
             "like an entry",
-            hint="if the file has no header, read it with header=None; else rename the columns",
+            hint=NO_HEADER_HINT,
         )
-    return extract_rows_below_header(schema, head, rows, reader)
+    table = extract_rows_below_header(schema, head, rows, reader)
+    if not entry_fields:
+        return table
+    warning = format_misread_header_warning(head.location, head.cells)
+    return replace(table, warnings=[warning, *table.warnings])

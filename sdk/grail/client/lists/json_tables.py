@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
+from grail.client.lists.column_tables import read_column_table
 from grail.contract.secret import Secret
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
@@ -34,7 +35,7 @@ def _iter_tables(node: Any, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, 
         if node and all(isinstance(row, list | dict) for row in node):
             yield path, node
     elif isinstance(node, dict) and len(path) <= MAX_DEPTH:
-        if rows := _read_keyed_rows(node) or _read_column_lists(node):
+        if rows := read_column_table(node) or _read_keyed_rows(node) or _read_column_lists(node):
             yield path, rows
         else:
             for key, inner in node.items():

@@ -14,6 +14,7 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from grail.client.lists.column_tables import ColumnTable, read_column_table
 from grail.client.lists.json_tables import find_json_table
 from grail.contract.abi.record import Record
 from grail.contract.secret import Secret
@@ -34,6 +35,8 @@ SAMPLE_ROWS = 30
 
 UNREADABLE = "\ufffd"
 """Stands for each byte above 127 in a file that is neither UTF-8 nor UTF-16."""
+
+NO_HEADER_HINT = "if the file has no header, read it with header=None; else rename the columns"
 
 _DELIMITERS = ";\t,|"  # on a tie the semicolon wins, since "1,5" is a number in such files
 
@@ -87,6 +90,7 @@ class RowSource:
 
     - `header`: the names of the columns, for `RowLayout.NAMED`.
     - `may_be_empty`: whether a lack of rows can be meant, as that of `{}` can.
+    - `index_count`: as in `ColumnTable`.
     """
 
     layout: RowLayout
@@ -95,6 +99,7 @@ class RowSource:
     may_be_empty: bool = False
     warnings: list[str] = field(default_factory=list)
     delimiter: str = ","
+    index_count: int = 0
 
 
 @dataclass(frozen=True)
@@ -105,6 +110,9 @@ class RowSpec:
     - `has_entries`: whether a JSON object maps keys to values itself, so that it holds no table.
     - `flatten_keys`: joins the keys of nested dicts.
     - `absent`: the cell for a name that a dict lacks.
+    - `read_dict_table`: returns the table in a dict of columns or of rows, if it is one.
+    - `list_key_warnings`: returns the doubts about a dict whose keys are read as keys.
+    - `is_misread_header`: whether the names of a Series and its index look like an entry.
     """
 
     name: str
@@ -114,6 +122,9 @@ class RowSpec:
     has_entries: Callable[[dict[Any, Any]], bool] = lambda _: False
     flatten_keys: Callable[[Any], Any] = lambda data: data
     absent: Any = None
+    read_dict_table: Callable[[dict[Any, Any]], ColumnTable | None] = lambda _: None
+    list_key_warnings: Callable[[dict[Any, Any]], list[str]] = lambda _: []
+    is_misread_header: Callable[[Sequence[str]], bool] = lambda _: False
 
 
 def read_rows(data: Any, spec: RowSpec) -> RowSource:
@@ -124,6 +135,10 @@ def read_rows(data: Any, spec: RowSpec) -> RowSource:
         return _read_open_file(data, spec)
     if hasattr(data, "iloc"):
         return _read_dataframe(data, spec) if data.ndim == 2 else _read_series(data, spec)
+    if isinstance(data, ColumnTable):
+        return _read_collection(data, spec)
+    if isinstance(data, dict):
+        return _read_dict(data, spec)
     if isinstance(data, str | bytes) or not isinstance(data, Iterable):
         expected = "a dict, a list of pairs" if spec.values else "a list"
         is_file = isinstance(data, str) and re.search(r"\.\w{3,4}$", data)
@@ -131,7 +146,7 @@ def read_rows(data: Any, spec: RowSpec) -> RowSource:
             f"got {as_given(data, 60)}, expected {expected}, a DataFrame or the Path of a file",
             hint=f"for a file, write Path({as_given(data, 60)})" if is_file else "",
         )
-    return _read_collection(spec.flatten_keys(data), spec)
+    return _read_collection(data, spec)
 
 
 def get_file_name(data: object) -> str:
@@ -298,19 +313,11 @@ def _read_json_rows(document: object, spec: RowSpec) -> RowSource:
     if isinstance(document, dict) and [*document] == [spec.name] and not spec.has_entries(document):
         inner = document[spec.name]
         document = inner if isinstance(inner, list | dict) else document
-    if (
-        isinstance(document, dict)
-        and not spec.has_entries(document)
-        and (table := find_json_table(document, spec.name))
-    ):
-        path, rows = table
-        source = _read_collection(rows, spec)
-        is_under_other_key = path not in {"", spec.name} and source.header is None
-        warnings = [f"the entries are those under {as_given(path, 60)}"] * is_under_other_key
-        return replace(source, warnings=warnings)
-    if not isinstance(document, list | dict):
+    if isinstance(document, dict):
+        return _read_dict(document, spec, may_wrap_table=True)
+    if not isinstance(document, list):
         raise InvalidInput(f"got {json.dumps(document)[:60]}, expected a list or an object")
-    return _read_collection(spec.flatten_keys(document), spec)
+    return _read_collection(document, spec)
 
 
 # ---------------------------------------------------------------------------------------- pandas
@@ -337,11 +344,22 @@ def _read_dataframe(frame: Any, spec: RowSpec) -> RowSource:
     return RowSource(RowLayout.NAMED, _collect_rows(rows), InputRow("the DataFrame", names))
 
 
+def format_misread_header_warning(subject: str, names: Sequence[str]) -> str:
+    """Return the warning that pandas may have taken a file's first row for its header."""
+    return (
+        f"{subject} has the header {as_given(', '.join(names), 100)}, which looks like a row, and "
+        f"is not read as one: {NO_HEADER_HINT}"
+    )
+
+
 def _read_series(series: Any, spec: RowSpec) -> RowSource:
-    if not spec.values:
-        return RowSource(RowLayout.ITEMS, _number_items(series.tolist()))
     index = series.index
+    names = [*index.names, series.name] if spec.values else [series.name]
     warnings = []
+    if all(isinstance(name, str) for name in names) and spec.is_misread_header(names):
+        warnings.append(format_misread_header_warning("the Series", names))
+    if not spec.values:
+        return RowSource(RowLayout.ITEMS, _number_items(series.tolist()), warnings=warnings)
     if len(index) and series.name is not None and index.name is None and index.dtype.kind == "i":
         warnings.append(
             f"its keys are the row numbers of the column {as_given(series.name, 40)}. If that is "
@@ -360,7 +378,41 @@ def _number_items(items: Iterable[Any]) -> list[InputRow]:
     )
 
 
+def _read_dict(data: dict[Any, Any], spec: RowSpec, *, may_wrap_table: bool = False) -> RowSource:
+    """Read a dict of entries, or a saved frame. With `may_wrap_table`, also search inside it."""
+    data = unpack_series(data)
+    table = read_column_table(data)
+    has_entries = table is None and spec.has_entries(data)
+    if not has_entries and (table := table or spec.read_dict_table(data)):
+        return _read_collection(table, spec)
+    warnings = spec.list_key_warnings(data)
+    if may_wrap_table and not has_entries and (inner := find_json_table(data, spec.name)):
+        path, rows = inner
+        source = _read_collection(rows, spec)
+        if path not in {"", spec.name} and source.header is None:
+            warnings.append(f"the entries are those under {as_given(path, 60)}")
+    else:
+        source = _read_collection(spec.flatten_keys(data), spec)
+    return replace(source, warnings=warnings)
+
+
+def unpack_series(data: dict[Any, Any]) -> dict[Any, Any]:
+    """Turn a dict of pandas Series into a dict of dicts, unless that would lose a row."""
+    for value in data.values():
+        if not (hasattr(type(value), "iloc") and value.ndim == 1 and value.index.is_unique):
+            return data
+    return {name: series.to_dict() for name, series in data.items()}
+
+
 def _read_collection(data: Any, spec: RowSpec) -> RowSource:
+    if isinstance(data, ColumnTable):
+        filled_rows = _collect_rows(
+            InputRow(f"entry {number}", [*cells, *[spec.absent] * (len(data.names) - len(cells))])
+            for number, cells in enumerate(data.rows, 1)
+            if not all(map(is_blank_cell, cells))
+        )
+        header = InputRow("the list", data.names)
+        return RowSource(RowLayout.NAMED, filled_rows, header, index_count=data.index_count)
     may_be_empty = not isinstance(data, Iterator)
     if hasattr(data, "line_num") and not hasattr(data, "fieldnames"):  # a `csv.reader`
         rows = (InputRow(f"line {data.line_num}", [c.strip() for c in cells]) for cells in data)

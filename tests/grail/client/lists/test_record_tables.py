@@ -6,6 +6,7 @@ import random
 from dataclasses import dataclass, field, make_dataclass
 from enum import Enum, Flag, IntEnum
 from functools import cache
+from itertools import permutations
 from types import SimpleNamespace
 from typing import NamedTuple
 
@@ -325,3 +326,62 @@ def test_deploys_and_calls_apply_defaults_and_read_their_own_frames():
         assert alice.deploy(Bank(loans=data, offers=offers)).state.loans == bank.state.loans
     for data in (read_csv("id,fee,amount\n1,2,50"), [{"fee": 2, "amount": 50}], ["50:2"]):
         assert alice.use(bank.pay(data)).returned == Payment(50, 2)
+
+
+@pytest.mark.parametrize("names", list(permutations(["address", "amount", "cliff"])))
+def test_each_layout_that_pandas_saves_is_read_by_name(names):
+    rng = random.Random(str(names))
+    people = rng.sample(PEOPLE, rng.randint(1, 3))
+    grants = {who: (rng.randrange(10**9), rng.randrange(10**4)) for who in people}
+    rows = [(who, *grant) for who, grant in grants.items()]
+    frame = pd.DataFrame(rows, columns=["address", "amount", "cliff"])[list(names)]
+    filtered = frame.set_axis(rng.sample(range(50), len(frame)))
+    saved = [frame.to_json(orient="split", index=False), frame.to_dict("list")]
+    for table in (frame, filtered, frame.set_index("address")):
+        saved += [table.to_json(orient=name) for name in ("split", "table", "index", "columns")]
+        saved += [table.to_dict(name) for name in ("dict", "series", "split", "tight", "index")]
+    for data in saved:
+        parsed = read(GRANTS, data)
+        assert (decode(parsed), parsed.warnings) == (grants, []), data
+
+
+@pytest.mark.parametrize("key", ["columns", "column_names", "headers", "fields"])
+def test_an_api_may_list_the_names_beside_the_rows(key):
+    names = ["cliff", "address", "amount"]
+    for header in (names, [{"name": name, "type": "any"} for name in names]):
+        answer = {"result": {key: header, "rows": [[6, "alice", 100], [None, "bob", 200]]}}
+        assert decode(read(GRANTS, json.dumps(answer))) == TWO_GRANTS
+
+
+@pytest.mark.parametrize(("key_type", "keys"), [(U64, [17, 11]), (str, ["axe", "bow"])])
+def test_row_numbers_beside_a_column_of_keys_warn(key_type, keys):
+    frame = pd.DataFrame({"id": keys, "amount": [100, 200], "cliff": [6, 7]})
+    [warning] = read(Map[key_type, Grant], frame.to_json(orient="index")).warnings
+    assert "'id'" in warning
+    by_id = frame.set_index("id", drop=False)
+    for text in (frame.to_json(orient="records"), by_id.to_json(orient="index")):
+        parsed = read(Map[key_type, Grant], text)
+        assert (list(decode(parsed)), parsed.warnings) == (keys, [])
+
+
+@pytest.mark.parametrize("names", list(permutations(["address", "amount", "note"])))
+def test_an_entry_that_became_a_frames_header_is_rejected_in_any_order(names):
+    frame = pd.DataFrame({"address": PEOPLE, "amount": [100, 200, 300], "note": "thanks"})
+    text = frame[list(names)].to_csv(header=False, index=False)
+    with pytest.raises(InvalidInput) as caught:
+        read(Map[Owner, U64], read_csv(text))
+    assert "header=None" in caught.value.hint
+    parsed = read(Map[Owner, U64], pd.read_csv(io.StringIO(text), header=None))
+    assert (decode(parsed), parsed.warnings) == ({"alice": 100, "bob": 200, "carol": 300}, [])
+
+
+def test_names_that_may_be_an_entry_warn():
+    frame = read_csv("100,alice\n200,bob\n")
+    for hint, data in [
+        (Map[str, U64], frame),
+        (Map[Owner, U64], frame.set_index("alice")["100"]),
+        (Set[Owner], frame["alice"]),
+    ]:
+        [warning] = read(hint, data).warnings
+        assert "header=None" in warning
+    assert not read(Map[Owner, U64], read_csv("2024,address\n200,bob\n")).warnings
