@@ -40,10 +40,18 @@ def select_vault(vault: Sequence[Coin], burn: int) -> list[Coin]:
         left = have - burn
         if len(chosen) >= fewest and (left == 0 or left >= dust):
             return chosen
+    hint = "burn less, or wait for a block: other transactions may be spending vault coins"
+    if len(ordered) > MAX_VAULT_INPUTS:
+        hint = (
+            f"a peg-out spends at most {MAX_VAULT_INPUTS} of the vault's {len(ordered):,} coins: "
+            f"split it into several peg-outs, the first of at most {have - dust:,}"
+        )
+    elif have > burn:
+        hint = f"burn exactly {have:,}, or at most {max(have - dust, 0):,}"
     raise InsufficientFunds(
         f"{amount(have)} in {len(chosen)} vault coins: after a payout of {burn:,}, 0 or at least "
         f"{dust:,} must be left",
-        hint="burn less, or wait for a block: other transactions may be spending vault coins",
+        hint=hint,
     )
 
 

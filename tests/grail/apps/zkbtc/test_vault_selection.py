@@ -66,3 +66,12 @@ def test_leftover_below_dust_takes_another_coin() -> None:
 def test_vault_that_is_too_small_is_named() -> None:
     with pytest.raises(InsufficientFunds, match="0 sats in 0 vault coins"):
         select_vault([], 1)
+
+
+def test_the_limit_of_inputs_is_explained_with_an_amount_that_works():
+    vault = coins([100_000] * 25)
+    with pytest.raises(InsufficientFunds) as caught:
+        select_vault(vault, 2_500_000)
+    advised = MAX_VAULT_INPUTS * 100_000 - DUST
+    assert f"{advised:,}" in caught.value.hint
+    assert len(select_vault(vault, advised)) == MAX_VAULT_INPUTS
