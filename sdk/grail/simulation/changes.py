@@ -84,11 +84,20 @@ def commit(
     if world.checker is not None:
         checker = world.checker.check_transaction(world, plans, balances, height)
         effects = [(setattr, (world, "checker", checker)), *effects]
+    if world.supply_bounds and not plans:  # an app creates only tokens that it counts itself
+        _raise_supply_bounds(world.supply_bounds, balances)
     try:
         _apply_changes(world, step, balances, effects, count, height)
     except KeyboardInterrupt:  # people stop long loops in notebooks, and then look at the state
         _apply_changes(world, step, balances, effects, count, height)
         raise
+
+
+def _raise_supply_bounds(bounds: dict[int, int], balances: NewBalances) -> None:
+    """Count all that wallets receive as new units, since it may come from a faucet or a peg-in."""
+    for holdings, token, units in balances:
+        if token in bounds:
+            bounds[token] += max(units - holdings.get(token, 0), 0)
 
 
 def commit_cheat(

@@ -227,6 +227,8 @@ class World:
     - `keepers`: the progress of each wallet's keeper. A change replaces the whole mapping.
     - `checker`: checks invariants, if that is switched on.
     - `last`: the plans of the last transaction, for `net.trace()`. Copies and pickles lack them.
+    - `supply_bounds`: an upper bound of the supply of each token that `sim.mint` has counted.
+      Copies and pickles count again.
     """
 
     last: Sequence[Any] = ()
@@ -250,12 +252,15 @@ class World:
         self.count = 0
         self.secrets = Secrets()
         self.done: dict[tuple[int, str], tuple[object, Any]] = {}
+        self.supply_bounds: dict[int, int] = {}
 
     def __getstate__(self) -> dict[str, Any]:
-        return {**vars(self), "last": ()}
+        state = {**vars(self), "last": ()}
+        del state["supply_bounds"]
+        return state
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update(state)
+        vars(self).update(state, supply_bounds={})
         if "deposits" not in state:  # 0.5.0 had no zkBTC
             self.deposits, self.tokens = {}, {*self.tokens, self.directory.add_token(ZKBTC)}
 

@@ -36,6 +36,8 @@ def mint_units(world: World, which: Any, units: int, to: Any) -> None:
         main_utxo = main_utxos.get(receiver.app.key, receiver.pool)
         holds = _add_to_holdings(world, receiver, token, units)
         main_utxos[receiver.app.key] = main_utxo._replace(holds=holds)
+        if token in world.supply_bounds:  # `commit` sees only what wallets receive
+            world.supply_bounds[token] += units
 
     effects: list[Effect] = [
         (setattr, (world.apps[key], "pool", coin)) for key, coin in main_utxos.items()
@@ -51,12 +53,24 @@ def _check_supply_limit(world: World, token: int, units: int) -> None:
     if units <= 0:
         raise InvalidInput(f"mint: got {units:,} units, expected more than 0")
     limit = MAX_MONEY if token in (SATS_NUMBER, ZKBTC.fe) else MAX_AMOUNT
+    bound = _get_supply_bound(world, token)
+    if bound is not None and bound + units <= limit:
+        return  # an exact count visits every wallet and coin
     supply = _count_supply(world, token)
+    world.supply_bounds[token] = supply
     if supply + units > limit:
         raise InvalidInput(
             f"mint: got {units:,} units, expected at most {max(0, limit - supply):,}",
             hint=f"mint less: {supply:,} {world.shown(token)} exist, and the limit is {limit:,}",
         )
+
+
+def _get_supply_bound(world: World, token: int) -> int | None:
+    """Return a number that a token's supply does not exceed, if one is known."""
+    for state in world.apps.values():
+        if (index := _find_supply_field(state, token)) is not None:
+            return state.pool.fields[index]
+    return world.supply_bounds.get(token)
 
 
 def _count_supply(world: World, token: int) -> int:

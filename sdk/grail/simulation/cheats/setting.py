@@ -7,13 +7,17 @@ from collections.abc import Set as AbstractSet
 from dataclasses import replace
 from typing import Any
 
+from grail.calls.user_warnings import warn
 from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView
+from grail.client.leaf_values import iter_row_leaves
 from grail.client.lists.defaults import find_map_defaults
-from grail.client.lists.entries import read_entries
+from grail.client.lists.entries import ParsedEntry, read_entries
+from grail.client.name_clashes import AppWarning
 from grail.contract.abi.scalars import APP, TOKEN, Internal
 from grail.contract.abi.types import prefix_errors
 from grail.contract.held import KEPT
+from grail.contract.maps.journal import MapShape, Numbers
 from grail.contract.own_tokens.fields import list_own_token_fields, make_supply_field_name
 from grail.contract.plain.stored import Content
 from grail.display.user_input import as_given, nearest
@@ -110,8 +114,14 @@ class _FieldEncoder:
         index = self.maps.index(name)
         shape = plain.maps[index].shape
         defaults = find_map_defaults(plain.layout.app, name)
-        writes = dict(read_entries(shape, value, self._reader.part, defaults).iter_pairs())
+        parsed = read_entries(shape, value, self._reader.part, defaults)
+        for warning in parsed.warnings:
+            warn(AppWarning(f"set: {name}: {warning}"))
         stored = self._state.maps[index]
+        writes = {
+            entry.key: _keep_omitted_fields(shape, entry, stored.get(entry.key))
+            for entry in parsed.entries
+        }
         size = len(stored) + sum(key not in stored for key in writes)
         if size > shape.capacity:
             raise InvalidInput(
@@ -136,6 +146,20 @@ class _FieldEncoder:
                 f"{name} names a token or an app, which decides what {self._class.name} holds",
                 hint="choose it in the deploy, or in the action that assigns it",
             )
+
+
+def _keep_omitted_fields(shape: MapShape, entry: ParsedEntry, stored: Numbers | None) -> Numbers:
+    """Return an entry's new value, in which each field that was not given has its stored value."""
+    if not stored or not entry.omitted:
+        return entry.values
+    numbers = {leaf.path: leaf.number for leaf in iter_row_leaves(shape.values, entry.values)}
+    for leaf in iter_row_leaves(shape.values, stored):
+        # A record that was None has no fields to keep.
+        if leaf.path in entry.omitted and leaf.number is not None:
+            numbers[leaf.path] = leaf.number
+    return tuple(
+        column.abi.build(lambda path, _: numbers[path], column.name) for column in shape.values
+    )
 
 
 def _read_items(value: object, length: int) -> list[object]:
