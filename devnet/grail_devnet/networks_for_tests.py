@@ -39,6 +39,8 @@ class NetworkOptions:
     operators: int
     quorum: int
     automine: bool = False
+    simulate: bool | None = None
+    """Whether the test needs a simulation or a chain. None leaves it to `--grail-network`."""
 
 
 class OnLocal:

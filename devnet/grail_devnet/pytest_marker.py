@@ -1,4 +1,4 @@
-"""The marker `grail_network`, with which a test chooses its operators, quorum and automine."""
+"""The marker `grail_network`, with which a test chooses a simulation, operators and automine."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     from grail_devnet.networks_for_tests import NetworkOptions
 
 NAME = "grail_network"
-HELP = f"{NAME}(operators, quorum, automine): the options of the fixtures `net` and `module_net`"
-ARGUMENT_TYPES = {"operators": int, "quorum": int, "automine": bool}
+HELP = f"{NAME}(operators, quorum, automine, simulate): the options of `net` and `module_net`"
+ARGUMENT_TYPES = {"operators": int, "quorum": int, "automine": bool, "simulate": bool}
 
 OPERATOR_NAME = re.compile(r"operator-(\d{1,9})")
 
@@ -33,7 +33,9 @@ def read_options(node: pytest.Item | pytest.Collector) -> NetworkOptions:
         check_quorum(operators, quorum)
     except GrailError as exc:
         _reject_marker(str(exc))
-    return NetworkOptions(operators, quorum, arguments.get("automine", False))
+    return NetworkOptions(
+        operators, quorum, arguments.get("automine", False), arguments.get("simulate")
+    )
 
 
 def _merge_markers(node: pytest.Item | pytest.Collector) -> dict[str, Any]:
@@ -71,6 +73,13 @@ def check_module_options(item: pytest.Item) -> None:
             f"hint: use `net`, or write `pytestmark = pytest.mark.{NAME}(...)` in the file",
             pytrace=False,
         )
+
+
+def requires_simulation(item: pytest.Item) -> bool:
+    """Return whether a test's marker makes it run in a simulation on every `--grail-network`."""
+    # Not `read_options`: its error for an invalid marker would end the run if a hook raised it.
+    markers = (marker for marker in item.iter_markers(NAME) if "simulate" in marker.kwargs)
+    return next((marker.kwargs["simulate"] is True for marker in markers), False)
 
 
 def explain_missing_operator(error: BaseException, item: pytest.Item) -> None:

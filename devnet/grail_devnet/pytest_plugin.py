@@ -13,6 +13,7 @@
     containers   like devnet, in containers
 
 `@pytest.mark.grail_network(operators=4, quorum=3, automine=True)` sets a test's own options.
+With `simulate=True` the test always runs in a simulation, and with `simulate=False` never.
 
 `module_net` is such a network for all tests of a module, for a set-up that they share. A test that
 makes a call which its network does not have is skipped, with the reason.
@@ -50,6 +51,9 @@ _MAX_OPEN_NETWORKS = 3
 
 USED = "grail_network_used"
 """An attribute of a test's report. Reports also reach the main process of pytest-xdist."""
+
+NEEDS_SIMULATION = "grail_needs_simulation"
+"""An attribute of a skipped test's report."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -96,9 +100,13 @@ def _create_network(config: pytest.Config, options: NetworkOptions) -> NetworkFo
     from grail_devnet.networks_for_tests import OnDevnet, OnLocal, OnSimulation
 
     kind = config.getoption("--grail-network")
+    if options.simulate:
+        kind = "simulate"
     if kind in ("devnet", "containers"):
         return OnDevnet(containers=kind == "containers", options=options)
     if kind == "simulate":
+        if options.simulate is False:
+            pytest.skip("needs a chain: its marker has simulate=False")
         return OnSimulation(options, invariants=config.getoption("--grail-invariants"))
     return OnLocal(quick=kind == "quick", options=options)
 
@@ -171,7 +179,9 @@ def pytest_runtest_makereport(
         and report.failed
         and call.when != "teardown"
         and (reason := _get_skip_reason(call))
+        and not pytest_marker.requires_simulation(item)  # else every network would skip it
     ):
+        setattr(report, NEEDS_SIMULATION, _needs_simulation(call))
         report.outcome = "skipped"
         report.longrepr = (str(item.path), (item.location[1] or 0) + 1, f"Skipped: {reason}")
     if report.failed and call.when == "call" and not _is_client_side_error(call):
@@ -196,12 +206,18 @@ def _get_skip_reason(call: pytest.CallInfo[None]) -> str:
     return str(error) if isinstance(error, NotOnThisNetwork) else ""
 
 
+def _needs_simulation(call: pytest.CallInfo[None]) -> bool:
+    error = None if call.excinfo is None else call.excinfo.value
+    return getattr(error, "name", None) in ("mint", "set")
+
+
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     """Warn if no test used the network that `--grail-network` selected."""
     config = terminalreporter.config
     pytest_coverage.warn_of_line_coverage(terminalreporter)
     if config.getoption("--grail-invariants"):
         _report_unchecked_tests(terminalreporter)
+    _report_simulation_only_tests(terminalreporter)
     network_kind = config.getoption("--grail-network")
     is_explicit = any(
         str(word).startswith("--grail-network") for word in config.invocation_params.args
@@ -216,6 +232,19 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(
             f"--grail-network={network_kind} had no effect: no test used the fixture `net` or "
             "`module_net`. grail.local() always starts a local network.",
+            yellow=True,
+        )
+
+
+def _report_simulation_only_tests(terminalreporter: pytest.TerminalReporter) -> None:
+    """Say how to run the tests that were skipped for `net.mint` or `net.set`."""
+    skipped = terminalreporter.stats.get("skipped", [])
+    count = sum(getattr(report, NEEDS_SIMULATION, False) for report in skipped)
+    if count:
+        noun = "test" if count == 1 else "tests"
+        terminalreporter.write_line(
+            f"{count} {noun} did not run: net.mint and net.set need a simulation. Add "
+            "@pytest.mark.grail_network(simulate=True), or run pytest --grail-network=simulate.",
             yellow=True,
         )
 

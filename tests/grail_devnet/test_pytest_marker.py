@@ -90,3 +90,40 @@ def test_an_invalid_marker_fails_only_its_test(pytester):
     result = run_tests(pytester, "simulate")
     result.assert_outcomes(passed=1, errors=4)
     result.stdout.fnmatch_lines(["*(4,)*", "*operator=*", "*automine='no'*", "*quorum 2 of 4*"])
+
+
+def test_a_marker_runs_cheats_in_a_simulation_and_an_unmarked_test_is_reported(pytester):
+    pytester.makepyfile("""
+        import pytest
+
+        def test_unmarked(net):
+            net.mint(net.zkbtc, 500, "alice")
+
+        @pytest.mark.grail_network(simulate=True)
+        def test_marked(net):
+            alice = net.wallet("alice")
+            net.mint(net.zkbtc, 500, alice)
+            assert alice.balance()[net.zkbtc] == 500
+
+        @pytest.mark.grail_network(simulate=True)
+        def test_no_network_can_run_it(net):
+            net.reorg(1)
+    """)
+    result = run_tests(pytester, "quick")
+    result.assert_outcomes(passed=1, skipped=1, failed=1)
+    result.stdout.fnmatch_lines(["1 test *simulate=True*", "FAILED *test_no_network_can_run_it*"])
+
+
+def test_a_marker_keeps_a_test_out_of_a_simulation(pytester):
+    pytester.makepyfile("""
+        import pytest
+
+        pytestmark = pytest.mark.grail_network(simulate=False)
+
+        def test_net(net):
+            assert False
+
+        def test_module_net(module_net):
+            assert False
+    """)
+    run_tests(pytester, "simulate").assert_outcomes(skipped=2)

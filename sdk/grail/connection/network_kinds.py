@@ -88,10 +88,12 @@ def make_unsupported_call_error(kind: str, call: str) -> NotOnThisNetwork:
 
 
 def _make_simulation_only_error(call: str) -> NotOnThisNetwork:
-    return NotOnThisNetwork(
+    error = NotOnThisNetwork(
         f"net.{call} works only in a simulation, and this network has a chain",
         hint="use grail.simulate(), or pytest --grail-network=simulate",
     )
+    error.name = call  # as on any AttributeError; pytest's summary reads it
+    return error
 
 
 class NetworkControl(StaysHere):

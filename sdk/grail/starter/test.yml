@@ -16,7 +16,7 @@ jobs:
         uses: actions/cache/restore@v5
         with:
           path: ~/.cache/pip
-          key: packages-${{ hashFiles('requirements.txt') }}
+          key: packages-${{ hashFiles('**/requirements*.txt') }}
       - name: install
         run: pip install -r requirements.txt
       # A git URL takes minutes to compile. Save the wheel now, in case a later step fails.
@@ -30,10 +30,13 @@ jobs:
         uses: actions/cache@v5
         with:
           path: ~/.cache/grail-pro
-          key: test-${{ hashFiles('fund.py', 'requirements.txt') }}
+          key: test-${{ hashFiles('**/fund.py', '**/requirements*.txt') }}
           restore-keys: test-
       - name: types
         run: mypy --strict .
+      # Only a simulation has net.mint and net.set, so the next step skips tests that use them.
+      - name: tests in a simulation
+        run: pytest --grail-network=simulate -ra
       - name: tests and coverage
         run: pytest --grail-coverage-fail-under=100 --grail-coverage-lcov=lcov.info
       - name: costs
@@ -48,7 +51,7 @@ jobs:
         if: ${{ !cancelled() }}
         with:
           name: coverage
-          path: lcov.info
+          path: "**/lcov.info"
   devnet:
     needs: test # reuses the wheel that the first job compiled
     runs-on: ubuntu-latest
@@ -62,14 +65,14 @@ jobs:
         uses: actions/cache/restore@v5
         with:
           path: ~/.cache/pip
-          key: packages-${{ hashFiles('requirements.txt') }}
+          key: packages-${{ hashFiles('**/requirements*.txt') }}
       - name: install
         run: pip install -r requirements.txt
       - name: cache circuits, keys and the Bitcoin node
         uses: actions/cache@v5
         with:
           path: ~/.cache/grail-pro
-          key: devnet-${{ hashFiles('fund.py', 'requirements.txt') }}
+          key: devnet-${{ hashFiles('**/fund.py', '**/requirements*.txt') }}
           restore-keys: devnet-
       - name: tests with real proofs, operators and a Bitcoin node
         run: pytest --grail-network=devnet

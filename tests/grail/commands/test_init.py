@@ -115,6 +115,17 @@ def test_an_untested_rule_fails_its_ci(project: Path) -> None:
     assert re.search(r"^BRDA:47,\d+,1,0$", (project / "lcov.info").read_text(), re.MULTILINE)
 
 
+def test_a_failing_test_with_a_cheat_fails_its_ci(project: Path) -> None:
+    with (project / "test_tip_jar.py").open("a") as file:
+        file.write(
+            "def test_set(w):\n    w.net.set(w.app, goal=7)\n    assert not w.app.state.goal\n"
+        )
+    result = run_step(project, ci_steps(project, "test")["tests in a simulation"])
+    assert result.returncode == 1
+    assert "assert not 7" in result.stdout
+    assert re.search(r"= 1 failed, \d+ passed in", result.stdout)
+
+
 def test_a_rise_of_constraints_fails_its_ci(project: Path) -> None:
     plant(project, "self.given += sats", "self.given += sats * 3 // 3")
     done = run_step(project, ci_steps(project, "test")["costs"])
