@@ -10,6 +10,8 @@ from typing import Annotated
 
 import typer
 
+from grail.commands import existing_project
+from grail.commands.existing_project import EXTRA_REQUIREMENTS, REQUIREMENTS, WORKFLOW
 from grail.commands.install_source import InstallSource, read_install_source
 from grail.commands.shared_options import format_epilog
 from grail.commands.terminal import LOCAL_EXITS, Json, emit
@@ -18,11 +20,20 @@ from grail.errors import InvalidInput
 MAX_NAME_LENGTH = 40
 """Maximum number of characters in the name of an app, which is also used in file names."""
 
-TEMPLATE_PATHS = {"test.yml": ".github/workflows/test.yml", "gitignore": ".gitignore"}
+TEMPLATE_PATHS = {"test.yml": WORKFLOW, "gitignore": ".gitignore"}
 """Files of the template that get another path in the project."""
 
-Name = Annotated[
-    str, typer.Argument(metavar="NAME", help="The app's name: lowercase letters, digits and _.")
+Target = Annotated[
+    str,
+    typer.Argument(
+        metavar="NAME",
+        help="The name of the app and its new folder: lowercase letters, digits and _. "
+        "Or . for the current folder.",
+    ),
+]
+AppName = Annotated[
+    str | None,
+    typer.Option("--app", metavar="NAME", help="The app's name, if it differs from the folder's."),
 ]
 
 
@@ -30,32 +41,74 @@ verbs = typer.Typer()
 
 
 @verbs.command(epilog=format_epilog("init jar", LOCAL_EXITS))
-def init(name: Name, *, as_json: Json = False) -> None:
+def init(name: Target, *, app: AppName = None, as_json: Json = False) -> None:
     """Write a new project: an app, its tests, a notebook, a CI file.
 
     The project runs as it is. When you change the app, the tests and the audit show what breaks.
+    `grail init .` adds it to the current folder, such as a repository, and overwrites nothing.
     """
-    check_project_name(name)
+    folder = Path(name)
+    is_in_place = bool(name) and folder == Path()
+    if not is_in_place:
+        check_project_name(name)
+    if app is not None:
+        check_project_name(app, f"grail init {name} --app")
     source = read_install_source()
-    files = write_project(Path(name), name, source)
-    text = f"{name}: {', '.join(files)}"
+    if is_in_place:
+        app = _choose_app_name(folder, app)
+        contents, notes = existing_project.adapt_to_folder(folder, app, _build_project(app, source))
+        files = existing_project.add_files(folder, contents)
+        next_step = f"pytest test_{app}.py"
+    else:
+        app = app or name
+        files = write_project(folder, app, source)
+        notes = []
+        next_step = f"cd {name}, then pytest"
+    if note := existing_project.explain_misplaced_workflow(folder):
+        notes.append(note)
+    warning = source.warning
+    if warning and REQUIREMENTS not in files:
+        warning = warning.replace(REQUIREMENTS, EXTRA_REQUIREMENTS)
+
+    lines = [f"{app}: {', '.join(files)}", *notes]
     if source.requirement:
-        text += f"\nCI installs: {source.requirement}"
-    if source.warning:
-        text += f"\nwarning: {source.warning}"
-    text += f"\nnext: cd {name}, then pytest"
+        lines.append(f"CI installs: {source.requirement}")
+    if warning:
+        lines.append(f"warning: {warning}")
+    lines.append(f"next: {next_step}")
     if not _is_importable("pytest"):
-        text += "\npytest is not installed: pip install pytest. Grail Pro's extra `test` brings it"
+        lines.append(
+            "pytest is not installed: pip install pytest. Grail Pro's extra `test` brings it"
+        )
     result = {
         "folder": name,
+        "app": app,
         "files": files,
         "requirement": source.requirement,
-        "warning": source.warning,
+        "warning": warning,
+        "notes": notes,
     }
-    emit(result, as_json=as_json, text=text)
+    emit(result, as_json=as_json, text="\n".join(lines))
 
 
-def check_project_name(name: str) -> None:
+def _choose_app_name(folder: Path, name: str | None) -> str:
+    """Return `name`, or one from the folder's name. Raises `InvalidInput` if it is in use."""
+    if name is None:
+        name = _suggest_project_name(folder.resolve().name)
+        if existing_project.has_module(folder, name):  # many repositories are named after theirs
+            name = _add_app_suffix(name)
+    conflicts = existing_project.list_app_conflicts(folder, name)
+    if existing_project.has_module(folder, name):
+        conflicts.append(f"a module {name}")
+    if conflicts:
+        raise InvalidInput(
+            f"this folder already has {', '.join(conflicts)}; nothing was written",
+            hint=f"give the new app another name: grail init . --app {_add_app_suffix(name)}",
+        )
+    return name
+
+
+def check_project_name(name: str, command: str = "grail init") -> None:
     """Raise `InvalidInput` unless a new module can have this name. The hint suggests a name."""
     is_well_formed = re.fullmatch(r"[a-z][a-z0-9_]*", name) and len(name) <= MAX_NAME_LENGTH
     if not is_well_formed:
@@ -69,7 +122,7 @@ def check_project_name(name: str) -> None:
         message = f"Python has a module {name!r}, which the app's module would hide"
     else:
         return
-    raise InvalidInput(message, hint=f"write: grail init {_suggest_project_name(name)}")
+    raise InvalidInput(message, hint=f"write: {command} {_suggest_project_name(name)}")
 
 
 def _is_importable(name: str) -> bool:
@@ -92,13 +145,22 @@ def _suggest_project_name(name: str) -> str:
     if not slug:
         return "my_app"
     is_free = not keyword.iskeyword(slug) and not keyword.issoftkeyword(slug)
-    return slug if is_free and not _is_importable(slug) else f"{slug[: MAX_NAME_LENGTH - 4]}_app"
+    return slug if is_free and not _is_importable(slug) else _add_app_suffix(slug)
+
+
+def _add_app_suffix(name: str) -> str:
+    return f"{name[: MAX_NAME_LENGTH - 4]}_app"
 
 
 def write_project(
     folder: Path, name: str, install_source: InstallSource | None = None
 ) -> list[str]:
     """Copy the template `grail/starter` to a folder, and rename its app. Returns the paths."""
+    return write_files(folder, _build_project(name, install_source or read_install_source()))
+
+
+def _build_project(name: str, install_source: InstallSource) -> dict[str, str]:
+    """Return the contents of a new project's files by path."""
     from importlib.resources import files
 
     contents = {}
@@ -108,9 +170,8 @@ def write_project(
             contents[_substitute_app_name(path, name)] = _substitute_app_name(
                 source.read_text("utf-8"), name
             )
-    install_source = install_source or read_install_source()
-    contents["requirements.txt"] = install_source.format_requirements()
-    return write_files(folder, contents)
+    contents[REQUIREMENTS] = install_source.format_requirements()
+    return contents
 
 
 def write_files(folder: Path, files: Mapping[str, str]) -> list[str]:
@@ -139,7 +200,7 @@ def write_files(folder: Path, files: Mapping[str, str]) -> list[str]:
 
 
 def _substitute_app_name(text: str, name: str) -> str:
-    title = "".join(word.capitalize() for word in name.split("_"))
+    title = existing_project.to_class_name(name)
     for old, new in (("fund", name), ("Fund", title), ("FUND", name.upper())):
         text = re.sub(rf"(?<![A-Za-z]){old}(?![A-Za-z])", new, text)
     return text
