@@ -1,4 +1,4 @@
-"""`grail app call`, `history` and `events`: read an app, without a wallet or a transaction."""
+"""`grail app list`, `call`, `history` and `events`: read apps, without a wallet."""
 
 from __future__ import annotations
 
@@ -29,6 +29,27 @@ Since = Annotated[
 Confirmations = Annotated[
     int, typer.Option(min=0, metavar="N", help="Only those with at least N confirmations.")
 ]
+
+
+@app_commands.command("list", epilog=format_epilog("app list --json", READ_EXITS))
+def list_apps(*, network: Network = None, as_json: Json = False) -> None:
+    """List the network's apps and pools, without plain tokens.
+
+    An app that somebody else deployed may have no name on this machine: use its id.
+    """
+    from grail.client.apps.deployed_list import list_deployed_apps
+
+    with open_network(network) as net:
+        apps = net.portal.call(list_deployed_apps, net.session)
+    entries = [
+        {"app": app.name, "contract": str(app.contract), "actions": app.actions} for app in apps
+    ]
+    rows = []
+    for app in apps:
+        actions = "(unknown)" if app.actions is None else ", ".join(app.actions)
+        rows.append((app.name or "(none)", actions, Id(app.contract)))
+    text = text_table(("name", "actions", "id"), rows) if rows else "no apps"
+    emit({"apps": entries}, as_json=as_json, text=text)
 
 
 @app_commands.command(

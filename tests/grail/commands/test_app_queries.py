@@ -1,4 +1,4 @@
-"""`grail app call`, `grail app history` and `grail app events`."""
+"""`grail app list`, `call`, `history` and `events`."""
 
 from contextlib import nullcontext
 
@@ -89,3 +89,15 @@ def test_events_are_filtered_by_name_before_the_limit_applies(receipts):
     assert (events[0]["txid"], events[0]["index"]) == (str(receipts[1].txid), 1)
     assert read_json("events METER --confirmations 99") == []
     assert "Reached(level 30,000)" in shell.grail("app", "events", "METER").stdout
+
+
+def test_the_list_has_each_app_with_an_id_that_opens_it_and_no_tokens(monkeypatch):
+    with grail.connect(None) as net, net.undo():
+        net.wallet("alice").issue(100, "GOLD")
+        contract = str(net.app("METER").contract)
+        entry = {"app": "METER", "contract": contract, "actions": ["raise_to"]}
+        assert read_json("list") == [entry]
+        assert read_json(f"call {contract} shifted 1") == 30_001
+        monkeypatch.setattr(net.labels, "show", str)  # as for another user's app
+        assert read_json("list") == [entry | {"app": None}]
+        assert contract in shell.grail("app", "list").stdout
