@@ -190,7 +190,8 @@ def page(*parts: Html) -> str:
 
     Two classes keep MathJax 3 and 2 from reading a text such as "$5 to $9" as a formula.
     """
-    return tag("div", STYLE, *parts, class_="grail mathjax_ignore tex2jax_ignore")
+    html = tag("div", STYLE, *parts, class_="grail mathjax_ignore tex2jax_ignore")
+    return str(html)  # marimo shows a subclass of `str` as `{}`
 
 
 def is_enum_member(value: object) -> TypeGuard[Enum]:

@@ -77,7 +77,8 @@ def seen(value: object, depth: int = 3) -> object:
             return {str(key): seen(each, depth) for key, each in value.items()}
         return [seen(each, depth) for each in value] if isinstance(value, list | tuple) else ...
     parts = {}
-    for name in ["[]", *dir(value)] if depth else ():
+    names = sorted({*dir(value), *dir(type(value))})  # an object may hide old names from Tab
+    for name in ["[]", *names] if depth else ():
         with suppress(Exception):  # only what the release could read is promised
             if not name.startswith("_") and not callable(part := read(value, name)):
                 parts[name] = seen(part, depth - 1)

@@ -85,7 +85,9 @@ def members(thing):
     """
     plain = [base for base in (list, dict, tuple, Mapping, AbstractSet) if isinstance(thing, base)]
     inherited = {name for base in plain + [list] * isinstance(thing, History) for name in dir(base)}
-    return {name for name in dir(thing) if not name.startswith("_")} - inherited - {"private"}
+    hidden_from_tab = {"fate", "outlook", "told", "words"}.intersection(object.__dir__(thing))
+    names = {*dir(thing), *hidden_from_tab}
+    return {name for name in names if not name.startswith("_")} - inherited - {"private"}
 
 
 def outcome(call):

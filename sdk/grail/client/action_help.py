@@ -1,4 +1,4 @@
-"""Describes an app's method for `help()`, from the app's description alone."""
+"""Describes an app's methods and fields for `help()` and Tab, from the app's description alone."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from inspect import Parameter, Signature
 
 from grail.contract.abi.scalars import OWNER
 from grail.contract.abi.types import Scalar
-from grail.contract.description import FailingPath, Method
+from grail.contract.description import Description, FailingPath, Method
 from grail.contract.functions.text_length import NO_TEXT
 from grail.contract.traced.inputs import WRONG_PATH_MESSAGE
 from grail.errors import escaped
@@ -35,6 +35,13 @@ def make_help_attributes(method: Method, example: str) -> dict[str, object]:
     with suppress(ValueError):  # such as a keyword-only parameter after one with a default
         attributes["__signature__"] = Signature(_build_parameters(method))
     return attributes
+
+
+def list_state_names(description: Description) -> list[str]:
+    """Return the attributes of `app.state`, without reading it."""
+    main_utxo = description.coins[0]
+    fields = main_utxo.shown(main_utxo.fields, lambda *_: None)
+    return [*fields, *(shape.name for shape in description.maps), "fields", "holds"]
 
 
 def _build_parameters(method: Method) -> list[Parameter]:

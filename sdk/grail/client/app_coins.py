@@ -112,6 +112,9 @@ class CoinView(Renderable):
             raise AttributeError(f"{self.what} has no {name!r}: it has {', '.join(self.fields)}")
         return self.fields[name]
 
+    def __dir__(self) -> list[str]:
+        return sorted({*super().__dir__(), *self.fields})
+
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
         stale = {"stale because": self._warning} if self._warning else {}

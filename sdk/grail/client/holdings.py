@@ -61,6 +61,9 @@ class Holdings(Table):
 
     __iter__ = None  # else Python would try `balance[0]`
 
+    def _ipython_key_completions_(self) -> list[str]:
+        return ["sats", *(self.labels[token] for token in self.balance.tokens)]
+
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
         return {

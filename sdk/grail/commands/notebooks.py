@@ -25,8 +25,10 @@ REPOSITORY_ROOT = Path(__file__).parents[3]
 REQUIRED_PACKAGES = ("jupyterlab", "matplotlib", "pandas")
 """The packages that the notebooks need, and that a plain install lacks."""
 
-REPOSITORY_LINK = re.compile(r"\[([^]\n]*)\]\(\.\./[^)\n]*\)")
+REPOSITORY_LINK = re.compile(r"\[([^]\n]*)\]\((?:\.\./)+([^)\n]*)\)")
 """A link to another file of the repository. Such a link would be broken in a copied notebook."""
+
+LINK_REPLACEMENT = r"\1 (`\2` in Grail Pro's repository)"
 
 
 verbs = typer.Typer()
@@ -57,4 +59,5 @@ def _iter_notebook_files(folder: Traversable, prefix: str = "") -> Iterator[tupl
         if file.is_dir():
             yield from _iter_notebook_files(file, f"{prefix}{file.name}/")
         elif file.name.endswith(".ipynb"):
-            yield f"{prefix}{file.name}", REPOSITORY_LINK.sub(r"\1", file.read_text("utf-8"))
+            text = REPOSITORY_LINK.sub(LINK_REPLACEMENT, file.read_text("utf-8"))
+            yield f"{prefix}{file.name}", text

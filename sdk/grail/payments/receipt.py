@@ -57,6 +57,10 @@ class Receipt(Renderable, Immutable):
         """The same as `summary`."""
         return self.flow.happened if self.flow else ""
 
+    def __dir__(self) -> list[str]:
+        """Leave out the old names for `summary` and `net.tx_status(receipt)`."""
+        return [name for name in super().__dir__() if name not in ("told", "outlook")]
+
     def as_dict(self) -> dict[str, Any]:
         """Return plain values, ready for JSON."""
         return {"what": self.what, **self._transaction_as_dict(), "earlier": self.earlier}

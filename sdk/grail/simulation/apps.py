@@ -12,7 +12,10 @@ from grail.calls.block_hooks import BlockHooks
 from grail.client import action_help
 from grail.client.app_coins import CoinView, Positions
 from grail.client.app_history import History, history
-from grail.client.apps.field_assignment import warn_of_field_assignment
+from grail.client.apps.field_assignment import (
+    make_missing_attribute_error,
+    warn_of_field_assignment,
+)
 from grail.client.async_app import HOW_TO_USE, ActionCall, AppAction
 from grail.client.deployed_app import DeployedApp
 from grail.contract.call import DEPLOY, STATE
@@ -270,10 +273,7 @@ class SimulatedApp(Renderable):
         if name in self._deployed.plain.properties:
             return self._evaluate_property(name)
         action_names = ", ".join(self._list_action_names())
-        raise AttributeError(
-            f"{outline.name} has no {name!r}: it has {action_names}. "
-            "Its fields and holdings are in app.state"
-        )
+        raise make_missing_attribute_error(outline, name, action_names)
 
     if not TYPE_CHECKING:  # else type checkers would accept every assignment
 
@@ -335,6 +335,11 @@ class SimulatedApp(Renderable):
         return sorted(
             {*super().__dir__(), "history", "waiting", *self._deployed.outline.methods} - {DEPLOY}
         )
+
+    def _list_completions(self, path: str, /) -> list[str]:
+        if path == ".":  # in `dir()`, Tab would run them
+            return list(self._deployed.plain.properties)
+        return action_help.list_state_names(self._deployed.outline) if path == ".state." else []
 
     def _title(self) -> str:
         reason = old_handles.explain_outdated(self._simulation.world, self._deployed)

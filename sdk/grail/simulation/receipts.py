@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import cached_property
+from operator import itemgetter
 from typing import Any, NoReturn
 
 from grail.client.app_coins import CoinView, Positions, flow_rows
@@ -29,12 +30,13 @@ from grail.contract.call import DEPLOY
 from grail.contract.plain.maps import get_map_reads, get_map_writes
 from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Html
+from grail.display.transfers import SATS, Transfer, draw_transfers
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.payments.receipt import Issued, Receipt
 from grail.protocol.charms.app import App
 from grail.simulation.plans import Plan, QuotePlan
 from grail.simulation.unsupported_features import REAL_NETWORK_HINT, raise_missing_attribute
-from grail.simulation.views import Views
+from grail.simulation.views import Views, get_owner_name
 from grail.simulation.world import World
 
 CHAIN_ONLY_MEMBERS = {
@@ -80,6 +82,12 @@ class Simulated:
     def __dir__(self) -> list[str]:
         """Leave out what only the simulation's own modules use."""
         return [name for name in super().__dir__() if name not in ("again", "market", "plan")]
+
+    def _list_completions(self, path: str, /) -> list[str]:
+        """Offer the members that are computed when read. On a chain, IPython finds them itself."""
+        if path in (".gets[", ".paid[", ".wrote["):
+            return list(getattr(self, path.strip(".["), ()))
+        return []
 
     def _get_comparison_key(self) -> object:
         names = (field.name for field in fields(self) if field.compare)  # type: ignore[arg-type]
@@ -271,6 +279,25 @@ class SimulatedReceipt(_Result, SimulatedTransaction, AppReceipt):
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         vars(self).update({"_sent_at": Simulated._sent_at, "called": ()} | state)  # noqa: SLF001 -- its base class
+
+    def _picture(self) -> Html:
+        return draw_steps([self])
+
+
+def draw_steps(steps: Sequence[SimulatedReceipt]) -> Html:
+    """Draw what each step's app got from the sender, and what it paid to anybody."""
+    transfers = []
+    for step in steps:
+        plan = vars(step).get("plan")  # a pickle has none
+        sender = str(get_owner_name(plan.world, plan.sender)) if plan else "the sender"
+        for party, amounts in [(sender, step.gets), *step.paid.items()]:
+            for name, units in sorted(amounts.items(), key=itemgetter(1)):
+                token = SATS if name == "sats" else name
+                if units < 0:
+                    transfers.append(Transfer(party, step.app, token, -units))
+                elif units > 0:
+                    transfers.append(Transfer(step.app, party, token, units))
+    return draw_transfers(transfers) if transfers else Html("")
 
 
 class SimulatedPreview(_Result, Preview):

@@ -30,7 +30,7 @@ from grail.client.together.steps import TotalLimits, sum_quotes
 from grail.client.trade_limits import Quoted
 from grail.contract.plain.interfaces import check_unique_children
 from grail.contract.plain.other_apps import check_call_order
-from grail.display import Cell
+from grail.display import Cell, Html
 from grail.errors import InsufficientFunds
 from grail.simulation.apps import SimulatedAction, SimulatedApp, unpack_call
 from grail.simulation.arguments import Owned
@@ -43,6 +43,7 @@ from grail.simulation.receipts import (
     SimulatedPreview,
     SimulatedReceipt,
     SimulatedTransaction,
+    draw_steps,
     format_size_warning,
     quote_plan,
 )
@@ -70,6 +71,9 @@ class SimulatedSum(SimulatedTransaction, TogetherReceipt):
     def gets(self) -> Mapping[str, int]:
         """What the sender got in all, by token; negative for what the sender paid."""
         return _sum_gets(self.steps)
+
+    def _picture(self) -> Html:
+        return draw_steps(self.steps)
 
     def __getstate__(self) -> dict[str, Any]:
         _ = self.steps, self.gets

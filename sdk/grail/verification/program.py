@@ -21,7 +21,7 @@ from grail.contract.maps.declared import Declared
 from grail.contract.parameters import format_keywords
 from grail.contract.price import Price
 from grail.contract.signed.keys import PublicKey
-from grail.display import Html, tag
+from grail.display import tag
 from grail.errors import InvalidInput
 from grail.verification import arguments
 
@@ -62,8 +62,8 @@ class Story:
     def __repr__(self) -> str:
         return "\n".join(("net = grail.simulate(automine=False)", *self.lines))
 
-    def _repr_html_(self) -> Html:
-        return tag("pre", repr(self))
+    def _repr_html_(self) -> str:
+        return str(tag("pre", repr(self)))  # marimo needs a plain `str`
 
 
 Counterexample = Story

@@ -15,7 +15,7 @@ from grail.client.exchanges.on_chain import build_constant_product_market
 from grail.client.exchanges.paths import Hop, PathQuote
 from grail.client.exchanges.prices import format_price
 from grail.client.together.routes import HasRoute, Route, build_route, read_size
-from grail.display import Cell, Html, Renderable, Table, amount, unit
+from grail.display import Cell, Html, Renderable, Table, amount, tag, unit
 from grail.display.user_input import whole
 from grail.draft.app_call import NO_COIN
 from grail.protocol.charms.app import App, Contract
@@ -179,7 +179,12 @@ class PoolView(Table):
         return [(f"price in {self.names[1]}", format_price(self.price))]
 
     def _picture(self) -> Html:
-        return pool_curve.draw_curve(self._market)
+        curve = pool_curve.draw_curve(self._market)
+        if not curve or self.price is None:
+            return curve
+        first, second = self.names
+        price = tag("div", f"the price of {first} in {second}: {format_price(self.price)}")
+        return Html(price + curve)
 
 
 @dataclass(frozen=True, repr=False)

@@ -45,7 +45,8 @@ class Orders(grail.PooledApp):
 
 def calls(cls):
     functions = inspect.getmembers(cls, inspect.isfunction)
-    return {n: each for n, each in functions if n[0] != "_" and n not in {*HIDDEN, *INTERNAL}}
+    internal = {*HIDDEN, *INTERNAL} - {"fate", "words"}  # old names keep their help
+    return {n: each for n, each in functions if n[0] != "_" and n not in internal}
 
 
 def example(documented):

@@ -44,3 +44,9 @@ def test_a_folder_that_is_there_is_left_alone(here: Path) -> None:
 def test_the_next_step_installs_what_is_missing(monkeypatch) -> None:
     monkeypatch.setattr("grail.commands.notebooks.REQUIRED_PACKAGES", ("json", "absent_lab"))
     assert "next: pip install absent_lab, then jupyter lab" in shell.grail("notebooks").stdout
+
+
+def test_a_link_to_the_manual_becomes_the_path_of_its_page(here: Path) -> None:
+    shell.told("notebooks")
+    text = (here / "notebooks/03_lending.ipynb").read_text("utf-8")
+    assert "`docs/how-to/keepers.md`" in text

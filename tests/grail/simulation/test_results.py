@@ -160,7 +160,7 @@ def test_replace_keeps_all_other_members_of_a_result(sim, alice):
     for result in (alice.pay(500, alice), alice.issue(5), swap, preview, steps.receipt):
         copied = dataclasses.replace(result, what="rent")
         assert (copied.what, copied.earlier) == ("rent", False)
-        for name in {*dir(result)} - {"what"}:
+        for name in {*dir(result), "told"} - {"what"}:
             if name[0] != "_" and not callable(member := getattr(result, name, len)):
                 assert getattr(copied, name) == member
 

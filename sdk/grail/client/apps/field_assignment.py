@@ -1,4 +1,4 @@
-"""Warns of `app.fee = 5`, which sets an attribute of the handle and leaves the app unchanged."""
+"""Explains `app.fee = 5` and `app.holds(gold)`, which mistake an app's handle for its state."""
 
 from __future__ import annotations
 
@@ -9,11 +9,30 @@ from grail.contract.description import Description
 
 def warn_of_field_assignment(description: Description, name: str) -> None:
     """Warn if an attribute that is being assigned has the name of a field, a list or a map."""
-    main_utxo = description.coins[0]
-    map_names = [shape.name for shape in description.maps]
-    if name in dict(main_utxo.fields) or name in main_utxo.lists or name in map_names:
+    if _has_field(description, name):
         message = (
             f"assigning to {name} on a handle does not change the app {description.name}. "
             f"Call one of its actions; or, in a simulation, write sim.set(app, {name}=..)"
         )
         warn(AppWarning(message))
+
+
+def make_missing_attribute_error(
+    description: Description, name: str, action_names: str
+) -> AttributeError:
+    """Return the error for a name that a handle lacks, with a hint if the app's state has it."""
+    error = AttributeError(
+        f"{description.name} has no {name!r}: it has {action_names}. "
+        "Its fields and holdings are in app.state"
+    )
+    if _has_field(description, name):
+        error.add_note(f"hint: write app.state.{name}")
+    elif name == "holds":
+        error.add_note("hint: write app.state.holds(token)")
+    return error
+
+
+def _has_field(description: Description, name: str) -> bool:
+    main_utxo = description.coins[0]
+    map_names = [shape.name for shape in description.maps]
+    return name in dict(main_utxo.fields) or name in main_utxo.lists or name in map_names

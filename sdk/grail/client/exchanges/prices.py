@@ -83,7 +83,10 @@ class Prices(Table, list[PricePoint]):
         points = (
             self if len(self) <= MAX_ROWS else [*self[:ROWS_AT_EACH_END], *self[-ROWS_AT_EACH_END:]]
         )
-        return [(point.height, point.action, format_price(point.price)) for point in points]
+        rows = [(point.height, point.action, format_price(point.price)) for point in points]
+        if len(rows) < len(self):
+            rows.insert(ROWS_AT_EACH_END, (None, "...", ""))
+        return rows
 
     def _picture(self) -> Html:
         prices = [point.price for point in self if point.price is not None]
