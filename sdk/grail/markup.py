@@ -127,6 +127,8 @@ STYLE = Html(
     "[data-jp-theme-light=true] .grail iframe{color-scheme:light}"
     "[data-jp-theme-light=false] .grail iframe{color-scheme:dark}"
     ".grail [hidden]{display:block!important}"
+    # marimo hides it in Tailwind's layer `base`, whose important rules beat those without a layer
+    "@layer base{.grail [hidden]{display:block!important}}"
     ".grail .unseen{display:none}"
     ".grail svg{display:block;max-width:100%}"
     ".grail svg[width]{height:auto}"

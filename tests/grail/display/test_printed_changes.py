@@ -7,7 +7,7 @@ import pytest
 
 import grail
 from grail import U64, Token, action
-from grail.client.app_history import MAX_ROWS, ROWS_AT_EACH_END
+from grail.client.app_history import MAX_ROWS
 
 
 class Till(grail.PooledApp):
@@ -39,19 +39,19 @@ def test_only_payments_and_changes_are_printed(network):
             ("1,500 GOLD", "", "sales 1, holds GOLD 1,500"),
             ("", "1,500 GOLD", "sales 2, holds GOLD 0"),
         ]
-        assert till.history()[-1:]._rows()[0][-1] == "gold GOLD, price 7, sales 2"
+        assert till.history()[-1:]._rows()[0][-1] == "sales 2, holds GOLD 0"
         assert preview._rows()[-2:] == [("sales", "1 -> 2"), ("holds GOLD", "1,500 -> 0")]
         assert "price" not in str(preview)
         assert preview.as_dict()["state"]["price"] == 7
         assert not any(each.name.startswith("_") for each in fields(preview))
 
 
-def test_the_row_after_the_gap_of_a_long_history_has_the_whole_pool():
+def test_only_the_deploy_of_a_long_history_has_the_whole_pool():
     alice, till = opened(grail.simulate())
     for left in range(MAX_ROWS):
         alice.use(till.trade(left))
-    whole = [at for at, row in enumerate(till.history()._rows()) if "price" in row[-1]]
-    assert whole == [0, ROWS_AT_EACH_END]
+    whole = [at for at, row in enumerate(till.history()._rows()) if "price" in str(row)]
+    assert whole == [0]
 
 
 def test_a_pickled_preview_prints_the_same():

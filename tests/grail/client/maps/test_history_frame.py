@@ -82,4 +82,4 @@ def test_a_long_history_makes_only_the_rows_that_it_shows(world) -> None:
     assert (history[-1], made) == (last, [999_999])
     assert "1,000,000" in str(history)
     assert (history.to_frame()["x"] * 4)[0] == 2**64
-    assert len(set(made)) == 20
+    assert len(set(made)) == 21  # the row after the gap is compared with the one before it
