@@ -161,9 +161,12 @@ def find_descriptor(view: View, name: str) -> object:
     if name.startswith("__") or name == "holds":
         return None
     try:
-        return _make_descriptor(chain, kind, name)
+        descriptor = _make_descriptor(chain, kind, name)
     except AttributeError:
         return None
+    if name not in vars(View) and name not in vars(view):
+        setattr(type(view), name, descriptor)  # so that `self.total += 1` raises
+    return descriptor
 
 
 def read_map(app_map: Declared, index: int, view: View) -> LazyEntries:
@@ -199,6 +202,10 @@ def _encode_value(chain: AuditChain, type_: Any, value: Any) -> int:
     if isinstance(value, bytes):
         return int.from_bytes(value)
     return 0 if value is NOBODY else chain.encode_value(type_, value)
+
+
+class ClassAttribute(property):
+    """Reads a constant or a class method of the author's class."""
 
 
 class ViewMethod:
@@ -264,7 +271,7 @@ def _make_descriptor(chain: AuditChain, kind: int, name: str) -> Any:
         type_ = types[items[0]]
         return property(lambda view: [decode(type_, n) for n in view._coin.fields[places]])
     getattr(coin_class, name)
-    return property(lambda _: getattr(coin_class, name))
+    return ClassAttribute(lambda _: getattr(coin_class, name))
 
 
 def _wrap_method(

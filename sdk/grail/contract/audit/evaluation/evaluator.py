@@ -4,14 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cached_property, lru_cache, partial
+from operator import attrgetter
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType
 from typing import Any
 
 from grail.contract import source
 from grail.contract.audit.evaluation.hooks import HookSite, Operation, insert_hooks
 from grail.contract.audit.evaluation.operands import LOOKUP_METHODS, OperandChecker
-from grail.contract.audit.views import View, ViewMethod, find_descriptor, to_builtin_value
+from grail.contract.audit.views import (
+    ClassAttribute,
+    View,
+    ViewMethod,
+    find_descriptor,
+    to_builtin_value,
+)
 from grail.contract.values import Condition, Number, Signed, Wide, as_condition, where
+
+MAX_CLASSES = 16
+"""Maximum number of classes that a site remembers. A view's class keeps a whole mutant alive."""
 
 _CACHED_FUNCTION = type(lru_cache(int))
 _CIRCUIT_TYPES = frozenset({Number, Wide, Signed, Condition})
@@ -129,31 +139,42 @@ class InvariantEvaluator:
             return default[0]
 
     def _make_attribute_reader(self, name: str) -> Callable[[Any], Any]:
-        getters: dict[type, Callable[[Any], Any] | None] = {}
+        # The audit reads millions of attributes, so each site decides once for each class.
+        getters: dict[type, Callable[[Any], Any]] = {}
 
         def read_attribute(owner: Any) -> Any:
-            try:
-                getter = getters[type(owner)]
-            except KeyError:
-                getter = getters[type(owner)] = self._find_getter(owner, name)
-            value = getattr(owner, name) if getter is None else getter(owner)
-            return self.adapt(value) if type(value) in _ADAPTED_TYPES else value
+            getter = getters.get(type(owner))
+            if getter is None:
+                if len(getters) >= MAX_CLASSES:
+                    getters.clear()
+                getter = getters[type(owner)] = self._make_getter(owner, name)
+            return getter(owner)
 
         return read_attribute
 
-    def _find_getter(self, owner: object, name: str) -> Any:
-        """Return the function that reads an attribute, or None if `getattr` will do."""
-        if isinstance(owner, View):
-            member = find_descriptor(owner, name)
-            if isinstance(member, ViewMethod):
-                return member.__get__
-        else:
-            member = source.get_static_attribute(type(owner), name)
+    def _make_getter(self, owner: object, name: str) -> Any:
+        """Return the function that reads and adapts an attribute, for objects of one class."""
+        member: Any = find_descriptor(owner, name) if isinstance(owner, View) else None
+        member = member or source.get_static_attribute(type(owner), name)
+        read: Any = attrgetter(name)
+        if type(member) is ViewMethod:
+            return self.adapt(member).__get__
+        if type(member) is FunctionType and not self._is_by_author(member):
+            return read
         if type(member) is cached_property:
             adapted = cached_property(self.adapt(member.func))
             adapted.attrname = member.attrname
-            return adapted.__get__
-        return self.adapt(member.fget) if type(member) is property else None
+            read = adapted.__get__
+        elif type(member) in (property, ClassAttribute):
+            read = self.adapt(member.fget)
+            if read is member.fget and type(member) is property:  # a field, or a part of `step`
+                return read
+
+        def read_adapted(instance: object) -> Any:
+            value = read(instance)
+            return self.adapt(value) if type(value) in _ADAPTED_TYPES else value
+
+        return read_adapted
 
 
 def _invert(value: Any) -> Any:

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
-from functools import lru_cache, partial
+from functools import lru_cache
 from types import CodeType
 from typing import Any, cast
 
@@ -45,10 +45,13 @@ class HookSite:
 HookFactory = Callable[[HookSite], Callable[[Any], Any]]
 
 
-class _OperatorHook(partial[Any]):
+class _OperatorHook:
     """Is called as `hook @ value`: a call has other instructions in each version of Python."""
 
-    __matmul__ = partial.__call__
+    __slots__ = ("__matmul__",)  # Python finds an operator in a slot too, which saves a call
+
+    def __init__(self, function: Callable[[Any], Any]) -> None:
+        self.__matmul__ = function
 
 
 _ATTRIBUTE_LOADS = frozenset({"LOAD_ATTR", "LOAD_METHOD"})

@@ -152,3 +152,9 @@ def test_asserts_are_recognized_without_source(body, expected):
 
 def test_two_views_of_an_unchanged_coin_are_equal():
     simulate(build_app("return set(step.opened(self.Ticket)) <= set(step.coins(self.Ticket))"))
+
+
+def test_an_invariant_cannot_change_a_field():
+    with pytest.raises(grail.InvariantBroken) as caught:
+        simulate(build_app("self.b += 1\nreturn self.b == 0"))
+    assert isinstance(caught.value.__cause__, AttributeError)
