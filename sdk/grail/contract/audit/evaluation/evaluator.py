@@ -92,6 +92,8 @@ class InvariantEvaluator:
         match site.operation:
             case Operation.VALUE:
                 return self.adapt
+            case Operation.CALLEE if self._checker:
+                return partial(self._checker.watch_quantifier, site, self._adapt_callee)
             case Operation.CALLEE:
                 return self._adapt_callee
             case Operation.INVERT:

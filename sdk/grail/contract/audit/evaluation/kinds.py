@@ -24,7 +24,7 @@ OWNER = "an owner"
 TOKEN = "a token"  # noqa: S105 -- not a password
 ANY_ID = "an owner, an app or a key"
 METHOD = "a method that is not called"
-EXTERNAL = "a wallet, a token or an app from outside the class"
+EXTERNAL = "an object from outside the app (such as a wallet)"
 IDS = frozenset({OWNER, TOKEN, ANY_ID})
 
 _KINDS: tuple[tuple[Any, str], ...] = (
@@ -67,9 +67,11 @@ def classify_value(chain: AuditChain, value: Any) -> str | None:
         return None
     if isinstance(value, Enum):
         return f"a member of {type(value).__name__}"
-    if any(source.get_static_attribute(value, name) is not None for name in ("script", "address")):
-        return EXTERNAL
-    return "a record" if is_dataclass(value) else None
+    if is_dataclass(value):
+        return "a record"
+    # The SDK's remaining objects are handles, apart from a constant such as `U64(5)`.
+    is_of_sdk = any(source.is_foreign(base.__module__, "") for base in type(value).__mro__)
+    return EXTERNAL if is_of_sdk and not hasattr(type(value), "ABI") else None
 
 
 def find_mismatch(chain: AuditChain, left: Any, right: Any) -> tuple[str, str] | None:

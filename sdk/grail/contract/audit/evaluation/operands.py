@@ -75,6 +75,18 @@ class OperandChecker:
 
         return call_checked
 
+    def watch_quantifier(self, site: HookSite, adapt: Callable[[Any], Any], callee: Any) -> Any:
+        """Return `adapt(callee)`; or an `all` or `any` that checks that it gets conditions."""
+        if callee is not all and callee is not any:
+            return adapt(callee)
+
+        def check_item(item: object) -> object:
+            if type(item) is not bool:
+                self._check_condition(site, item)
+            return item
+
+        return lambda items: callee(map(check_item, items))
+
     def _report(self, site: HookSite, problem: str, hint: str) -> None:
         self.doubts.add(Doubt(site.line, problem, hint))
 
@@ -196,8 +208,13 @@ class OperandChecker:
             return
         # A variable may hold a method or None, and `if conditions:` may ask whether there are any.
         is_asserted = re.match(r"\s*assert\b(?! not\b)", linecache.getline(*site.line))
-        if isinstance(value, MethodType) and (site.attribute or is_asserted):
+        is_method = site.attribute and isinstance(value, MethodType)
+        if is_asserted or is_method or isinstance(value, GeneratorType):
+            self._check_condition(site, value)
+
+    def _check_condition(self, site: HookSite, value: object) -> None:
+        if isinstance(value, MethodType):
             self._report(site, f"{kinds.METHOD} is always true", "call the method")
-        elif isinstance(value, GeneratorType) or (is_asserted and results.hides_false(value)):
+        elif isinstance(value, GeneratorType) or results.hides_false(value):
             problem = f"a {type(value).__name__} is true whatever it contains"
             self._report(site, problem, "join its conditions with all() or any()")

@@ -35,6 +35,8 @@ MISTAKES = [
     "self.stage != 'OPEN'",
     "self.is_empty or self.a",
     "self.token >= 5",
+    "all(each.is_empty for each in (self, step.before))",
+    "all([each.a < 0] for each in (self, step.before))",
     "not (n > 5 for n in self.credit.values())",
     "step.action == 'use' and step.args.ticket not in step.coins(self.Ticket)",
     "step.action in {'og'}",
