@@ -93,7 +93,8 @@ class MapDecoder:
     def entries(self) -> PlainMap | PlainSet:
         """The whole map."""
         self.is_decoded = True
-        return self.build_level(0, list(self.content))
+        entries: PlainMap | PlainSet = self.build_level(0, list(self.content))
+        return entries
 
     def build_level(self, level: int, keys: list[Numbers]) -> Any:
         """Return the `PlainMap` or `PlainSet` of these stored keys."""
@@ -196,7 +197,7 @@ class LazySet(LazyEntries, AbstractSet[Any]):
     """A set of the app."""
 
     __class__ = PlainSet  # type: ignore[assignment]  # for `isinstance`
-    _from_iterable = frozenset  # type: ignore[assignment]
+    _from_iterable = frozenset
 
     def __hash__(self) -> int:
         return hash(self._entries)
@@ -229,7 +230,7 @@ class LazyMap(LazyEntries):
         del self._entries[key]
 
     def __reversed__(self) -> Iterator[Any]:
-        return reversed(self._entries)
+        return reversed(list(self))
 
     def __or__(self, other: Any) -> Any:
         return self._entries | other

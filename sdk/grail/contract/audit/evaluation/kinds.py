@@ -56,12 +56,12 @@ def classify_value(chain: AuditChain, value: Any) -> str | None:
     if value is NOBODY or is_app_view(value):
         return ANY_ID
     if type(value) is NamedId:
-        type_ = Token if value == chain.token else chain.id_types.get(value, object)
+        type_: Any = Token if value == chain.token else chain.id_types.get(value, object)
         return {Owner: OWNER, Token: TOKEN}.get(type_, ANY_ID)
     for classes, kind in _KINDS:
         if isinstance(value, classes):
             return kind
-    equality = type(value).__eq__
+    equality: Any = type(value).__eq__
     is_handwritten = isinstance(equality, FunctionType) and not source.is_generated(equality)
     if is_handwritten and source.is_outside_sdk(equality):
         return None
