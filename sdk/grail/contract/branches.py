@@ -17,7 +17,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from contextvars import ContextVar
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial, wraps
 from typing import Any, TypeVar
 from weakref import WeakSet
@@ -166,7 +166,7 @@ def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> T
 def _may_fallback_help(layout: Layout, name: str) -> bool:
     """Return whether a method that does not compile should be tried with `Plan.is_fallback`."""
     failed_plan = _get_plan(layout, name)
-    if failed_plan.is_fallback or get_active_edition() < Edition.CURRENT:
+    if failed_plan.is_fallback or get_active_edition() < Edition.SEVENTH:
         return False
     method: Any = _get_method(layout, name)
     has_source = source.parse_function(method) is not None
@@ -424,14 +424,16 @@ def _summarize_effects(path: tuple[TracedCall, Trial] | FailingPath) -> object:
     return call.went, trial.circuit.constraints, effects, orders, journal, call.recorder.accesses
 
 
-def summarize_path(path: tuple[TracedCall, Trial] | FailingPath) -> object:
+def summarize_path(
+    path: tuple[TracedCall, Trial] | FailingPath, *, with_messages: bool = True
+) -> object:
     """Return a path's effects, inputs, messages and result, to compare two runs."""
     if isinstance(path, FailingPath):
-        return path
+        return path if with_messages else replace(path, message="", file="", line=0)
     call, trial = path
     result = [element.terms for element in results.flatten_result(call.answer)]
     skipped = [[argument.terms for argument in arguments] for _, arguments in call.left_out]
-    messages = [statement.message for statement in trial.circuit.statements]
+    messages = [statement.message for statement in trial.circuit.statements if with_messages]
     return _summarize_effects(path), trial.inputs, messages, skipped, result
 
 

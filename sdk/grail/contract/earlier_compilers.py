@@ -26,8 +26,8 @@ def list_compilers(app: type[Pooled]) -> Iterator[Variant]:
     flags = [enum for enum in enums if issubclass(enum, IntFlag)]
     may_test_enums = any(map(_may_test_enum, codes))
     is_reordered = any(map(_is_reordered, {app, *(code.app for code in codes)}))
-    orders = [True, False] if is_reordered else [False]
     for edition in list_distinct_editions():
+        orders = [True, False] if is_reordered and edition <= Edition.SIXTH else [False]
         subsets = _list_subsets(flags) if edition is Edition.SIXTH else []
         for uses_pickled_order, forked_flags in product(orders, [(), *subsets]):
             variant = Variant(edition, forked_flags, uses_pickled_order=uses_pickled_order)

@@ -50,6 +50,7 @@ from grail.contract.layout import Layout
 from grail.contract.maps import key_removal
 from grail.contract.maps.journal import Journal
 from grail.contract.maps.recorder import build_journal
+from grail.contract.merging.plan import use_temporary_plans
 from grail.contract.parameters import parameters
 from grail.contract.plain.leftovers import remove_simulated_values
 from grail.contract.plain.outline import (
@@ -62,7 +63,7 @@ from grail.contract.reflection import traced_code
 from grail.contract.traced.call import TracedCall
 from grail.contract.traced.other_apps import CompiledClass
 from grail.contract.traced.path_data import describe_execution_path
-from grail.contract.watching import set_order, watched_code
+from grail.contract.watching import duck_typing, set_order, watched_code
 from grail.display.user_input import class_name
 from grail.zk.circuit import Circuit, Field
 
@@ -212,8 +213,12 @@ class TracedApp:
         view_paths = self._trace_methods(self.views, trial=False)
         return [path for paths in (action_paths | view_paths).values() for path in paths]
 
-    def _summarize_paths(self) -> object:
-        return list(map(branches.summarize_path, self._trace_all_methods()))
+    def _summarize_paths(self, *, only_rules: bool = False) -> object:
+        if not only_rules:
+            return list(map(branches.summarize_path, self._trace_all_methods()))
+        with use_temporary_plans(self.layout):
+            paths = self._trace_all_methods()
+        return [branches.summarize_path(path, with_messages=False) for path in paths]
 
     def _summarize_and_hash_paths(self) -> set_order.Outline:
         paths = self._trace_all_methods()
@@ -320,9 +325,10 @@ class TracedApp:
             name: list_successful_calls(paths)
             for name, paths in (self.action_paths | self.view_paths).items()
         }
+        extra_values = duck_typing.list_sample_values(self.type_queries)
         try:
             with watched_code.patch_type_builtin(self.layout, self.type_queries):
-                same_meaning.check_circuits_match_python(trial_app, runs)
+                same_meaning.check_circuits_match_python(trial_app, runs, extra_values)
         except same_meaning.MeaningDiffers as mismatch:
             if self.type_queries:  # its line tells more
                 raise self.type_queries[0].make_error() from mismatch

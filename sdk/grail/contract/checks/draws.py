@@ -38,7 +38,7 @@ class NoSample(Exception):
 class ValueGenerator:
     """Draws deterministically from few values, so that comparisons are both true and false."""
 
-    def __init__(self, constants: Iterable[object]) -> None:
+    def __init__(self, constants: Iterable[object], *, varies_strings: bool = False) -> None:
         """`constants` are those of the app's code."""
         self.random = Random(0)  # noqa: S311 -- no secret
         self.genes: Genes = {}
@@ -58,7 +58,10 @@ class ValueGenerator:
                 boundary_values.update((literal - 1, literal, literal + 1))
         self._limits = sorted(boundary_values) or [1]
         self._encoded_strings = [values.text_number("")]
-        for text in sorted(string for string in self.strings if " " not in string):
+        words = {string for string in self.strings if " " not in string}
+        if varies_strings:  # a circuit can only test for equality, but Python may see a likeness
+            words |= {variant for word in words for variant in (word.swapcase(), f"{word} ")}
+        for text in sorted(words):
             with suppress(InvalidInput):
                 self._encoded_strings.append(values.text_number(text))
 

@@ -73,15 +73,18 @@ results: WeakKeyDictionary[type, dict[object, Mapping[str, FuzzResult]]] = WeakK
 
 
 def check_circuits_match_python(
-    compiled: CompiledClass, runs: Mapping[str, Sequence[TracedCall]]
+    compiled: CompiledClass,
+    runs: Mapping[str, Sequence[TracedCall]],
+    extra_values: Sequence[object] = (),
 ) -> None:
     """Raise `MeaningDiffers` if a method's circuits and its Python disagree about a sample call.
 
-    The execution paths of `compiled` are trials, and `runs` has their traces.
+    The execution paths of `compiled` are trials, and `runs` has their traces. The samples take
+    `extra_values` beside the app's constants.
     """
     if Correction.SAME_MEANING.applies:
         description_hash = compiled.description.compiled.bundle.about
-        method_results = _fuzz_methods(compiled, runs)
+        method_results = _fuzz_methods(compiled, runs, extra_values)
         results.setdefault(compiled.layout.app, {})[description_hash] = method_results
 
 
@@ -92,7 +95,9 @@ def list_unreached_goals(app: type, description: Description) -> list[tuple[str,
 
 
 def _fuzz_methods(
-    compiled: CompiledClass, runs: Mapping[str, Sequence[TracedCall]]
+    compiled: CompiledClass,
+    runs: Mapping[str, Sequence[TracedCall]],
+    extra_values: Sequence[object] = (),
 ) -> dict[str, FuzzResult]:
     app = compiled.layout.app
     description = compiled.description
@@ -105,9 +110,11 @@ def _fuzz_methods(
         fuzzers: dict[str, _MethodFuzzer] = {}
         for method in description.methods.values():
             if method.name in sampled_app.plain.methods:
-                fuzzers[method.name] = _MethodFuzzer(sampled_app, method, runs[method.name])
+                fuzzers[method.name] = _MethodFuzzer(
+                    sampled_app, method, runs[method.name], extra_values
+                )
         # These circuits may have been compared with this code, and these very results, before.
-        key = _compute_cache_key(sampled_app, fuzzers)
+        key = _compute_cache_key(sampled_app, fuzzers, is_thorough=bool(extra_values))
         encoded_results = Cache().load(key)
         if encoded_results is None:
             encoded_results = b" ".join(b"%x:%x" % fuzzer.run() for fuzzer in fuzzers.values())
@@ -119,14 +126,17 @@ def _fuzz_methods(
     return method_results
 
 
-def _compute_cache_key(app: SampledApp, fuzzers: Mapping[str, _MethodFuzzer]) -> str:
+def _compute_cache_key(
+    app: SampledApp, fuzzers: Mapping[str, _MethodFuzzer], *, is_thorough: bool
+) -> str:
     """Hash an app's circuits and code, the results of its first samples, and the budgets."""
     initial_results = []
     for fuzzer in fuzzers.values():
         cases = [(case.sample[:5], case.python_run.result) for case in fuzzer.first]
         initial_results.append(cases)
     description_hash = app.description.compiled.bundle.about
-    key_parts = (description_hash, app.plain.rules.code, initial_results, MAX_SAMPLES, MAX_WORK)
+    budgets = MAX_SAMPLES, MAX_WORK, is_thorough
+    key_parts = (description_hash, app.plain.rules.code, initial_results, budgets)
     digest = hashlib.sha256(repr(key_parts).encode()).hexdigest()
     return f"{digest}.reach"
 
@@ -161,16 +171,23 @@ class _FuzzCase:
 class _MethodFuzzer:
     """Generates, mutates and compares the samples of one method."""
 
-    def __init__(self, app: SampledApp, method: Method, runs: Sequence[TracedCall]) -> None:
+    def __init__(
+        self,
+        app: SampledApp,
+        method: Method,
+        runs: Sequence[TracedCall],
+        extra_values: Sequence[object] = (),
+    ) -> None:
         self._app = app
         self._method = method
-        self._samples = SampleGenerator(app, method)
+        self._samples = SampleGenerator(app, method, extra_values)
         self._coverage = SampleCoverage(
             method, [run.merged for run in runs], self._samples.draws.strings
         )
         self._effort_factor = 2 if self._coverage.has_merged_branches else 1
         self._budget = MAX_WORK * self._effort_factor
         self._seeks_pairs = False
+        self._has_extra_values = bool(extra_values)
         self._error = ""
         self._sample_count = 0
         self._call_count = 0
@@ -197,7 +214,21 @@ class _MethodFuzzer:
             self._budget = max(self._budget, 0) + MAX_WORK
             self._sample_count = 0
             self._fuzz_while(lambda: True)
+        if self._has_extra_values:
+            self._fuzz_without_goals()
         return self._call_count, coverage.reached
+
+    def _fuzz_without_goals(self) -> None:
+        """Spend another budget. A rule that the circuits have lost is none of their goals."""
+        self._seeks_pairs = True
+        self._budget = max(self._budget, 0) + MAX_WORK
+        for index in range(MAX_SAMPLES):
+            if index % 2 and self._corpus:
+                case = self._mutate_case(self._choose_case_to_mutate())
+            else:
+                case = self._run_new_sample({})
+            if case is not None:
+                self._compare_with_circuits(case)
 
     def _fuzz_while(self, is_needed: Callable[[], bool]) -> None:
         idle_count = 0

@@ -166,11 +166,16 @@ class _IdChoices(NamedTuple):
 class SampleGenerator:
     """Generates the sample calls of one method."""
 
-    def __init__(self, app: SampledApp, method: Method) -> None:
+    def __init__(
+        self, app: SampledApp, method: Method, extra_values: Sequence[object] = ()
+    ) -> None:
+        """With `extra_values`, the samples also take those, and variants of each string."""
         self._app = app
         self._method = method
         self._is_deploy = method.name == DEPLOY
-        self.draws = ValueGenerator(_collect_constants(app))
+        self.draws = ValueGenerator(
+            [*_collect_constants(app), *extra_values], varies_strings=bool(extra_values)
+        )
         self._names: dict[Route, _IdChoices] = {}
         self._unused_apps: dict[Route, ResolvedApp] = {}
         self._height = 0

@@ -29,7 +29,9 @@ class Edition(IntEnum):
     """Release 0.6, commit 82f20601."""
     SIXTH = 6
     """Release 0.7, commit 43f0cde6."""
-    CURRENT = 7
+    SEVENTH = 7
+    """Release 0.8, commit d5f78fd7."""
+    CURRENT = 8
 
 
 class Variant(NamedTuple):
@@ -70,12 +72,13 @@ class Correction(Enum):
     WHOLE_CLASS = Edition.SIXTH, "all code of a class counts, wherever it stands, and no other"
     SAME_MEANING = Edition.SIXTH, "all methods' circuits do what Python does on sample calls"
     EXACT_MERGING = Edition.SIXTH, "a branch merges only where that keeps Python's meaning"
-    CAUGHT_ERRORS = Edition.CURRENT, "no rule is lost to code that catches a compile error"
-    ALL_PRINTS = Edition.CURRENT, "a `print` behind `super()` or an object is no part of the app"
-    LIST_COPIES = Edition.CURRENT, "`copy.copy` of a list field of records is a new list"
-    RECORD_COPIES = Edition.CURRENT, "copies of stored records keep aliases and use `__copy__`"
-    MERGED_IDENTITY = Edition.CURRENT, "`is` does not test the compiler's copy of a record or list"
-    MESSAGE_TESTS = Edition.CURRENT, "`if` and `match` do not test the wrapper of a signed message"
+    CAUGHT_ERRORS = Edition.SEVENTH, "no rule is lost to code that catches a compile error"
+    ALL_PRINTS = Edition.SEVENTH, "a `print` behind `super()` or an object is no part of the app"
+    LIST_COPIES = Edition.SEVENTH, "`copy.copy` of a list field of records is a new list"
+    RECORD_COPIES = Edition.SEVENTH, "copies of stored records keep aliases and use `__copy__`"
+    MERGED_IDENTITY = Edition.SEVENTH, "`is` does not test the compiler's copy of a record or list"
+    MESSAGE_TESTS = Edition.SEVENTH, "`if` and `match` do not test the wrapper of a signed message"
+    DUCK_TYPING = Edition.CURRENT, "no rule is lost to a caught `AttributeError` or `TypeError`"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

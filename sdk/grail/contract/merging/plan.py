@@ -7,7 +7,9 @@ that value was merged.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Iterator
+from contextlib import contextmanager
+from copy import copy
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from types import CodeType
@@ -108,6 +110,20 @@ class Plan:
 
 plans_by_layout: WeakKeyDictionary[object, dict[str, Plan]] = WeakKeyDictionary()
 """For the `Layout` of each compilation, the methods that merge."""
+
+
+@contextmanager
+def use_temporary_plans(layout: object) -> Iterator[None]:
+    """Run a trace with mocks on copies of the plans. Its retries would change the app's id."""
+    originals = plans_by_layout.get(layout, {})
+    plans_by_layout[layout] = {
+        name: Plan(**{option: copy(value) for option, value in vars(plan).items()})
+        for name, plan in originals.items()
+    }
+    try:
+        yield
+    finally:
+        plans_by_layout[layout] = originals
 
 
 def get_merge_origins(*values: object) -> Origins:

@@ -43,11 +43,14 @@ def swap_function_code(codes: CodeReplacements) -> Iterator[None]:
 
 @contextmanager
 def replace_attribute(owner: type, name: str, replacement: object) -> Iterator[None]:
-    """Run a block in which a class has another attribute."""
+    """Run a block in which a class has another attribute, or one more."""
     with _swap_lock:
-        original = vars(owner)[name]
+        originals = dict(vars(owner))
         setattr(owner, name, replacement)
         try:
             yield
         finally:
-            setattr(owner, name, original)
+            if name in originals:
+                setattr(owner, name, originals[name])
+            else:
+                delattr(owner, name)

@@ -75,6 +75,11 @@ def _is_harmless_catcher(frame: FrameType) -> bool:
     """Return whether an error that ended at this frame cannot have changed a rule."""
     if _is_compiler_frame(frame) and summarize_own_bytecode(frame.f_code).has_handler:
         return True  # without a handler, the frame's caller caught it: a library written in C
+    return is_displaying(frame)
+
+
+def is_displaying(frame: FrameType) -> bool:
+    """Return whether a frame of a traced method runs inside one of the `DISPLAY_PACKAGES`."""
     for caller, _ in traceback.walk_stack(frame):
         module = caller.f_globals.get("__name__") or ""
         if module.partition(".")[0] in DISPLAY_PACKAGES:

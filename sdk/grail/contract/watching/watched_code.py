@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
 from contextvars import copy_context
 from enum import Enum
-from functools import lru_cache
+from functools import lru_cache, partial
 from types import CodeType, FrameType, FunctionType, MappingProxyType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
@@ -40,7 +40,7 @@ from grail.contract.reflection.instructions import summarize_bytecode, summarize
 from grail.contract.reflection.source_text import text_of
 from grail.contract.signed.parameter import MessageType, Signed
 from grail.contract.values import Condition, Id, Number, Text
-from grail.contract.watching import stand_ins
+from grail.contract.watching import duck_typing, stand_ins
 from grail.contract.watching.caught_errors import DISPLAY_PACKAGES
 from grail.contract.watching.stand_ins import EXAMPLE_VALUES, is_nondeterministic
 from grail.errors import GrailError, InvalidInput
@@ -100,11 +100,12 @@ class SuspectNode(NamedTuple):
         return name if can_mock else ""
 
 
-def check_traced_code(layout: Layout, trace_methods: Callable[[], object]) -> list[Doubt]:
+def check_traced_code(layout: Layout, trace_methods: Callable[..., object]) -> list[Doubt]:
     """Raise `InvalidInput` if a rule depends on a placeholder's type, a clock or randomness.
 
     Returns the questions for which that stays open. `trace_methods` traces all methods and returns
-    what they do. It has succeeded before, and is skipped if no unread code can run.
+    what they do. It has succeeded before, and is skipped if no unread code can run. With
+    `only_rules=True`, it leaves out the messages.
     """
     if _is_covered_by_syntax_check(layout):
         return []
@@ -117,7 +118,7 @@ def check_traced_code(layout: Layout, trace_methods: Callable[[], object]) -> li
             return type(error)
 
     with stand_ins.preserve_random_state():
-        findings = _collect_findings(trace_methods)
+        findings, codes = _collect_findings(trace_methods)
         _raise_definite_errors(findings)
         warnings = [doubt for helper in helpers for doubt in _check_helper_without_source(helper)]
         warnings += [finding.doubt for finding in findings if finding.is_number_match]
@@ -125,6 +126,10 @@ def check_traced_code(layout: Layout, trace_methods: Callable[[], object]) -> li
         warnings += _retrace_with_python_types(type_checks, try_trace)
         clock_reads = [finding for finding in findings if finding.is_nondeterministic]
         warnings += _retrace_with_other_clocks(clock_reads, try_trace)
+        if Correction.DUCK_TYPING.applies and any(map(duck_typing.may_use_duck_typing, codes)):
+            warned_lines = {doubt.line for doubt in warnings}
+            doubts = duck_typing.check_duck_typing(partial(trace_methods, only_rules=True))
+            warnings += [doubt for doubt in doubts if doubt.line not in warned_lines]
         return warnings
 
 
@@ -192,7 +197,7 @@ def _retrace_with_python_types(
     ):
         # the other answers may have led to further questions
         if (mocked_rules := trace_methods()) == rules:
-            new_findings = _collect_findings(trace_methods)
+            new_findings, _ = _collect_findings(trace_methods)
             return [finding.doubt for finding in new_findings if not finding.mockable_builtin]
     # The side for plain numbers may have no circuit. Then only `patch_type_builtin` can run it.
     for finding in findings:
@@ -233,8 +238,12 @@ def _may_be_clock(value: object) -> bool:
     return name in {"time", "datetime"} or (callable(value) and is_nondeterministic(value))
 
 
-def _collect_findings(run: Callable[[], object]) -> list[SuspectNode]:
-    """Run a trace, and return each suspect node whose result is not just printed or logged."""
+def _collect_findings(run: Callable[[], object]) -> tuple[list[SuspectNode], list[CodeType]]:
+    """Run a trace, and return each suspect node whose result is not just printed or logged.
+
+    Also returns the code of the app and of libraries that has run.
+    """
+    codes: dict[int, CodeType] = {}  # by id, because hashing code is slow
     findings: dict[ast.AST, SuspectNode | None] = {}
     nodes_by_file: dict[str, dict[int, list[tuple[ast.AST, ast.AST]]]] = {}
     display_frames: list[FrameType] = []
@@ -289,14 +298,17 @@ def _collect_findings(run: Callable[[], object]) -> list[SuspectNode]:
             if module.startswith("grail."):
                 sdk_modules.add(module)
             return None
-        elif file not in nodes_by_file:
-            nodes_by_file[file] = _index_candidate_nodes(text_of(frame.f_code, frame.f_globals))
+        else:
+            codes[id(frame.f_code)] = frame.f_code
+            if file not in nodes_by_file:
+                nodes_by_file[file] = _index_candidate_nodes(text_of(frame.f_code, frame.f_globals))
         return trace_line
 
     # To evaluate an operand again may have disturbed this run.
     with debuggers.use_trace_function(trace_call), suppress(InvalidInput):
         run()
-    return [candidate for candidate in findings.values() if candidate is not None]
+    suspects = [candidate for candidate in findings.values() if candidate is not None]
+    return suspects, list(codes.values())
 
 
 def _is_only_displayed(suspect: ast.AST, function: ast.AST, scope: FrameScope) -> bool:

@@ -173,9 +173,11 @@ def test_samples_take_the_values_of_enums():
 
     class Helper:
         def is_reserved(self, n):
-            with suppress(TypeError):  # Python's own error, which the compiler does not see
+            with suppress(TypeError):  # only a sample call shows that this loses a rule
                 return int.__eq__(n, code.RESERVED.value)
             return False
 
-    with pytest.raises(same_meaning.MeaningDiffers, match="987,654,321"):
+    with pytest.raises(InvalidInput) as raised:
         describe(define_app(Helper()))
+    assert isinstance(raised.value.__cause__, same_meaning.MeaningDiffers)
+    assert "987,654,321" in str(raised.value.__cause__)
