@@ -2,9 +2,11 @@
 
 # ruff: noqa: ARG002, RUF012 -- the classes are apps
 
+import io
 import pickle
 from dataclasses import dataclass
 from enum import Enum
+from unittest.mock import patch
 
 import pytest
 
@@ -12,6 +14,8 @@ import grail
 from grail import I64, SATS, U64, U128, Map, Owner, Set, Token, action
 from grail.client.name_clashes import AppWarning
 from grail.errors import InvalidInput, NotOnThisNetwork
+from grail.simulation.cheats import minting
+from grail.types import MAX_MONEY
 
 
 class Stage(Enum):
@@ -248,3 +252,89 @@ def test_travel_takes_days_or_blocks(sim, chain):
                 net.travel(days=days)
         with pytest.raises(InvalidInput):
             net.travel(1, days=1)
+
+
+@pytest.mark.parametrize(("minutes", "blocks"), [(1, 0), (5, 0), (8, 1), (15, 2)])
+def test_a_short_step_is_rounded_with_a_warning(sim, chain, minutes, blocks):
+    for net in (sim, chain):
+        height = net.height
+        with pytest.warns(UserWarning, match=f"{minutes} minutes") as caught:
+            assert net.travel(days=minutes / 1_440) == height + blocks
+        assert caught[0].filename == __file__
+
+
+def test_too_long_a_step_names_the_limit_in_days(chain):
+    with pytest.raises(InvalidInput) as caught:
+        chain.travel(days=4 * 365)
+    assert "1,458 days" in caught.value.hint
+
+
+@dataclass(frozen=True)
+class Schedule:
+    rate: I64 = -1
+    months: U64 = 12
+
+
+@dataclass(frozen=True)
+class Loan:
+    due: U64 | None
+    debt: U64 = 0
+    schedule: Schedule | None = Schedule()
+
+
+class Credit(grail.PooledApp):
+    loans: Map[Owner, Loan] = Map()
+    offers: Map[Owner, Loan | None] = Map()
+
+    @action
+    def borrow(self, tx):
+        self.loans[tx.sender] = Loan(9, 300, Schedule(-5, 6))
+        self.offers[tx.sender] = Loan(9, 300, Schedule(-5, 6))
+
+
+@pytest.mark.parametrize("name", ["loans", "offers"])
+def test_set_keeps_the_fields_that_it_is_not_given(sim, name):
+    bob = sim.wallet("bob")
+    app = bob.deploy(Credit)
+    bob.use(app.borrow())
+    for entries, expected in [
+        ({bob: {"debt": 50}, "alice": {"debt": 1}}, (9, 50, (-5, 6))),
+        ({bob: {"schedule": {"months": 3}}}, (9, 50, (-5, 3))),
+        (io.StringIO("address,due,debt\nbob,8,\n"), (8, 50, (-5, 3))),
+        ({bob: {"schedule": None, "debt": 0}}, (8, 0, None)),
+        ({bob: {"due": None}}, (None, 0, None)),
+        ({bob: {"schedule": {"months": 2}}}, (None, 0, (-1, 2))),
+        ({bob: Loan(4)}, (4, 0, (-1, 12))),
+    ]:
+        sim.set(app, **{name: entries})
+        assert app.state.fields[name][bob] == expected
+    assert app.state.fields[name]["alice"] == (None, 1, (-1, 12))
+
+
+def test_set_warns_of_a_guessed_column(sim, store):
+    with pytest.warns(AppWarning, match="time"):
+        sim.set(store, credit=io.StringIO("time,address\n5,bob\n"))
+
+
+def test_funding_many_wallets_counts_each_supply_at_most_once(sim, store):
+    tokens = ("USD", SATS, sim.zkbtc, store.token)
+    with patch.object(minting, "_count_supply", wraps=minting._count_supply) as count_supply:
+        for number in range(10):
+            wallet = sim.wallet(f"trader{number}")
+            for token in tokens:
+                sim.mint(token, 1_000, wallet)
+            wallet.use(store.lock(5))
+    assert count_supply.call_count <= len(tokens)
+
+
+def test_the_supply_limit_follows_mints_faucets_and_undos(sim, store):
+    with sim.undo():
+        sim.mint("USD", 2**63, store)
+        sim.mint("USD", 2**62, "bob")
+        with pytest.raises(InvalidInput):
+            sim.mint("USD", 2**62, "bob")
+    sim.mint("USD", 2**64 - 1_001, "bob")
+    sim.mint(SATS, MAX_MONEY - 2 * sim.funds - 10**6, "bob")
+    sim.faucet("bob", 900_000)
+    with pytest.raises(InvalidInput):
+        sim.mint(SATS, 900_000, "bob")
