@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from grail.thefts.attempt import Loot, Theft
     from grail.thefts.double_spend import DoubleSpend
 
-HIDDEN = frozenset({"inner", "keep_key", "network_id", "portal"})
-"""Attributes of a wallet that only other modules use. `dir()` leaves them out."""
+HIDDEN = frozenset({"inner", "keep_key", "network_id", "portal", "words"})
+"""Internal attributes of a wallet, and old names. `dir()` leaves them out."""
 
 
 class Wallet(Renderable, SyncWrapper[AsyncWallet]):
