@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 import shell
 
+from grail.contract.audit import report
+
 HEAD = "from __future__ import annotations\nimport grail\nfrom grail import U64, Call, action\n"
 SAFE = """
 class Safe(grail.PooledApp):
@@ -48,3 +50,21 @@ def test_a_changed_copy_without_its_rule_fails_with_a_story() -> None:
         "Only the pool's owners take more out of the pool than they paid in" in done.stdout
     )
     assert "calls take(amount=" in done.stdout
+
+
+@pytest.mark.parametrize(("options", "exit_code"), [((), 0), (("--strict",), 1)])
+def test_a_possible_loss_fails_only_with_strict(here, monkeypatch, options, exit_code) -> None:
+    monkeypatch.setattr(report, "SEEDS", 1)
+    source = (here / "open.py").read_text().replace("owner: grail.Owner", "limit: U64")
+    (here / "tap.py").write_text(source)
+    done = shell.grail("app", "audit", "tap.py", "--quick", "--deploy", "limit=123", *options)
+    assert done.returncode == exit_code
+    assert done.stdout.startswith("MAY LOSE MONEY")
+    assert "limit=123" in done.stdout
+
+
+def test_a_file_with_two_apps_needs_a_class(here) -> None:
+    (here / "two.py").write_text(HEAD + SAFE + "class Other(Safe): pass\n")
+    done = shell.grail("app", "audit", "two.py")
+    assert done.returncode
+    assert "two.py:Other" in done.stderr

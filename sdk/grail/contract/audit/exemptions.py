@@ -125,6 +125,25 @@ def _is_funded_reward(flagged: FlaggedStep) -> bool:
     return max(gains) <= 0
 
 
+# ---------------------------------------------------------------------- owners_keep_their_role
+
+
+def _is_end_of_bought_role(flagged: FlaggedStep) -> bool:
+    """Return whether time alone has removed owners, each of whom had paid to become one."""
+    if flagged.step.action:
+        return False
+    chain = flagged.chain
+    states = [*flagged.node.list_states(), flagged.result.state]
+    owners = [set(chain.list_owners(chain.get_visible_state(state).pool)) for state in states]
+    buyers = set()
+    for index, step in enumerate(flagged.node.list_steps()[1:], 1):
+        if step.sender and step.sender in owners[index] - owners[index - 1]:
+            earlier = states[index - 1].net_flows.get(step.sender, chain.zero_amounts)
+            if any(map(int.__lt__, states[index].net_flows[step.sender], earlier)):
+                buyers.add(step.sender)
+    return owners[-2] - owners[-1] <= buyers
+
+
 # ---------------------------------------------------------------------- shares_keep_their_worth
 
 
@@ -171,7 +190,17 @@ def _keeps_redemption_value(flagged: FlaggedStep) -> bool:
         before, after = (_redeem_shares(chain, state, call, min(supplies)) for state in states)
         if before and after and _redeem_shares(chain, states[1], call, supplies[1]):
             return all(map(int.__le__, before, after))
-    return False
+    # A payout of 0 fails a redemption, so a fee from a nearly empty reserve cannot be measured.
+    all_shares = max(supplies) + getattr(chain.app, "locked_shares", 0)
+    is_dust = any(0 < held * min(supplies) < 2 * all_shares for held in states[0].pool.holds)
+    return is_dust and _may_mint_to_owner(flagged)
+
+
+def _may_mint_to_owner(flagged: FlaggedStep) -> bool:
+    """An owner who redeems shares may get a fee in the same call, which the flows do not show."""
+    return flagged.sender in flagged.owners or any(
+        user in flagged.owners and gets[0] > 0 for user, gets in flagged.result.gets.items()
+    )
 
 
 def _count_shares(chain: AuditChain, state: AuditState) -> int:
@@ -220,6 +249,7 @@ EXEMPTIONS = (
         _is_trade_at_owners_price,
     ),
     Exemption("owners_keep_the_pool", "rewards that the owners have funded", _is_funded_reward),
+    Exemption("owners_keep_their_role", "when a bidder's role expires", _is_end_of_bought_role),
     Exemption("shares_keep_their_worth", "changes while nobody holds a share", _has_no_shareholder),
     Exemption(
         "shares_keep_their_worth",

@@ -1,0 +1,264 @@
+"""The audit finds losses without invariants, and tells each correct app from its broken twin."""
+
+import json
+import re
+import textwrap
+
+import pytest
+from proved_apps import module_of
+
+from grail.contract.audit import extreme_samples, mutants, report, search
+from grail.contract.audit.losses import PROFIT, REPEAT, UNPAID
+from grail.contract.audit.sequences import VISIBLE_GAIN
+from grail.errors import InvalidInput
+
+POOL = "owners_keep_the_pool"
+SHARES = "shares_keep_their_worth"
+
+EXCHANGE = """
+btc: Token
+usd: Token
+trades = Trades("btc", "usd", "sell")
+def start(self, tx, stock: U64):
+    tx.pay_in(self.btc, stock)
+    tx.pay_in(self.usd, stock)
+@action
+def sell(self, tx, token: Token, amount: U64):
+    other = self.usd if token == self.btc else self.btc
+    tx.pay_out(other, self.holds(other) * amount // (self.holds(token) + amount))
+    tx.pay_in(token, amount)
+"""
+
+ADMIN = """
+admin: Owner
+@action
+def withdraw(self, tx, token: Token, amount: U64):
+    assert tx.sender == self.admin
+    tx.pay_out(token, amount)
+"""
+
+TAP = """
+def start(self, tx, stock: U64):
+    tx.pay_in(SATS, stock)
+@action
+def drip(self, tx):
+    tx.pay_out(SATS, 1_000)
+"""
+
+TIMELOCK = """
+total: U64 = 0
+balances: Map[Owner, U64] = Map()
+free_at: Map[Owner, U64] = Map()
+@action
+def deposit(self, tx, amount: U64):
+    tx.pay_in(SATS, amount)
+    self.balances[tx.sender] += amount
+    self.free_at[tx.sender] = tx.height + 10
+    self.total += amount
+@action
+def withdraw(self, tx):
+    assert tx.height >= self.free_at[tx.sender]
+    amount = self.balances.pop(tx.sender)
+    self.total -= amount
+    tx.pay_out(SATS, amount)
+def start(self, tx):
+    tx.pay_in(SATS, 10**9)
+"""
+
+STAKING = """
+sponsor: Owner
+reward: Token
+class Stake(Guarded):
+    owner: Owner
+    since: U64
+def start(self, tx):
+    tx.pay_in(self.reward, 10**9)
+@action
+def stake(self, tx):
+    tx.open(self.Stake(owner=tx.sender, since=tx.height), {SATS: 5_000})
+@action
+def leave(self, tx, stake: Stake):
+    assert tx.sender == stake.owner
+    tx.pay_out(self.reward, (tx.height - stake.since) // 5)
+    tx.close(stake)
+"""
+
+VAULT_WITH_FEES = """
+admin: Owner
+fees: U64 = 0
+@action
+def deposit(self, tx, amount: U64):
+    tx.pay_in(SATS, amount + 1_000)
+    self.fees += 1_000
+    tx.mint(amount)
+@action
+def redeem(self, tx, shares: U64):
+    tx.burn(shares)
+    tx.pay_out(SATS, shares)
+@action
+def collect(self, tx):
+    assert tx.sender == self.admin
+    tx.pay_out(SATS, self.fees)
+    self.fees = 0
+"""
+
+FARM = TIMELOCK.replace("self.total -= amount", "tx.mint(amount // 100)")
+
+LEASE = """
+tenant: Owner = NOBODY
+until: U64 = 0
+def before(self, tx):
+    if tx.height > self.until:
+        self.tenant = NOBODY
+@action
+def bid(self, tx):
+    assert self.tenant == NOBODY
+    tx.pay_in(SATS, 1_000)
+    self.tenant = tx.sender
+    self.until = tx.height + 10
+"""
+
+SALE = """
+fee: U64
+weights: tuple[U64, U64]
+def start(self, tx):
+    tx.require(self.weights[0] >= 10**16)
+    assert self.fee <= 1_000
+@action
+def pay(self, tx, amount: U64):
+    tx.pay_in(SATS, amount + self.fee)
+"""
+
+
+@pytest.fixture(autouse=True)
+def short_search(monkeypatch):
+    monkeypatch.setattr(report, "SEEDS", 1)
+    monkeypatch.setattr(search, "GAMES", 10)
+    monkeypatch.setattr(search, "DEPLOYMENT_SAMPLES", 20)
+    monkeypatch.setattr(mutants, "REPLAYED", 20)
+    monkeypatch.setattr(mutants, "FOLLOW_UP_GAMES", 1)
+    monkeypatch.setattr(extreme_samples, "EXTREME_SAMPLES", 100)
+
+
+def run_audit(body, quick=True, **options):
+    head = "import grail\nfrom grail import *\nclass App(PooledApp):\n"
+    app = module_of(head + textwrap.indent(body, "    ")).App
+    return app.audit(progress=False, quick=quick, **options)
+
+
+def list_alarms(audit):
+    return [*audit.losses, *audit.all_broken]
+
+
+def test_an_exchange_without_invariants_passes():
+    audit = run_audit(EXCHANGE, quick=False, strict=True)
+    assert audit.passed, audit
+    assert str(audit).startswith("PASS")
+    assert len(audit.findings) == 5
+    assert max(map(len, str(audit).splitlines())) <= 120
+
+
+def test_an_unpaid_trade_fails_and_shows_the_loss_first():
+    audit = run_audit(EXCHANGE.replace("tx.pay_in(token, amount)", "pass"))
+    assert (bool(audit), audit.promise, audit.verdict) == (False, UNPAID, "FAIL")
+    for text in (str(audit), audit._repr_html_()):
+        assert text.index(PROFIT) < text.index(UNPAID)
+
+
+@pytest.mark.parametrize("strict", [False, True])
+def test_a_possible_loss_fails_only_a_strict_audit(strict):
+    audit = run_audit(TAP, strict=strict)
+    assert str(audit).startswith("MAY LOSE MONEY")
+    assert bool(audit) is audit.passed is (not strict)
+    assert not (audit.broken or audit.warnings)
+    losses = json.loads(json.dumps(audit.as_dict()))["losses"]
+    assert [loss["name"] for loss in losses] == [PROFIT, REPEAT]
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        TAP + "admin: Owner\n",
+        VAULT_WITH_FEES.replace("SATS, self.fees", "SATS, 5_000"),
+        "king: Owner\n@action\ndef seize(self, tx):\n    self.king = tx.sender\n",
+    ],
+    ids=["a faucet", "an admin who takes deposits", "an open role"],
+)
+def test_the_printed_declarations_end_the_alarms(body):
+    declarations = [alarm.declaration for alarm in list_alarms(run_audit(body))]
+    assert declarations
+    audit = run_audit("\n".join((body, *declarations)), strict=True)
+    assert audit.passed, audit
+
+
+def test_a_small_gain_is_enlarged():
+    body = EXCHANGE.replace("+ amount))", "+ amount) * 10_001 // 10_000)")
+    [loss] = run_audit(body).losses
+    gains = re.findall(r"\d+", loss.counterexample[-1].replace(",", ""))
+    assert max(map(int, gains)) >= VISIBLE_GAIN
+    assert not loss.doubt
+
+
+@pytest.mark.parametrize(
+    "body",
+    [EXCHANGE + ADMIN, TIMELOCK, STAKING, VAULT_WITH_FEES, FARM, LEASE],
+    ids=["an admin's withdrawal", "a timelock", "rewards", "a protocol fee", "a farm", "a bid"],
+)
+def test_a_correct_app_raises_no_alarm(body):
+    audit = run_audit(body, strict=True)
+    assert audit.passed, audit
+
+
+@pytest.mark.parametrize(
+    ("body", "old", "new", "alarm"),
+    [
+        (EXCHANGE + ADMIN, "assert tx.sender == self.admin", "pass", POOL),
+        (EXCHANGE + ADMIN, "+ amount))", "+ 1))", POOL),
+        (TIMELOCK, "tx.pay_in(SATS, amount)", "pass", PROFIT),
+        (TIMELOCK, ".pop(tx.sender)", "[tx.sender]", REPEAT),
+        (STAKING, "since=tx.height", "since=0", POOL),
+        (STAKING, "assert tx.sender == stake.owner", "pass", POOL),
+        (VAULT_WITH_FEES, "self.fees = 0", "pass", SHARES),
+        (VAULT_WITH_FEES, "assert tx.sender == self.admin", "pass", SHARES),
+        (VAULT_WITH_FEES, "tx.mint(amount)", "tx.mint(2 * amount)", SHARES),
+        (VAULT_WITH_FEES, "tx.burn(shares)", "pass", SHARES),
+        (LEASE, "tx.pay_in(SATS, 1_000)", "pass", "owners_keep_their_role"),
+        (FARM, "pay_out(SATS, amount)", "pay_out(SATS, 2 * amount)", SHARES),
+    ],
+    ids=lambda text: text.strip()[:20],
+)
+def test_its_broken_twin_raises_an_alarm(body, old, new, alarm):
+    audit = run_audit(body.replace(old, new))
+    assert alarm in [each.name for each in list_alarms(audit)], audit
+
+
+def test_a_rule_behind_an_unrelated_check_is_not_called_redundant():
+    audit = run_audit(SALE, quick=False)
+    assert "assert self.fee <= 1000" in [each.rule for each in audit.not_reached]
+    assert not audit.redundant
+
+
+def test_deploy_arguments_let_the_search_reach_that_rule():
+    capped = SALE + "@invariant\ndef is_capped(self, step):\n    return self.fee <= 1_000\n"
+    audit = run_audit(capped, quick=False, deploy={"fee": 30, "weights": (10**17, 10**17)})
+    [cap] = [each for each in audit.findings if "self.fee <=" in each.rule.text]
+    assert cap.counterexample
+    assert not audit.not_reached
+
+
+def test_a_loss_keeps_the_given_deploy_arguments():
+    body = TAP + "rates: list[U64] = [...] * 2\nboss: Owner | None\ntilt: I64 = 0\non: bool\n"
+    deploy = {"stock": 12_345, "rates": [71, 83], "boss": "carol", "tilt": -17, "on": True}
+    loss = run_audit(body, deploy=deploy).losses[0]
+    for value in ("stock=12,345", "71", "83", "boss=carol", "tilt=-17"):
+        assert value in loss.counterexample[0]
+    assert not loss.doubt
+
+
+@pytest.mark.parametrize(
+    "deploy", [{"stok": 1}, {"stock": -1}, {"btc": "BTC"}, {"admin": "eve"}, {"shares": 5}]
+)
+def test_an_invalid_deploy_argument_is_named(deploy):
+    [name] = deploy
+    with pytest.raises(InvalidInput, match=name):
+        run_audit(EXCHANGE + ADMIN, deploy=deploy)
