@@ -92,11 +92,23 @@ def _is_trade_at_owners_price(flagged: FlaggedStep) -> bool:
         return False
     if _has_emptied_reserve(flagged):
         return True
-    return any(
+    return not _is_profitable_round_trip(flagged) and any(
         step.sender in chain.list_owners(before.pool)
         and find_rejection(chain, before, replace(step, sender=ZOE))
         for before, step in flagged.iter_history()
     )
+
+
+def _is_profitable_round_trip(flagged: FlaggedStep) -> bool:
+    """Return whether the caller's last calls gain by themselves, from reserves that were filled."""
+    start = flagged.node.state
+    for before, step in flagged.iter_history():
+        if step.sender != flagged.sender:
+            break
+        start = before
+    in_a_row = (flagged.result.state.in_a_row or {}).get(flagged.sender, ())
+    reserves = (held for held, flow in zip(start.pool.holds, flagged.gets, strict=True) if flow)
+    return is_gain(in_a_row) and all(reserves)
 
 
 def _has_emptied_reserve(flagged: FlaggedStep) -> bool:

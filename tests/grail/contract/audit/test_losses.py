@@ -150,7 +150,8 @@ def list_alarms(audit):
     return [*audit.losses, *audit.all_broken]
 
 
-def test_an_exchange_without_invariants_passes():
+def test_an_exchange_without_invariants_passes(monkeypatch):
+    monkeypatch.setattr(search, "GAMES", 25)
     audit = run_audit(EXCHANGE, quick=False, strict=True)
     assert audit.passed, audit
     assert str(audit).startswith("PASS")
@@ -170,7 +171,7 @@ def test_a_possible_loss_fails_only_a_strict_audit(strict):
     audit = run_audit(TAP, strict=strict)
     assert str(audit).startswith("MAY LOSE MONEY")
     assert bool(audit) is audit.passed is (not strict)
-    assert not (audit.broken or audit.warnings)
+    assert (audit.broken, audit.warnings) == ("", ())
     losses = json.loads(json.dumps(audit.as_dict()))["losses"]
     assert [loss["name"] for loss in losses] == [PROFIT, REPEAT]
 
@@ -213,7 +214,7 @@ def test_a_correct_app_raises_no_alarm(body):
     ("body", "old", "new", "alarm"),
     [
         (EXCHANGE + ADMIN, "assert tx.sender == self.admin", "pass", POOL),
-        (EXCHANGE + ADMIN, "+ amount))", "+ 1))", POOL),
+        (EXCHANGE + ADMIN, "+ amount))", "+ amount // 2))", POOL),
         (TIMELOCK, "tx.pay_in(SATS, amount)", "pass", PROFIT),
         (TIMELOCK, ".pop(tx.sender)", "[tx.sender]", REPEAT),
         (STAKING, "since=tx.height", "since=0", POOL),
