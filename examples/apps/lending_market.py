@@ -9,7 +9,8 @@ users can still `repay`, and leave with `withdraw_without_debt`.
 
 A price that is far from the last one is suspect: it may be a crash, or a wrong unit. It stops new
 loans, but only those withdrawals and liquidations that depend on it. Any successful `withdraw` at
-such a price starts a week, after which it is accepted, unless a normal price is used in between.
+such a price starts a week, after which it is accepted, unless a price far from it comes between.
+Until then, collateral of that token that an account already has can prevent its liquidation.
 """
 
 # ruff: noqa: PLR0917 -- each price is a parameter
@@ -52,6 +53,11 @@ class Prices(NamedTuple):
         return (self.low[1] == self.high[1]) & (self.low[2] == self.high[2])
 
 
+def is_near(price: U64, other: U64, factor: U64) -> bool:
+    """Whether two prices differ by at most this factor."""
+    return (price <= other * factor) & (other <= price * factor)
+
+
 class Market(grail.PooledApp):
     """Supply tokens for interest, and borrow others against them."""
 
@@ -63,7 +69,9 @@ class Market(grail.PooledApp):
     borrow_index: list[U128] = [RAY] * 3
     last_price: list[U64] = [0] * 2  # of reserves 1 and 2
     priced_at: list[U64] = [0] * 2  # the heights of these prices
-    suspect_until: list[U64] = [0] * 2  # 0 unless a suspect price has followed them
+    seen_at: list[U64] = [0] * 2  # the heights of the newest prices, suspect or not
+    suspect_price: list[U64] = [0] * 2  # the price that began a week of waiting, or 0
+    suspect_until: list[U64] = [0] * 2  # the end of that week, or 0
 
     class Account(grail.Guarded):
         """One user's part of the pool's `supplied` and `borrowed`."""
@@ -101,6 +109,9 @@ class Market(grail.PooledApp):
     def supply(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
         """Lend tokens for any account, even a stranger's. They are its collateral."""
         i = self.reserves.index(token)
+        # Otherwise a borrower could hold off a liquidation with a worthless token.
+        is_trusted = self._select_price([0, *self.suspect_price], token) == 0
+        tx.require(is_trusted | (sum(account.borrowed) == 0), "this collateral's price is suspect")
         scaled = amount * RAY // self.supply_index[i]
         account.supplied[i] += scaled
         self.supplied[i] += scaled
@@ -163,6 +174,7 @@ class Market(grail.PooledApp):
         tx.require((paid > 0) & (got > 0), TOO_FAR)
         limit = self._compute_limit(account, prices.high, LIQUIDATE)
         debt = self._compute_debt(account, prices.low)
+        tx.require((debt > limit) | prices.are_accepted(), TOO_FAR)  # only to name the cause
         tx.require(debt > limit, "this account is healthy")
         i, cash = self.reserves.index(token), self.holds(token)
         half = account.borrowed[i] * self.borrow_index[i] // (2 * RAY)
@@ -185,7 +197,8 @@ class Market(grail.PooledApp):
         high = [10**8]
         for i, price in enumerate((price1, price2)):
             price.require_signed(self.oracle, within=1, of=self.reserves[i + 1])
-            tx.require(price.at >= self.priced_at[i], "a newer price was used")
+            tx.require(price.at >= self.seen_at[i], "a newer price was used")
+            self.seen_at[i] = price.at
             is_accepted = self._record_price(i, price)
             higher = where(price.value > self.last_price[i], price.value, self.last_price[i])
             low.append(where(is_accepted, price.value, 0))
@@ -196,10 +209,12 @@ class Market(grail.PooledApp):
         """Store a price unless it is suspect, and return whether it was stored."""
         last = self.last_price[i]
         factor = (FAR * HOUR + price.at - self.priced_at[i]) // HOUR
-        is_near = (price.value <= last * factor) & (last <= price.value * factor)
-        # The week counts from the first suspect price, so that a quiet market keeps its guard.
-        until = where(self.suspect_until[i] == 0, price.at + WEEK, self.suspect_until[i])
-        is_accepted = is_near | (last == 0) | (price.at >= until)
+        # The week counts for one suspect price, so that a quiet market keeps its guard.
+        persists = is_near(price.value, self.suspect_price[i], FAR)
+        suspect = where(persists, self.suspect_price[i], price.value)
+        until = where(persists, self.suspect_until[i], price.at + WEEK)
+        is_accepted = is_near(price.value, last, factor) | (last == 0) | (price.at >= until)
+        self.suspect_price[i] = where(is_accepted, 0, suspect)
         self.last_price[i] = where(is_accepted, price.value, last)
         self.priced_at[i] = where(is_accepted, price.at, self.priced_at[i])
         self.suspect_until[i] = where(is_accepted, 0, until)
@@ -302,7 +317,7 @@ class Market(grail.PooledApp):
 
     @grail.invariant
     def prices_move_in_steps(self, step: Step) -> bool:
-        """A price is stored if it is near the last one, or a week after the first that was not."""
+        """A price is stored if it is near the last one, or near a suspect one of a week ago."""
         if step.action not in {"withdraw", "borrow", "liquidate"}:
             return True
         was = step.before
@@ -310,19 +325,28 @@ class Market(grail.PooledApp):
             signed_at = max(0, self.height - price.age)
             blocks = signed_at - was.priced_at[i]
             low, high = sorted((was.last_price[i] or price.value, price.value))
-            until = was.suspect_until[i] or signed_at + WEEK
+            suspect = was.suspect_price[i]
+            until = was.suspect_until[i]
+            if max(suspect, price.value) > FAR * min(suspect, price.value):
+                suspect = price.value
+                until = signed_at + WEEK
+            accepted = self.last_price[i], self.priced_at[i]
+            waiting = self.suspect_price[i], self.suspect_until[i]
             if high <= low * (FAR + blocks // HOUR) or signed_at >= until:
-                expected = price.value, signed_at, 0
+                expected = (price.value, signed_at), (0, 0)
             else:
-                expected = was.last_price[i], was.priced_at[i], until
-            stored = self.last_price[i], self.priced_at[i], self.suspect_until[i]
-            if blocks < 0 or stored != expected:
+                expected = (was.last_price[i], was.priced_at[i]), (suspect, until)
+            is_newest = self.seen_at[i] == signed_at >= was.seen_at[i]
+            if not is_newest or (accepted, waiting) != expected:
                 return False
         return True
 
     @grail.invariant
     def suspect_prices_stop_loans(self, step: Step) -> bool:
-        """Nobody borrows while a price is suspect."""
+        """Nobody borrows while a price is suspect, or adds that token to an account with debts."""
+        if step.action == "supply" and sum(step.args.account.borrowed) > 0:
+            pairs = zip(self.reserves[1:], self.suspect_until, strict=True)
+            return all(until == 0 for token, until in pairs if token == step.args.token)
         return step.action != "borrow" or sum(self.suspect_until) == 0
 
     @grail.invariant

@@ -100,9 +100,10 @@ class TestPredictionMarket:
         assert [wallet.balance().sats for wallet in wallets] == balances
 
 
+@pytest.mark.usefixtures("mallory")  # funding a wallet after the harvest would add a block
 class TestVault:
     @pytest.fixture
-    def vault(self, launch, alice, bob, mallory):  # a later wallet would add a block
+    def vault(self, launch, alice, bob):
         vault = launch("erc4626_vault", asset="A")
         bob.use(vault.deposit(10**7, bob))
         alice.use(vault.harvest(144_000))
@@ -188,6 +189,25 @@ class TestLendingMarket:
         assert_refused(bob, market.withdraw(2, "B", 1, *prices(c=suspect)))
         for debt in "AC":
             assert_refused(alice, market.liquidate(2, debt, 5, "B", *prices(c=suspect)))
+
+    def test_a_week_does_not_admit_another_suspect_price(self, sim, market, prices, alice, bob):
+        low, high = self.SUSPECT
+        alice.use(market.withdraw(1, "A", 1, *prices(b=low)))
+        sim.mine(WEEK)
+        assert_refused(bob, market.borrow(2, "A", 10**6, *prices(b=high)))
+
+    def test_no_older_price_follows_a_suspect_one(self, sim, market, prices, alice, bob):
+        older_b, _ = prices()
+        sim.mine()
+        crashed_b, c = prices(b=1_000)
+        alice.use(market.withdraw(1, "A", 1, crashed_b, c))
+        assert_refused(bob, market.borrow(2, "A", 1, older_b, c))
+
+    def test_a_borrower_adds_no_suspect_collateral(self, market, prices, alice, bob):
+        alice.use(market.withdraw(1, "A", 1, *prices(c=1_000)))
+        assert_refused(bob, market.supply(2, "C", 10**5))
+        bob.use(market.supply(2, "B", 1))
+        alice.use(market.supply(1, "C", 1))
 
     def test_a_collapse_counts_a_week_after_it_was_shown(self, sim, market, prices, alice):
         def liquidate():
