@@ -9,7 +9,7 @@ NO_PROMISE_NEEDS = {
     # An argument of `start`, which no invariant can see.
     "average_price_lender": ["self.min_debt = min_debt"],
     # The search finds no call after so deep a fall. test_added_guards.py makes one.
-    "lending_market": ["last <= price.value * factor"],
+    "lending_market": ["other <= price * factor"],
 }
 
 
@@ -20,6 +20,7 @@ def test_the_audit_is_clean(name):
     unnoticed = [finding.rule.text for finding in audit.unnoticed]
     expected = "", (), NO_PROMISE_NEEDS.get(name, [])
     assert (audit.broken, audit.unused, unnoticed) == expected, str(audit)
+    assert not audit.losses, str(audit)
 
 
 @pytest.mark.nightly

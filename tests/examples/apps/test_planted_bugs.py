@@ -102,5 +102,5 @@ def test_a_simulation_passes_the_app_and_catches_the_bug(bug, mutant):
 
 @pytest.mark.nightly
 def test_the_audit_finds_the_bug(bug, mutant):
-    audit = mutant.audit(progress=False)
+    audit = mutant.audit(quick=True, progress=False)
     assert bug.invariant in [broken.name for broken in audit.all_broken], str(audit)
