@@ -18,6 +18,7 @@ class Jar(grail.PooledApp):
     tips: U64 = 0
     recent: list[U64] = [0] * 2
     totals: grail.Map[grail.Owner, U64]
+    donors: grail.Set[grail.Owner]
 
     @grail.action
     def tip(self, tx, sats: U64):
@@ -34,7 +35,7 @@ def variables(request):
     is_chain = request.param == "chain"
     with grail.local(1, 1, proofs=False, automine=True) if is_chain else grail.simulate() as net:
         alice = net.wallet("alice")
-        jar = alice.deploy(Jar(goal=5, totals={}))
+        jar = alice.deploy(Jar(goal=5, totals={}, donors=set()))
         receipt = alice.use(jar.tip(5_000))
         yield {"net": net, "alice": alice, "jar": jar, "receipt": receipt, "funds": alice.balance()}
 
@@ -83,7 +84,7 @@ def test_tab_does_not_recurse_into_a_history(variables, monkeypatch):
 
 def test_tab_leaves_out_old_and_internal_names(variables):
     names = {name for value in variables.values() for name in dir(value)}
-    assert not names & {"inner", "portal", "told", "outlook", "fate"}
+    assert not names & {"inner", "portal", "told", "outlook", "fate", "words"}
     assert variables["receipt"].told == variables["receipt"].summary
 
 
@@ -102,7 +103,7 @@ def test_a_name_of_the_state_on_a_handle_leads_to_the_state(variables, name):
 def test_the_hint_for_a_missing_map_shows_an_empty_one(variables):
     with pytest.raises(InvalidInput) as error:
         variables["alice"].deploy(Jar(goal=5))
-    assert "totals={}" in error.value.hint
+    assert "totals={}, donors=set()" in error.value.hint
 
 
 def test_a_class_shows_its_fields_and_the_parameters_of_start():
@@ -114,7 +115,7 @@ def test_a_class_shows_its_fields_and_the_parameters_of_start():
             pass
 
     parameters = inspect.signature(Child).parameters
-    assert list(parameters) == ["goal", "tips", "recent", "totals", "broken", "deposit"]
+    assert list(parameters) == ["goal", "tips", "recent", "totals", "donors", "broken", "deposit"]
     assert parameters["recent"].default == [0, 0]
 
 
