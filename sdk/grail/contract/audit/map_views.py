@@ -230,7 +230,7 @@ class LazyMap(LazyEntries):
         del self._entries[key]
 
     def __reversed__(self) -> Iterator[Any]:
-        return reversed(list(self))
+        yield from reversed(self._entries)
 
     def __or__(self, other: Any) -> Any:
         return self._entries | other
